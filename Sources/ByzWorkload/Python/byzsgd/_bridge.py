@@ -214,7 +214,9 @@ class Bridge:
         os.dup2(nothing, 0)
         os.close(nothing)
         os.dup2(2, 1)
-        sys.stdout.reconfigure(line_buffering=True)
+        # Whole lines, even with PYTHONUNBUFFERED: the node and other programs write to the same file.
+        for stream in sys.stdout, sys.stderr:
+            stream.reconfigure(line_buffering=True, write_through=False)
         self._lines = self._socket.makefile("r", encoding="utf-8")
         self._shapes = {}
         self._vectors = {}
