@@ -99,6 +99,7 @@ if __name__ == "__main__":
             _functions.serve(bridge)
         sys.meta_path.insert(0, SeedTorch(_bridge.seed_generators(bridge.seed)))
         _bridge.choose_gpu(os.environ)
+        _bridge.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.
         os.environ.setdefault("TQDM_DISABLE", "1")
         try:

@@ -70,6 +70,18 @@ def choose_gpu(environment, devices="/proc/driver/nvidia/gpus"):
         environment["CUDA_VISIBLE_DEVICES"] = visible[(int(index) if role == "worker" else -1 - int(index)) % len(visible)]
 
 
+def keep_freed_memory(environment):
+    """Lets the C library keep up to 128 MB of freed memory, unless the user has configured it.
+
+    By default, it returns the tensors of each gradient to the kernel, which then has to map and zero these pages for the next one.
+    """
+    if not any(name in environment for name in ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_", "GLIBC_TUNABLES")):
+        trim_threshold, mmap_threshold = -1, -3
+        library = ctypes.CDLL(None)
+        library.mallopt(trim_threshold, 128 << 20)
+        library.mallopt(mmap_threshold, 32 << 20)
+
+
 def finite(value):
     """The number as a float; None if it is missing, infinite or NaN, for JSON."""
     return float(value) if value is not None and math.isfinite(value) else None

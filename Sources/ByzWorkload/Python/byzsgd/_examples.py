@@ -114,8 +114,10 @@ class Examples:
 
     def at(self, rows, replaces):
         """The batch of these rows, and the rows that are in it. With `replaces`, others replace skipped rows, because some layers depend on the batch size."""
-        rows = [row for row in map(int, rows) if replaces or row not in self.skipped]
-        rows = np.asarray([row for row in map(self.usable, rows) if row is not None], dtype=int)
+        if self.skipped:
+            rows = [row for row in map(int, rows) if replaces or row not in self.skipped]
+            rows = [row for row in map(self.usable, rows) if row is not None]
+        rows = np.asarray(rows, dtype=int)
         if len(rows) == 0:
             return None, rows
         data, places = self.data, rows
