@@ -77,6 +77,7 @@ struct Arbitrary: Fault {
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
     case .digest(let step, let digest): return .digest(step: max(step + shift, 0), digest)
     case .resumption, .statements, .counts, .stop, .done: return message
+    case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }
   }
 

@@ -44,11 +44,11 @@ extension Action {
     switch self {
     case .send(let message, _), .forward(let message, _, _), .garble(let message, _, _), .leak(let message, _):
       message.step
-    case .computeGradient(let step, _, _, _), .diverge(let step): step
+    case .computeGradient(let step, _, _, _, _), .diverge(let step): step
     case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
       .report(.resumed(let step, _)), .report(.estimated(let step, _, _, _, _)),
       .report(.rejected(let step, _, _)), .report(.forged(let step, _, _)), .report(.nonFinite(let step)),
-      .report(.counted(let step, _)), .report(.skipped(let step, _, _)):
+      .report(.counted(let step, _)), .report(.adapted(let step, _)), .report(.skipped(let step, _, _)):
       step
     case .save(let checkpoint): checkpoint.step
     case .schedule, .reserve, .persist, .convict, .reject, .finish, .crash: nil

@@ -177,6 +177,11 @@ extension FaultCatalogue {
       formula: "y = -scale x to servers, x to workers"
     ) { FalseCheckpoint(factor: -$0.float("scale"), node: $0.node) },
     FaultDescription(
+      "false-arrivals", of: [.server],
+      [.integer("late", 1, in: 0...1, "1 to claim late momentums and short steps, 0 for the opposite")],
+      summary: "tells all workers that their momentums are late, or early, so that they choose the wrong amount of work"
+    ) { FalseArrivals(isLate: $0.integer("late") == 1) },
+    FaultDescription(
       "arbitrary", [share(0.5, "the probability for each message")],
       summary:
         "tampers with messages, for each receiver separately: changes the vector or the step, drops or repeats the "
@@ -220,6 +225,10 @@ extension FaultCatalogue {
     FaultDescription("silent", summary: "sends requests, but no vectors") {
       Silent(node: $0.node, configuration: $0.configuration)
     },
+    FaultDescription(
+      "intermittent", [.integer("steps", 10, in: 1...1e6, "the length of a period")],
+      summary: "is honest and silent in turns"
+    ) { Intermittent(period: $0.integer("steps"), silent: Silent(node: $0.node, configuration: $0.configuration)) },
     FaultDescription(
       "partial",
       [

@@ -17,6 +17,27 @@ struct Silent: Fault {
   }
 }
 
+/// Silent in every second period.
+struct Intermittent: Fault {
+  let period: Int
+  let silent: Silent
+
+  func rewrite(_ action: Action) -> [Action] {
+    ((action.step ?? 0) / period).isMultiple(of: 2) ? [action] : silent.rewrite(action)
+  }
+}
+
+struct FalseArrivals: Fault {
+  let isLate: Bool
+
+  func rewrite(_ action: Action) -> [Action] {
+    guard case .send(.arrival(let arrival), let receivers) = action else { return [action] }
+    let time = arrival.quorumMicroseconds
+    let claim = isLate ? Arrival(.late, quorumMicroseconds: time / 4) : Arrival(.early, quorumMicroseconds: 100 * time)
+    return [.send(.arrival(claim), to: receivers)]
+  }
+}
+
 struct Unreliable: Fault {
   var generator: SeededGenerator
   /// One delay in milliseconds for each copy of a message; nil sends the copy immediately.
@@ -59,9 +80,9 @@ struct Dawdle: Fault {
 
   private func limit(for message: Message) -> Double {
     guard configuration.training.mode.isSynchronous else {
-      // Servers wait a quarter of a step for the last momentums, workers an eighth for the last models.
-      let isMomentum = if case .vector(.momentum, _, _) = message { true } else { false }
-      return Double(min(configuration.timeouts.graceMilliseconds, clock.milliseconds / (isMomentum ? 4 : 8)))
+      // Workers wait an eighth of a step for the last models.
+      let fraction = if case .vector(.momentum, _, _) = message { configuration.timeouts.graceShare } else { 0.125 }
+      return Double(min(configuration.timeouts.graceMilliseconds, Int(Double(clock.milliseconds) * fraction)))
     }
     let delta = Double(configuration.timeouts.delay.milliseconds)
     let isPulled: Bool

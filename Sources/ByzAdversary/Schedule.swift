@@ -11,8 +11,10 @@ public struct Schedule: Hashable, Sendable {
   /// The bandwidth of a node's link in each direction, in megabits per second. If nil, vectors take no time. Vectors
   /// of faulty nodes never take time.
   public var bandwidth: Double?
-  /// How long a worker computes a gradient.
+  /// How long a worker computes a gradient of a full batch. Smaller batches take less time in proportion.
   public var gradient: Double
+  /// The workers that have their own time for a gradient.
+  public var workerGradients: [NodeID: Double] = [:]
   /// Messages with an additional delay.
   public var late: Late?
   /// Transmissions that are lost and repeated.

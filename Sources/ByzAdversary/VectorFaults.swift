@@ -44,7 +44,7 @@ struct Drawing: VectorFault {
 
 struct LabelFlip: Fault {
   func rewrite(_ action: Action) -> [Action] {
-    guard case .computeGradient(let step, let draw, _, let parameters) = action else { return [action] }
-    return [.computeGradient(step: step, draw: draw, flippingLabels: true, at: parameters)]
+    guard case .computeGradient(let step, let draw, _, let work, let parameters) = action else { return [action] }
+    return [.computeGradient(step: step, draw: draw, flippingLabels: true, work: work, at: parameters)]
   }
 }

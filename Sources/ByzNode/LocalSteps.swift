@@ -13,17 +13,20 @@ struct LocalSteps: GradientSource {
   /// How many elements at the end of a gradient are statistics. They are taken from the last gradient, not averaged.
   let statistics: Int
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) throws -> GradientSample {
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
+  {
     var single = training
     single.momentum = nil
     var clipping = MomentumEstimator(single, statistics: statistics)
-    let count = training.localSteps
+    let count = work?.localSteps ?? training.localSteps
     let rate = Float(training.localRate(at: step))
     let trained = 0..<parameters.count - statistics
     var (position, sum, statistic, loss, skippedExamples) = (parameters, nil as Vector?, nil as Vector?, 0.0, 0)
     for local in 0..<count {
+      // Reduced work omits the first gradients of a step, because programs save their state with the last one.
       let sample = try source.gradient(
-        at: position, step: step * count + local, draw: draw, flippingLabels: flippingLabels)
+        at: position, step: (step + 1) * training.localSteps - count + local, draw: draw,
+        flippingLabels: flippingLabels, work: work.map { Work(batch: $0.batch) })
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

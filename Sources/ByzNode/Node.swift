@@ -301,8 +301,8 @@ extension Node {
         updateSigningRecord { try $0.note(signing: step) }
       }
       if ending == nil { try links.send(message, to: receivers) }
-    case .computeGradient(let step, let draw, let flippingLabels, let parameters):
-      compute(step: step, draw: draw, flippingLabels: flippingLabels, at: parameters)
+    case .computeGradient(let step, let draw, let flippingLabels, let work, let parameters):
+      compute(step: step, draw: draw, flippingLabels: flippingLabels, work: work, at: parameters)
     case .schedule(let timer, let milliseconds):
       timers.schedule(timer, afterMilliseconds: milliseconds)
     case .report(let report):
@@ -355,10 +355,11 @@ extension Node {
     }
   }
 
-  private func compute(step: Int, draw: Int, flippingLabels: Bool, at parameters: Vector) {
+  private func compute(step: Int, draw: Int, flippingLabels: Bool, work: Work?, at parameters: Vector) {
     gradients?.perform { [mailbox] source in
       do {
-        let sample = try source.gradient(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels)
+        let sample = try source.gradient(
+          at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
         if sample.skippedExamples > 0 { mailbox.post(.unusableExamples(sample.skippedExamples)) }
         if sample.isLast, draw == 0 { mailbox.post(.stopped) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss))
@@ -402,6 +403,10 @@ extension Node {
       if let line = logThrottle.note(line) { logger.warning("step \(step): \(line)") }
     case .counted(_, let counts):
       if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
+    case .adapted(let step, let share):
+      let line =
+        share < 1 ? "this worker computes less, so that it arrives in time" : "this worker does the full work again"
+      if let line = logThrottle.note(line) { logger.notice("step \(step), \(percent(share)) of the work: \(line)") }
     case .estimated, .rejected, .forged:
       break
     }

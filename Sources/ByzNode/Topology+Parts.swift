@@ -19,7 +19,7 @@ extension Topology {
     var honest: any Machine
     switch id.role {
     case .worker:
-      honest = WorkerMachine(id.index, configuration, resuming: checkpoints ?? [])
+      honest = WorkerMachine(id.index, configuration, resuming: checkpoints ?? [], workShare: nodes[id]?.workShare ?? 1)
     case .server:
       let start = try model.initialParameters(seed: seed)
       honest = ServerMachine(id.index, configuration, model: start, resuming: checkpoints)

@@ -30,6 +30,8 @@ public struct MetricsLine: Equatable, Sendable {
     /// A worker computed a gradient at a model from `servers`. No loss if it was not finite. After gathers, `distances` are those of the
     /// servers' models from the median, divided by the median's norm.
     case estimated(step: Int, loss: Double?, servers: [NodeID], source: ModelSource, distances: [Double] = [])
+    /// From this step on, a worker does this share of the full work.
+    case adapted(step: Int, share: Double)
     /// The loss or the gradient of a worker was not finite, and it sent its previous momentum again.
     case nonFinite(step: Int)
     /// A worker rejected a server's model. `value` is what a filter measured, and `bound` the highest value that it accepts.
@@ -105,6 +107,9 @@ extension MetricsLine {
         add("value", value)
         add("bound", bound)
       }
+    case .adapted(let step, let share):
+      add("adapted", step.description)
+      add("work", share)
     case .nonFinite(let step): add("nonfinite", step.description)
     case .forged(let step, let samples, let areOverheard):
       add("forged", step.description)
@@ -154,6 +159,7 @@ extension MetricsLine.Event {
           bound: refusal.figures?.bound)
       case .forged(let step, let samples, let areOverheard):
         .forged(step: step + 1, samples: samples, areOverheard: areOverheard)
+      case .adapted(let step, let share): .adapted(step: step + 1, share: share)
       case .nonFinite(let step): .nonFinite(step: step + 1)
       case .counted(let step, let counts): .counted(step: step, counts)
       }
@@ -164,8 +170,8 @@ extension MetricsLine.Event {
 
 extension MetricsLine {
   private struct Fields: Decodable {
-    let seconds, started, continued, loss, value, bound, accuracy: Double?
-    let step, resumed, ended, rejected, nonfinite, forged, overheard, estimated, counted, evaluated: Int?
+    let seconds, started, continued, loss, value, bound, accuracy, work: Double?
+    let step, resumed, ended, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
     let workers, selected, adopted, servers: [String]?
     let source, server, reason: String?
     let ready: Bool?
@@ -248,6 +254,7 @@ extension MetricsLine {
       return .forged(
         step: step, samples: fields.overheard ?? fields.estimated ?? 0, areOverheard: fields.overheard != nil)
     }
+    if let step = fields.adapted, let share = fields.work { return .adapted(step: step, share: share) }
     if let step = fields.nonfinite { return .nonFinite(step: step) }
     if let step = fields.counted, let momentums = fields.momentums {
       let counts = momentums.compactMap { name, counts in NodeID(name).map { ($0, counts) } }

@@ -22,6 +22,8 @@ package final class NodeRecord {
   /// The last step at which each kind of event was counted. Simulated nodes repeat steps after an outage, which must not count twice.
   private var countedSteps: [String: Int] = [:]
   private var milestones: ArraySlice<Int>
+  /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
+  private var (workShare, omittedWork) = (1.0, 0.0)
   /// The number of a worker's examples that cannot be used; nil for none.
   package var unusableExamples: Int?
   package var step: Int { known.step }
@@ -63,6 +65,7 @@ package final class NodeRecord {
   /// Records the restart of a simulated node, with what it had sent before.
   package func noteRestart(after traffic: TrafficCounters) {
     known.restarts += 1
+    workShare = 1
     metrics.write(.sent(traffic.sent))
     metrics.write(.started(at: clock.time()))
   }
@@ -86,6 +89,7 @@ package final class NodeRecord {
       known.step = step
     case .estimated(let step, _, let contributors, let source, _):
       known.step = step + 1
+      omittedWork += 1 - workShare
       countArrivals(contributors)
       if isFirst("source", at: step) { known.pulled?[source.rawValue, default: 0] += 1 }
     case .rejected(let step, let server, let refusal):
@@ -95,6 +99,9 @@ package final class NodeRecord {
       // A rejection completes no step.
       return write(report)
     case .skipped:
+      return write(report)
+    case .adapted(_, let share):
+      workShare = share
       return write(report)
     case .nonFinite(let step):
       if isFirst("nonfinite", at: step) { known.nonfinite = (known.nonfinite ?? 0) + 1 }
@@ -136,7 +143,7 @@ package final class NodeRecord {
     case .estimated(let step, let loss, let contributors, let source, let distances):
       .estimated(
         step: renumber(step + 1) - 1, loss: loss, contributors: contributors, source: source, distances: distances)
-    case .resumed, .skipped, .rejected, .nonFinite, .counted, .forged: report
+    case .resumed, .skipped, .rejected, .nonFinite, .counted, .adapted, .forged: report
     }
   }
 
@@ -151,7 +158,7 @@ package final class NodeRecord {
     case .updated, .estimated, .rejected, .forged:
       let isNeeded = step == topology.training.steps || topology.training.evaluates(after: step)
       guard isNeeded || isKept(step) else { return }
-    case .adopted, .resumed, .skipped, .nonFinite, .counted: break
+    case .adopted, .resumed, .skipped, .nonFinite, .counted, .adapted: break
     }
     metrics.write(MetricsLine.Event(report, seed: topology.seed))
   }
@@ -215,6 +222,7 @@ package final class NodeRecord {
     (summary.outcome, summary.reason, summary.unusableExamples) = (outcome, reason, unusableExamples)
     if quorumsUsed > 0 {
       summary.arrived = shares(arrivals)
+      if omittedWork > 0 { summary.work = 1 - omittedWork / Double(quorumsUsed) }
       if id.role == .server { summary.selected = shares(selections) }
     }
     (summary.sent, summary.dropped) = (traffic.sent, traffic.dropped)

@@ -30,6 +30,7 @@ extension NodeSummary {
       ("its metrics", Self.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Self.isFigure)),
       ("its shares", [selected ?? [:], arrived ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
+      ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
       ("its examples", Self.isCount(unusableExamples ?? 0)),

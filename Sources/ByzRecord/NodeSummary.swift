@@ -89,6 +89,8 @@ public struct NodeSummary: Codable, Sendable {
   public var arrived: [String: Double]?
   /// Workers only: what became of its momentums since the run's start; the median of its servers' counts.
   public var momentums: MomentumCounts?
+  /// Workers only: its mean share of the full work of a step; nil if it always did all.
+  public var work: Double?
   /// Only for workers with a fault that forges from honest momentums.
   public var forged: Forgeries?
   /// Workers only: the number of steps with a non-finite loss or gradient; nil for none.

@@ -29,6 +29,8 @@ public struct RunSummary: Codable, Sendable {
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
     public var pulled: [String: Int]?
     public var rejected: [String: [String: NodeSummary.Rejections]]?
+    /// Its mean share of the full work of a step; nil if it always did all.
+    public var work: Double?
   }
 
   public struct Memory: Codable, Sendable {
@@ -264,7 +266,7 @@ struct SummaryBuilder {
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite, unusableExamples: summary?.unusableExamples,
       pulled: summary?.pulled,
-      rejected: summary?.rejected)
+      rejected: summary?.rejected, work: summary?.work)
   }
 
   /// Warnings about honest workers whose momentums were rarely used. Lost workers are reported elsewhere.

@@ -75,7 +75,9 @@ extension RunSummary.Node {
     let admission = arrived.map {
       isServer ? "its models were in \(percent($0)) of the workers' quorums" : "arrived in time in \(percent($0))"
     }
-    return [selected.map { "selected in \(percent($0)) of the steps" }, admission, forged?.text].compactMap(\.self)
+    let reduction = work.map { "did \(percent($0)) of the work" }
+    return [selected.map { "selected in \(percent($0)) of the steps" }, admission, reduction, forged?.text].compactMap(
+      \.self)
   }
 
   fileprivate var unusableExamplesText: String? {

@@ -74,7 +74,7 @@ struct Checker {
       let isRounded = kind == .model && configuration.training.precision != .float32
       let common = isRounded ? TraceDigest.of(configuration.encoding.rounded(vector)) : fingerprint ?? 0
       checkSent(kind, step, vector, common, by: number)
-    case .computeGradient(let step, draw: 0, _, let parameters):
+    case .computeGradient(let step, draw: 0, _, _, let parameters):
       nodes[number].isComputing = true
       if configuration.training.mode.isSynchronous { nodes[number].gradientsAt.append(parameters) }
       setWaits(of: number, step: step + 1)
@@ -177,6 +177,8 @@ extension Checker {
       advance(number, to: step + 1)
     // The worker continues with another model, or with its previous momentum.
     case .rejected, .nonFinite: break
+    case .adapted(let step, let share):
+      if !(share > 0 && share <= 1) { self.report(.consistency, number, "does \(share) of the work at step \(step)") }
     // Only faulty nodes report this.
     case .forged: break
     case .counted(let step, let counts):

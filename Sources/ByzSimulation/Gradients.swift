@@ -44,12 +44,14 @@ struct Gradients {
     set { sources[node] = newValue.map { Source(source: $0) } }
   }
 
-  func compute(of node: Int, at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) -> Promise? {
+  func compute(of node: Int, at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> Promise?
+  {
     guard let source = sources[node] else { return nil }
     let promise = Promise()
     let compute: @Sendable () -> Void = { [needNorms] in
       promise.fulfill {
-        let sample = try source.source.gradient(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels)
+        let sample = try source.source.gradient(
+          at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
         if needNorms { _ = sample.gradient.norm }
         return sample
       }

@@ -199,7 +199,7 @@ extension SimulatedRun {
       .resumed(let step, let parameters):
       guard topology.training.evaluates(after: step) else { return }
       records[server]?.note(try evaluation(of: parameters, by: server), step: step)
-    case .skipped, .estimated, .rejected, .forged, .nonFinite, .counted:
+    case .skipped, .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
       break
     }
   }
@@ -220,8 +220,9 @@ private struct CountingSource: GradientSource {
   let source: any GradientSource
   let note: (Int) -> Void
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) throws -> GradientSample {
-    let sample = try source.gradient(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels)
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
+  {
+    let sample = try source.gradient(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
     if sample.skippedExamples > 0 { note(sample.skippedExamples) }
     return sample
   }

@@ -182,10 +182,10 @@ extension Simulation {
 extension Schedule {
   var keepsLinks: Bool { restarts.isEmpty && outages.isEmpty && !cuts.contains(where: \.isLossy) }
 
-  /// The schedule for workers that compute several gradients in a step. `gradient` becomes their total time.
+  /// The schedule for workers that compute several gradients in a step. `gradient` becomes the slowest one's total time.
   func scaled(forLocalSteps localSteps: Int) -> Schedule {
     var schedule = self
-    schedule.gradient *= Double(localSteps)
+    schedule.gradient = workerGradients.values.reduce(gradient, max) * Double(localSteps)
     return schedule
   }
 }

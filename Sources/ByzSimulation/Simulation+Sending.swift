@@ -34,8 +34,12 @@ extension Simulation {
     if isHonest[sender], duplicateDetector?.isDuplicate(envelope, from: sender, to: receiver) == true {
       checker.report(.uniqueness, sender, "sent \(roster.id(receiver)) a vector again while it was in flight")
     }
-    // Counts do not influence the run, so they must not influence later random numbers.
-    let former: Network? = if case .counts = message { network } else { nil }
+    // These reports do not influence a run without slow workers, so they must not influence later random numbers.
+    let former: Network? =
+      switch message {
+      case .counts, .arrival: network
+      default: nil
+      }
     defer { if let former { network = former } }
     let claimed = !isHonest[sender] && network.uniform() < Self.falseClaims ? network.drawNode() : sender
     let delivery = Delivery(

@@ -320,13 +320,15 @@ public struct Simulation {
       try send(message, from: node, to: receivers)
     case .forward(let message, let signed, let receivers):
       try send(message, signed, from: node, to: receivers)
-    case .computeGradient(let step, let draw, let flippingLabels, let parameters):
+    case .computeGradient(let step, let draw, let flippingLabels, let work, let parameters):
       let promise = gradients.compute(
-        of: node, at: parameters, step: step, draw: draw, flippingLabels: flippingLabels)
+        of: node, at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
       guard let promise else { return }
+      let count = Double(topology.training.localSteps) * (work?.share(of: configuration.work) ?? 1)
+      let each = topology.schedule.workerGradients[roster.id(node)] ?? topology.schedule.gradient
       queue.insert(
         .gradient(promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation),
-        at: now + VirtualTime(milliseconds: Double(topology.training.localSteps) * topology.schedule.gradient))
+        at: now + VirtualTime(milliseconds: count * each))
     case .schedule(let timer, let milliseconds):
       insert(.timer(timer), for: node, afterMilliseconds: Double(milliseconds))
     case .report(let report):
@@ -334,6 +336,7 @@ public struct Simulation {
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
       if case .counted = report { return }
+      if case .adapted = report { return }
       try advance(node, to: report.step)
     case .save(let checkpoint):
       save([checkpoint], of: node)
@@ -422,7 +425,7 @@ extension Report {
     switch self {
     case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _), .skipped(let step, _, _): step
     case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
-    case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _): step
+    case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _), .adapted(let step, _): step
     }
   }
 }

@@ -120,6 +120,9 @@ extension TraceDigest {
     case .counts(let counts):
       add(24 << 32)
       add(counts)
+    case .arrival(let arrival):
+      add(27 << 32)
+      add(arrival.bits)
     case .stop: add(26 << 32)
     case .done: add(16 << 32)
     }
@@ -173,6 +176,7 @@ extension TraceDigest {
     case .forged(_, let samples, let areOverheard):
       add(samples)
       add(areOverheard ? 1 : 0)
+    case .adapted(_, let share): add(share.bitPattern)
     case .nonFinite: add(2)
     case .counted(_, let counts):
       for (_, counts) in counts.sorted(by: { $0.key < $1.key }) { add(counts) }

@@ -45,6 +45,7 @@ extension TraceEvent.What: CustomStringConvertible {
       "rejects the model \(step) of \(server): \(refusal.text)"
     case .reported(.forged(let step, let samples, let areOverheard)):
       "forges momentum \(step) from \(samples) " + (areOverheard ? "honest momentums" : "estimates")
+    case .reported(.adapted(let step, let share)): "does \(share) of the work from step \(step) on"
     case .reported(.nonFinite(let step)): "has a non-finite loss or gradient at step \(step)"
     case .reported(.counted(let step, let counts)):
       "counts momentums that arrived in time by step \(step): \(counts.text)"
@@ -72,6 +73,7 @@ extension Message {
     case .statements(.incarnation, _): "its incarnation"
     case .statements(.firstStatement, _): "the first statement of the receiver"
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"
+    case .arrival(let arrival): "arrival: \(arrival.timing)"
     case .stop: "stop"
     case .done: "done"
     }

@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzProtocol
 
 extension Schedule {
   /// The section `simulation`, without fields that have no value.
@@ -6,18 +7,17 @@ extension Schedule {
     var lines = ["delay_ms: {from: \(delay.lowerBound), to: \(delay.upperBound)}"] + Self.fields.yaml(of: self)
     if let late { lines.append("late: {share: \(late.share), up_to_ms: \(late.upTo)}") }
     if let loss { lines.append("loss: {share: \(loss.share), again_ms: \(loss.again)}") }
-    if !slow.isEmpty {
-      let entries = slow.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }
-      lines.append("slow_ms: {\(entries.joined(separator: ", "))}")
-    }
+    lines += Self.mapping("slow_ms", slow) + Self.mapping("worker_gradient_ms", workerGradients)
     lines += Self.list("cuts", cuts.map(\.yaml)) + Self.list("restarts", restarts.map(\.yaml))
     lines += Self.list("outages", outages.map { "{at_ms: \($0.at), after_ms: \($0.after), orderly: \($0.isOrderly)}" })
-    if !loopEnds.isEmpty {
-      let entries = loopEnds.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }
-      lines.append("loop_ends: {\(entries.joined(separator: ", "))}")
-    }
+    lines += Self.mapping("loop_ends", loopEnds)
     if let adversary { lines.append("adversary: \(adversary.yaml)") }
     return lines
+  }
+
+  private static func mapping(_ key: String, _ values: [NodeID: some Numeric]) -> [String] {
+    let entries = values.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }
+    return values.isEmpty ? [] : ["\(key): {\(entries.joined(separator: ", "))}"]
   }
 
   private static func list(_ key: String, _ items: [String]) -> [String] {

@@ -5,7 +5,7 @@ import ByzProtocol
 enum NodeKey: String, CaseIterable {
   case id, host, address, bind
   case publicKey = "public_key"
-  case data, bus
+  case data, bus, site, work
 }
 
 typealias ListedNode = (id: NodeID, place: NodePlace, section: Section<NodeKey>)
@@ -119,10 +119,14 @@ extension NodePlace {
     if role == .worker, section[.bus].value != nil {
       section[.bus].report("only servers have a bus; leave it out")
     }
+    let work = section[.work]
+    if role == .server, work.value != nil { work.report("only workers compute gradients; leave it out") }
     self.init(
       host: section[.host].host(), address: address.endpoint(folder: folder, binding: false),
       bind: section[.bind].endpoint(folder: folder, binding: true), publicKey: section[.publicKey].publicKey(),
-      dataPath: section[.data].path(in: folder), bus: section[.bus].endpoint(folder: folder, binding: false))
+      dataPath: section[.data].path(in: folder), bus: section[.bus].endpoint(folder: folder, binding: false),
+      site: section[.site].value.map { _ in section[.site].runName(defaultValue: "") },
+      workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
   }
 }
 
@@ -131,4 +135,8 @@ extension Role {
   func range(_ count: Int) -> String {
     count == 1 ? "\(NodeID(self, 0))" : "\(NodeID(self, 0)) to \(NodeID(self, count - 1))"
   }
+}
+
+extension NumberBounds {
+  static let workShare = NumberBounds(1e-6...1, description: "a share from 1e-6 to 1")
 }

@@ -8,7 +8,7 @@ extension Schedule {
     .number(
       "mbit_per_s", \.bandwidth, in: .megabits,
       "Bandwidth of a node's link in each direction; `null` for unlimited."),
-    .number("gradient_ms", \.gradient, in: .milliseconds, "Time that a worker needs for a gradient."),
+    .number("gradient_ms", \.gradient, in: .milliseconds, "Time that a worker needs for a gradient of a full batch."),
   ]
 }
 
@@ -18,7 +18,9 @@ struct ScheduleValues {
   private var mentions: [(nodes: [NodeID], field: Field)] = []
 
   init(_ field: Field) {
-    let parts = ["late", "loss", "slow_ms", "cuts", "restarts", "outages", "loop_ends", "adversary"]
+    let parts = [
+      "late", "loss", "slow_ms", "worker_gradient_ms", "cuts", "restarts", "outages", "loop_ends", "adversary",
+    ]
     let section = Section<String>(field, known: ["delay_ms"] + Schedule.fields.map(\.key) + parts)
     schedule.delay = section["delay_ms"].delay(defaultValue: schedule.delay)
     Schedule.fields.read(section, into: &schedule)
@@ -34,6 +36,9 @@ struct ScheduleValues {
       mentions.append(([id], member))
       schedule.slow[id] = member.milliseconds(defaultValue: 0)
     }
+    schedule.workerGradients = byWorker(section["worker_gradient_ms"], "milliseconds", only: "compute gradients") {
+      $0.milliseconds(defaultValue: 0)
+    }
     for item in section["cuts"].items() ?? [] { read(cut: item) }
     for item in section["restarts"].items() ?? [] { read(restart: item) }
     for item in section["outages"].items() ?? [] {
@@ -44,14 +49,24 @@ struct ScheduleValues {
           after: outage["after_ms"].milliseconds(defaultValue: 0),
           isOrderly: outage["orderly"].bool()))
     }
-    for entry in section["loop_ends"].entries(wanted: "a mapping from workers to steps, such as {worker-0: 20}") {
-      let member = section["loop_ends"].member(entry)
-      guard let id = member.nodeID(entry.key) else { continue }
-      if id.role == .server { member.report("only workers have training loops") }
-      mentions.append(([id], member))
-      schedule.loopEnds[id] = member.integer(in: 0...NumberBounds.largest, defaultValue: 0)
+    schedule.loopEnds = byWorker(section["loop_ends"], "steps", only: "have training loops") {
+      $0.integer(in: 0...NumberBounds.largest, defaultValue: 0)
     }
     schedule.adversary = section["adversary"].adversary()
+  }
+
+  private mutating func byWorker<Value>(_ field: Field, _ unit: String, only ability: String, _ read: (Field) -> Value)
+    -> [NodeID: Value]
+  {
+    var values: [NodeID: Value] = [:]
+    for entry in field.entries(wanted: "a mapping from workers to \(unit), such as {worker-0: 20}") {
+      let member = field.member(entry)
+      guard let id = member.nodeID(entry.key) else { continue }
+      if id.role == .server { member.report("only workers \(ability)") }
+      mentions.append(([id], member))
+      values[id] = read(member)
+    }
+    return values
   }
 
   private mutating func read(cut item: Field) {

@@ -26,6 +26,9 @@ extension Topology {
           "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.gradient_clip",
           "training.weight_decay",
         ], if: model.hasOwnOptimizer, "the program has an optimiser of its own; set it there"),
+      idle(
+        ["quorum.grace_share", "quorum.adapt_above_ms"], if: isSynchronous,
+        "a synchronous run waits for slow workers up to Delta; leave it out"),
       idle(["training.batch"], if: model.hasOwnLoop, "the program makes its own batches"),
       idle(
         ["training.local_learning_rate"], if: training.localSteps == 1 && !model.hasOwnOptimizer,

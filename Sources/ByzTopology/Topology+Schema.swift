@@ -136,6 +136,10 @@ extension NodePlace {
         "public_key": .anyText.described(
           "Public key, as `byzsgd keys` prints it; `byzsgd keys TOPOLOGY` writes it here. All nodes must agree on it."),
         "data": .anyText.described("The node's own data directory."),
+        "site": .anyText.described(
+          "The organisation that runs the node, for `byzsgd check` and reports. Default: the host."),
+        "work": .number(in: .workShare).described(
+          "Workers only: the largest share of a step's examples that it computes. See [slow-sites.md](slow-sites.md)."),
         "bus": .anyText.described(
           "Faulty servers only: where accomplices receive what it observes. Honest nodes ignore it."),
       ], required: ["id"])
@@ -154,6 +158,8 @@ extension Schedule {
         "A share of the transmissions is lost, and repeated after `again_ms`."),
       "slow_ms": JSONValue.mapping(from: "^(server|worker)-[0-9]+$", to: time).described(
         "Additional delay of all messages to and from a node, by node."),
+      "worker_gradient_ms": JSONValue.mapping(from: "^worker-[0-9]+$", to: time).described(
+        "By worker: its own time for a gradient, in place of `gradient_ms`."),
       "cuts": .items(
         .mapping(
           [

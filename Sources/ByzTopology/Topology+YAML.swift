@@ -30,8 +30,11 @@ extension Topology {
       let fields = [
         ("id", id.description), ("host", place.host), ("address", place.address), ("bind", place.bind),
         ("public_key", place.publicKey?.description), ("data", place.dataPath), ("bus", place.bus),
+        ("site", place.site),
       ]
-      let given = fields.compactMap { key, value in value.map { "\(key): \($0.yamlScalar)" } }
+      let given =
+        fields.compactMap { key, value in value.map { "\(key): \($0.yamlScalar)" } }
+        + (place.workShare.map { ["work: \($0)"] } ?? [])
       return "  - {\(given.joined(separator: ", "))}"
     }
     return section("\(role.rawValue)s", ["byzantine: \(group.byzantine)", "nodes:"] + lines)

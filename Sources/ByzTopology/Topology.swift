@@ -97,11 +97,15 @@ public struct NodePlace: Hashable, Sendable {
   public var dataPath: String?
   /// The address at which a Byzantine server forwards what it receives to accomplices.
   public var bus: String?
+  /// The organisation that runs it, if that has another name than the host.
+  public var site: String?
+  /// The largest share of a step's work that a worker does, above 0 and at most 1; nil for 1.
+  public var workShare: Double?
 
   /// All parts are optional.
   public init(
     host: String? = nil, address: String? = nil, bind: String? = nil, publicKey: PublicKey? = nil,
-    dataPath: String? = nil, bus: String? = nil
+    dataPath: String? = nil, bus: String? = nil, site: String? = nil, workShare: Double? = nil
   ) {
     self.host = host
     self.address = address
@@ -109,10 +113,18 @@ public struct NodePlace: Hashable, Sendable {
     self.publicKey = publicKey
     self.dataPath = dataPath
     self.bus = bus
+    self.site = site
+    self.workShare = workShare
   }
 
   /// `host`, or for a server without one the host in its address.
   package var resolvedHost: String? { host ?? address.flatMap { Endpoint.host(in: $0).map(String.init) } }
+
+  /// `site`, or else the host.
+  package var resolvedSite: String? { site ?? resolvedHost }
+
+  /// The parts that remain if the node runs on another host with another key.
+  package var portable: NodePlace { NodePlace(dataPath: dataPath, site: site, workShare: workShare) }
 }
 
 private struct ComparableWorkload: Sendable, Equatable {
@@ -154,7 +166,7 @@ extension Topology {
   }
 
   /// The same run for processes on one host, without hosts, addresses and keys.
-  package var onOneHost: Topology { with { $0.nodes = nodes.mapValues { NodePlace(dataPath: $0.dataPath) } } }
+  package var onOneHost: Topology { with { $0.nodes = nodes.mapValues(\.portable) } }
 
   package func protected(by keys: [NodeID: PublicKey]) -> Topology {
     with {
@@ -193,10 +205,11 @@ extension Topology {
 
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {
-    ProtocolConfiguration(
-      quorums: quorums, training: GradientWork(training, on: model).machineTraining, timeouts: timeouts, rule: rule,
+    let work = GradientWork(training, on: model)
+    return ProtocolConfiguration(
+      quorums: quorums, training: work.machineTraining, timeouts: timeouts, rule: rule,
       dimension: model.dimension, statistics: model.statistics, seed: seed, topologyDigest: digest,
-      usesFilters: usesFilters, canEndEarly: model.hasOwnLoop)
+      usesFilters: usesFilters, canEndEarly: model.hasOwnLoop, work: work.full)
   }
 
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.

@@ -73,7 +73,7 @@ extension Message {
     case .resumption(let word): SharedBytes(word.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .stop, .done: nil
+    case .request, .arrival, .stop, .done: nil
     }
   }
 }

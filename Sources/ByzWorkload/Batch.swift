@@ -15,10 +15,11 @@ struct BatchSampler: Sendable {
   ///   - count: the number of examples to choose from, at least 1.
   ///   - step: the step of the protocol, from 0.
   ///   - draw: 0 for the worker's own batch. Greater numbers select independent batches.
-  func indices(below count: Int, step: Int, draw: Int) -> [Int] {
+  ///   - work: has a smaller size of the batch; nil for `batchSize`.
+  func indices(below count: Int, step: Int, draw: Int, work: Work? = nil) -> [Int] {
     var generator = SeededGenerator(
       seed: seed, path: [RandomPurpose.batch, UInt64(worker), UInt64(step), UInt64(draw)])
-    return (0..<batchSize).map { _ in generator.index(below: count) }
+    return (0..<(work?.batch ?? batchSize)).map { _ in generator.index(below: count) }
   }
 }
 

@@ -72,9 +72,10 @@ struct LogisticGradientSource: GradientSource, Sendable {
   let share: LogisticExamples
   let sampler: BatchSampler
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) -> GradientSample {
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> GradientSample {
     let examples = flippingLabels ? share.flipped : share
-    return examples.gradient(at: parameters, on: sampler.indices(below: share.count, step: step, draw: draw))
+    return examples.gradient(
+      at: parameters, on: sampler.indices(below: share.count, step: step, draw: draw, work: work))
   }
 }
 

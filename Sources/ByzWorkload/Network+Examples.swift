@@ -12,10 +12,10 @@ struct NetworkGradientSource: GradientSource {
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
   private static let pool = Mutex<[Batch]>([])
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) -> GradientSample {
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> GradientSample {
     var batch = Self.pool.withLock { $0.popLast() } ?? Batch()
     defer { Self.pool.withLock { $0.append(batch) } }
-    let drawn = sampler.indices(below: share?.count ?? dataset.count, step: step, draw: draw)
+    let drawn = sampler.indices(below: share?.count ?? dataset.count, step: step, draw: draw, work: work)
     batch.fill(from: dataset, at: share.map { share in drawn.map { share[$0] } } ?? drawn)
     if flippingLabels { batch.flipLabels(among: model.classes) }
     return model.gradient(at: parameters, on: batch)

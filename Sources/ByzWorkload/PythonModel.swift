@@ -221,6 +221,8 @@ struct PythonRequest: Encodable {
   let task: Task
   var threads: Int?
   var worker, workers, batch, step, draw, localSteps: Int?
+  /// The run's batch and local steps, which are larger if the worker has reduced its work.
+  var fullBatch, fullLocalSteps: Int?
   /// The number of the program's steps in the whole run, including local steps.
   var steps: Int?
   var flipsLabels: Bool?
@@ -259,8 +261,16 @@ private final class PythonGradientSource: GradientSource {
     enum CodingKeys: String, CodingKey { case loss, examples, skippedExamples = "left_out", hasEnded = "ended" }
   }
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) throws -> GradientSample {
-    let (answer, gradient) = try compute(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels)
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
+  {
+    var (answer, gradient) = try compute(
+      at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
+    if let work, work.localSteps < run.localSteps {
+      // Extrapolates the optimiser's steps, so that the vector is as long as other workers'.
+      let trained = 0..<gradient.count - model.statistics
+      gradient = gradient.part(trained).scaled(by: Float(run.localSteps) / Float(work.localSteps))
+        .joined(with: gradient.part(trained.upperBound..<gradient.count))
+    }
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
     return GradientSample(
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
@@ -268,11 +278,13 @@ private final class PythonGradientSource: GradientSource {
   }
 
   func compute(
-    at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool
+    at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work? = nil
   ) throws -> (answer: Answer, vector: Vector) {
     let request = PythonRequest(
-      task: .gradient, threads: run.threads, worker: worker, workers: run.workers, batch: run.batch, step: step,
-      draw: draw, localSteps: run.localSteps, steps: run.steps * run.localSteps, flipsLabels: flippingLabels,
+      task: .gradient, threads: run.threads, worker: worker, workers: run.workers, batch: work?.batch ?? run.batch,
+      step: step,
+      draw: draw, localSteps: work?.localSteps ?? run.localSteps, fullBatch: run.batch, fullLocalSteps: run.localSteps,
+      steps: run.steps * run.localSteps, flipsLabels: flippingLabels,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
       partitionValue: model.partition.value)

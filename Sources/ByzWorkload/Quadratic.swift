@@ -23,11 +23,11 @@ struct QuadraticGradientSource: GradientSource, Sendable {
   let batch: Int
 
   /// Flipped labels replace the minimum by its negative.
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) -> GradientSample {
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> GradientSample {
     let minimum = flippingLabels ? minimum.scaled(by: -1) : minimum
     // Also checks that the number of parameters is that of the problem.
     let loss = Quadratic.loss(at: parameters, minimum: minimum)
-    let scale = Float(noise / Double(batch).squareRoot())
+    let scale = Float(noise / Double(work?.batch ?? batch).squareRoot())
     if scale == 0 { return GradientSample(gradient: parameters.adding(-1, times: minimum), loss: loss) }
     var generator = SeededGenerator(
       seed: seed, path: [RandomPurpose.gradientNoise, UInt64(worker), UInt64(step), UInt64(draw)])

@@ -237,8 +237,9 @@ public protocol GradientSource {
   ///   - draw: 0 for the worker's own batch of this step. Greater numbers select independent batches, with which an attacker estimates honest
   ///     gradients.
   ///   - flippingLabels: whether labels are flipped: of C classes, class y becomes C - 1 - y. Only attackers do that.
+  ///   - work: how much to compute; nil for the run's batch and local steps.
   /// - Returns: the gradient and the loss. Both can be infinite or NaN.
-  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool) throws -> GradientSample
+  func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
 
   /// After the last step, waits until a program with its own loop has ended: it may still measure and save its model.
   ///
@@ -253,7 +254,7 @@ extension GradientSource {
 
   /// The gradient at `parameters` on one mini-batch, with correct labels.
   public func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {
-    try gradient(at: parameters, step: step, draw: draw, flippingLabels: false)
+    try gradient(at: parameters, step: step, draw: draw, flippingLabels: false, work: nil)
   }
 }
 

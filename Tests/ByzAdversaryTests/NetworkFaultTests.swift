@@ -13,7 +13,7 @@ import Testing
       FaultSpecification(name: "label-flip"), on: .worker(1),
       instead: otherActions + [.send(.vector(.momentum, step: 4, Vector([1])), to: [.server(0)])])
     for (action, original) in zip(actions, otherActions) {
-      if case .computeGradient(let step, let draw, let flippingLabels, let parameters) = action {
+      if case .computeGradient(let step, let draw, let flippingLabels, _, let parameters) = action {
         #expect(flippingLabels)
         #expect("\(Action.computeGradient(step: step, draw: draw, at: parameters))" == "\(original)")
       } else {

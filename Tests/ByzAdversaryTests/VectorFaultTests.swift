@@ -44,7 +44,7 @@ import Testing
     let parameters: [String: Double] = name == "crash" ? ["step": 0] : [:]
     // `little-is-enough` requests additional gradients, which its own tests check.
     let actions = otherActions.filter {
-      guard case .computeGradient(_, draw: 0, _, _) = $0 else { return true }
+      guard case .computeGradient(_, draw: 0, _, _, _) = $0 else { return true }
       return name != "little-is-enough"
     }
     let done = play(FaultSpecification(name: name, parameters: parameters), on: .worker(1), instead: actions)

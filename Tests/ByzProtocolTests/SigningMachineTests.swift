@@ -137,7 +137,7 @@ import Testing
     for step in 1..<99 { _ = receive(step, 1, from: 4) }
     let actions =
       (0..<3).flatMap { receive(0, 5, from: $0) } + node.handle(.timer(.grace(.model, step: 0)), at: .seconds(1))
-    #expect(actions.contains { if case .computeGradient(step: 0, _, _, _) = $0 { true } else { false } })
+    #expect(actions.contains { if case .computeGradient(step: 0, _, _, _, _) = $0 { true } else { false } })
     for number: UInt64 in 300..<600 { _ = receive(0, number, from: 4) }
     for step in 1..<99 { _ = receive(step, 2, from: 4) }
     let answer = node.handle(.received(.request(.model, step: 0), from: .server(2)), at: .seconds(1))

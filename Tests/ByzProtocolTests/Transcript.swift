@@ -243,11 +243,12 @@ extension Transcript {
   static func describe(_ action: Action) -> String {
     switch action {
     case .send(let message, let receivers): "send \(describe(message)) to \(list(receivers))"
-    case .computeGradient(let step, let draw, _, let parameters):
+    case .computeGradient(let step, let draw, _, _, let parameters):
       "compute gradient \(step) draw \(draw) at \(parameters)"
     case .schedule(let timer, let milliseconds): "schedule \(describe(timer)) after \(milliseconds) ms"
     case .report(.updated(let step, let parameters, let contributors, let selected, _)):
       "reached \(step) with \(parameters), averaged \(list(selected)) of \(list(contributors))"
+    case .report(.adapted(let step, let share)): "work \(share) from \(step)"
     case .report(.skipped(let step, let parameters, let former)): "skipped from \(former) to \(step) with \(parameters)"
     case .report(.resumed(let step, let parameters)): "resumed \(step) with \(parameters)"
     case .save(let checkpoint):
@@ -286,6 +287,7 @@ extension Transcript {
       "vote saved=\(steps(word.saved)) ready=\(steps(word.ready)) \(word.isWaiting ? "waiting" : "running")"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .counts(let counts): "counts \(describe(counts))"
+    case .arrival(let arrival): "arrival \(arrival.timing)"
     case .stop: "stop"
     case .done: "done"
     }

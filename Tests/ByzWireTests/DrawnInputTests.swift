@@ -90,7 +90,7 @@ import Testing
       return steps.allSatisfy((0..<100).contains) && max(word.saved.count, word.ready.count) <= ResumeVote.maxSteps
     case .counts(let counts): return counts.isPossible(in: 100)
     // Workers have no training loops of their own.
-    case .stop: return true
+    case .stop, .arrival: return true
     case .done: return true
     }
   }

@@ -46,7 +46,7 @@ class Node:
 
     def __init__(self, program, seed=1, workers=1, batch=8, local_steps=1, path="data", state=None, partition=("equal", 0)):
         self.facts = dict(workers=workers, batch=batch, path=path, threads=1, partition=partition[0], partition_value=partition[1])
-        self.gradient_facts = dict(local_steps=local_steps, steps=40, state=state, saves_state=state is not None)
+        self.gradient_facts = dict(local_steps=local_steps, full_local_steps=local_steps, full_batch=batch, steps=40, state=state, saves_state=state is not None)
         self.memory = os.memfd_create("vectors")
         self.log = tempfile.TemporaryFile("w+")
         own, other = socket.socketpair()

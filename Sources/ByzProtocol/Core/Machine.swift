@@ -90,8 +90,8 @@ public enum Action: Sendable {
   /// Send another node's vector (`Message.forwarded`) with that node's signature.
   case forward(Message, SignedStatement, to: [NodeID])
   /// Compute the gradient at this vector on mini-batch `draw` of `step`. Draw 0 is the node's own mini-batch. Other draws and
-  /// `flippingLabels` are for adversaries.
-  case computeGradient(step: Int, draw: Int, flippingLabels: Bool = false, at: Vector)
+  /// `flippingLabels` are for adversaries. `work` is nil for the run's full work.
+  case computeGradient(step: Int, draw: Int, flippingLabels: Bool = false, work: Work? = nil, at: Vector)
   /// Return the event `timer` after this many milliseconds.
   case schedule(Timer, afterMilliseconds: Int)
   /// Record a report for metrics and progress.
@@ -150,6 +150,8 @@ public enum Report: Sendable {
   /// holds each model's distance from the median, relative to the median's norm.
   case estimated(
     step: Int, loss: Double, contributors: [NodeID], source: ModelSource = .median, distances: [Double] = [])
+  /// From `step` on, a worker does this share of the full work.
+  case adapted(step: Int, share: Double)
   /// A worker's loss, gradient or momentum was not finite. It sent earlier values instead.
   case nonFinite(step: Int)
   /// A worker rejected the model that it pulled from `server`, or did not receive one.

@@ -17,7 +17,7 @@ extension Message {
   /// message that is still needed.
   public func place(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorPlaces(retaining: retainedSteps)
-    let others = vectors + VectorKind.allCases.count + 8
+    let others = vectors + VectorKind.allCases.count + 9
     switch self {
     case .vector(let kind, let step, _): return kind.place(ofStep: step, retaining: retainedSteps)
     case .request(let kind, _): return vectors + Int(kind.rawValue - 1)
@@ -29,6 +29,7 @@ extension Message {
     case .statements(.news, _): return vectors + VectorKind.allCases.count + 5
     case .counts: return vectors + VectorKind.allCases.count + 6
     case .stop: return vectors + VectorKind.allCases.count + 7
+    case .arrival: return vectors + VectorKind.allCases.count + 8
     // Each accused node or author has its own places, so that these messages do not replace each other.
     case .statements(.proof, let statements):
       let accused = statements.first?.statement.author ?? .server(0)

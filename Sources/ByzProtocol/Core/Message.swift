@@ -59,6 +59,8 @@ public enum Message: Hashable, Sendable {
   case statements(StatementTopic, [SignedStatement])
   /// How many of the receiver's momentums arrived in time at the sender, a server, and were used.
   case counts(MomentumCounts)
+  /// When the receiver's last momentum arrived at the sender, a server. Sent in every step where workers adapt their work.
+  case arrival(Arrival)
   /// The run can end before its last step, if workers have training loops of their own: the sender is a worker whose loop has ended, or a
   /// server that knows of enough such workers (`EarlyEnd`).
   case stop
@@ -69,7 +71,7 @@ public enum Message: Hashable, Sendable {
   package var step: Int? {
     switch self {
     case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _): step
-    case .resumption, .statements, .counts, .stop, .done: nil
+    case .resumption, .statements, .counts, .arrival, .stop, .done: nil
     }
   }
 
@@ -77,7 +79,7 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _): vector
-    case .request, .digest, .resumption, .statements, .counts, .stop, .done: nil
+    case .request, .digest, .resumption, .statements, .counts, .arrival, .stop, .done: nil
     }
   }
 
@@ -85,7 +87,7 @@ public enum Message: Hashable, Sendable {
   public var subject: Statement.Subject? {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _): .vector(kind, step: step)
-    case .request, .digest, .resumption, .statements, .counts, .stop, .done: nil
+    case .request, .digest, .resumption, .statements, .counts, .arrival, .stop, .done: nil
     }
   }
 
@@ -100,7 +102,7 @@ public enum Message: Hashable, Sendable {
     case .vector(let kind, _, _): [kind.sender]
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
-    case .digest, .resumption, .counts: [.server]
+    case .digest, .resumption, .counts, .arrival: [.server]
     case .statements, .stop, .done: Role.allCases
     }
   }
@@ -112,7 +114,7 @@ public enum Message: Hashable, Sendable {
     case .forwarded: [.server]
     case .request(.model, _): Role.allCases
     case .request(let kind, _): [kind.sender]
-    case .digest, .counts: [.worker]
+    case .digest, .counts, .arrival: [.worker]
     case .resumption, .stop: [.server]
     case .statements, .done: Role.allCases
     }

@@ -34,7 +34,7 @@ public struct MomentumCounts: Hashable, Codable, Sendable {
   public var inTime: Int { early + grace }
 
   /// 25 days, more than any step takes.
-  private static let longestMicroseconds = 1 << 41
+  static let longestMicroseconds = 1 << 41
 
   /// Whether an honest server can have these counts in a run of `steps` steps.
   public func isPossible(in steps: Int) -> Bool {
@@ -95,6 +95,9 @@ struct MomentumLedger {
 
   private var accounts: [Account]
   private var allowed = RecentTimes()
+  private var quorumTimes = RecentTimes()
+  /// When the last momentum of the current step's quorum arrived.
+  private var completed = Duration.zero
   private var steps = 0
   /// The latest consecutive steps that the server aggregated.
   private var aggregated = 0..<0
@@ -103,7 +106,7 @@ struct MomentumLedger {
   init(workers: Int) { accounts = Array(repeating: Account(), count: workers) }
 
   mutating func begin(_ step: Int, at time: Duration) {
-    began = time
+    (began, completed) = (time, time)
     if step != aggregated.upperBound { aggregated = step..<step }
     for worker in accounts.indices { accounts[worker].isInGrace = false }
   }
@@ -119,13 +122,15 @@ struct MomentumLedger {
     if let model = accounts[index].models.firstIndex(where: { $0.step == step }) {
       accounts[index].needed.record(time - accounts[index].models.remove(at: model).sentAt)
     }
-    if isQuorumComplete { accounts[index].isInGrace = true }
+    if isQuorumComplete { accounts[index].isInGrace = true } else if step == aggregated.upperBound { completed = time }
     guard aggregated ~= step, step > accounts[index].counted else { return }
     accounts[index].counted = step
     accounts[index].counts.late += 1
   }
 
   mutating func aggregate(_ step: Int, _ contributors: [NodeID], selected: [NodeID], at time: Duration) {
+    // In the first step, processes start one after the other.
+    if steps > 0 { quorumTimes.record(completed - began) }
     steps += 1
     aggregated = aggregated.lowerBound..<step + 1
     allowed.record(time - began)
@@ -138,6 +143,16 @@ struct MomentumLedger {
       }
     }
     for worker in Set(selected) { accounts[worker.index].counts.used += 1 }
+  }
+
+  /// How long a quorum usually takes; zero if unknown.
+  var quorumTime: Duration { quorumTimes.median ?? .zero }
+
+  /// When the momentum of `worker` arrived in the step that was aggregated last. Valid until the next event.
+  func arrival(of worker: NodeID) -> Arrival {
+    let account = accounts[worker.index]
+    let timing: Arrival.Timing = account.counted != aggregated.last ? .late : account.isInGrace ? .grace : .early
+    return Arrival(timing, quorumMicroseconds: quorumTime.wholeMicroseconds)
   }
 
   /// Nil before the first aggregation.

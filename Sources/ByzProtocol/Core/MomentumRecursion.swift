@@ -14,7 +14,11 @@ struct MomentumRecursion: Sendable {
   }
 
   /// Returns the vector to use for the gradient `scale` * (`gradient` + `decay` * `parameters`).
-  mutating func update(gradient: Vector, scale: Float = 1, decay: Float = 0, parameters: Vector? = nil) -> Vector {
+  ///
+  /// - Parameter weight: how much the gradient counts, compared with a usual one; at most 1 / (1 - beta).
+  mutating func update(
+    gradient: Vector, scale: Float = 1, decay: Float = 0, parameters: Vector? = nil, weight: Double = 1
+  ) -> Vector {
     func sum(_ kept: Float, _ state: Vector?, adding added: Float) -> Vector {
       for vector in [parameters, state].compactMap(\.self) {
         precondition(vector.count == gradient.count, "\(gradient.count) elements do not fit to \(vector.count)")
@@ -37,9 +41,10 @@ struct MomentumRecursion: Sendable {
       state = gradient
       return gradient
     }
-    let beta = Float(momentum.coefficient)
-    let next = sum(beta, state, adding: momentum.form == .dampened ? Float(1 - momentum.coefficient) : 1)
+    let beta = Float(momentum.coefficient + (1 - weight) * (1 - momentum.coefficient))
+    let next = sum(
+      beta, state, adding: Float(momentum.form == .dampened ? weight * (1 - momentum.coefficient) : weight))
     state = next
-    return momentum.form == .nesterov ? sum(beta, next, adding: 1) : next
+    return momentum.form == .nesterov ? sum(beta, next, adding: Float(weight)) : next
   }
 }

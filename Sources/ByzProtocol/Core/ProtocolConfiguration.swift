@@ -23,6 +23,8 @@ public struct ProtocolConfiguration: Sendable {
   /// Whether workers have training loops of their own. The run then ends when most of these have ended (`EarlyEnd`), and workers only take the
   /// model in the last step.
   public package(set) var canEndEarly: Bool
+  /// The full work of a step.
+  public let work: Work
   /// How many *other* servers' models of one step a server needs in order to adopt their median (`Quorums.adoptionQuorum`).
   package var adoptionQuorum: Int
   /// How many steps a server may be behind before it adopts the others' models.
@@ -33,7 +35,7 @@ public struct ProtocolConfiguration: Sendable {
   public init(
     quorums: Quorums, training: TrainingParameters, timeouts: Timeouts, rule: any AggregationRule, dimension: Int,
     statistics: Int = 0, seed: UInt64 = 0, topologyDigest: [UInt8] = [], usesFilters: Bool = true,
-    canEndEarly: Bool = false
+    canEndEarly: Bool = false, work: Work? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -51,6 +53,7 @@ public struct ProtocolConfiguration: Sendable {
     self.topologyDigest = topologyDigest
     self.usesFilters = usesFilters
     self.canEndEarly = canEndEarly
+    self.work = work ?? Work(batch: training.batch, localSteps: training.localSteps)
     adoptionQuorum = quorums.adoptionQuorum
   }
 
@@ -68,6 +71,13 @@ public struct ProtocolConfiguration: Sendable {
   public func graceMilliseconds(at step: Int) -> Int {
     if step == 0 { return startGraceMilliseconds }
     return max(timeouts.graceMilliseconds, training.mode.isSynchronous ? timeouts.delay.milliseconds : 0)
+  }
+
+  /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead.
+  public var adaptsWork: Bool { !training.mode.isSynchronous && timeouts.adaptAboveMilliseconds > 0 }
+
+  func adaptsWork(taking time: Duration) -> Bool {
+    adaptsWork && time >= .milliseconds(timeouts.adaptAboveMilliseconds)
   }
 
   /// Whether servers gather (take the median of their models) after the update of `step`: T divides t + 1, and there are several servers. A run

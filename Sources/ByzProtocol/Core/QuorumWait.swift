@@ -30,9 +30,9 @@ struct QuorumWait {
   /// Whether a worker waits for all servers after it pulled in vain. It then suspects servers by its own pulls.
   let followsPull: Bool
 
-  /// 1 / `divisor` of the time since `start`, but at most `limit` milliseconds.
+  /// `fraction` of the time since `start`, but at most `limit` milliseconds.
   struct Share {
-    let divisor: Int
+    let fraction: Double
     let start: Duration
     /// The longest time since `start` that counts.
     let longestTime: Duration?
@@ -40,7 +40,7 @@ struct QuorumWait {
 
     func milliseconds(at time: Duration) -> Int {
       let taken = min(time - start, longestTime ?? time)
-      return min(limit, max(1, Int((taken / .milliseconds(divisor)).rounded())))
+      return min(limit, max(1, Int((taken / .milliseconds(1) * fraction).rounded())))
     }
   }
 
@@ -83,7 +83,7 @@ struct QuorumWait {
 
 /// Decides how long the grace periods of a node are.
 ///
-/// A grace period is a fraction of the time that the step has taken until the quorum was complete: a quarter for momentums, an eighth for
+/// A grace period is a fraction of the time that the step has taken until the quorum was complete: `graceShare` for momentums, an eighth for
 /// models, and at most what the topology says. Peers that always send at the last moment therefore slow a run by a fixed share, on fast and
 /// slow links alike.
 ///
@@ -152,11 +152,12 @@ struct WaitPolicy {
     // waits from growing.
     //
     // After an outage of all links, nodes do not wait longer than usual.
-    let divisor =
+    let fraction =
       delay == nil
-      ? (kind == .momentum ? 4 : 8) : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 4 : 2
+      ? (kind == .momentum ? configuration.timeouts.graceShare : 0.125)
+      : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 0.25 : 0.5
     let share = QuorumWait.Share(
-      divisor: divisor, start: began,
+      fraction: fraction, start: began,
       longestTime: stepTimes.median.map { $0 * 2 },
       limit: configuration.timeouts.graceMilliseconds)
     return QuorumWait(

@@ -219,8 +219,8 @@ public struct ServerMachine: Machine {
     case .request(_, let step):
       return sender.role == .server
         ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step, exactly: true)
-    case .digest, .counts, .forwarded, .statements:
-      // `rejection` drops digests and counts, which only workers get. `SigningMachine` handles forwarded vectors and statements.
+    case .digest, .counts, .arrival, .forwarded, .statements:
+      // `rejection` drops digests, counts and arrivals, which only workers get. `SigningMachine` handles forwarded vectors and statements.
       return []
     case .resumption(let word):
       return receive(word, from: sender)
@@ -363,7 +363,13 @@ extension ServerMachine {
       phase = .ended
       return [.diverge(step: step)]
     }
-    return configuration.gathers(after: step) ? gather(updated) : [report(updated)] + move(to: step + 1, with: updated)
+    return sendArrivals()
+      + (configuration.gathers(after: step) ? gather(updated) : [report(updated)] + move(to: step + 1, with: updated))
+  }
+
+  private func sendArrivals() -> [Action] {
+    guard configuration.adaptsWork(taking: ledger.quorumTime) else { return [] }
+    return workers.map { .send(.arrival(ledger.arrival(of: $0)), to: [$0]) }
   }
 
   mutating func report(_ result: Vector, gatheredFrom servers: [NodeID] = []) -> Action {

@@ -74,6 +74,7 @@ extension Message {
     case .resumption: "resumption"
     case .statements: "statements"
     case .counts: "counts"
+    case .arrival: "arrival"
     case .stop: "stop"
     case .done: "done"
     }

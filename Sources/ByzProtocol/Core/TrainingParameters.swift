@@ -238,6 +238,10 @@ extension FieldDeclaration<TrainingParameters> {
 public struct Timeouts: Hashable, Sendable {
   /// The longest time that a node with a quorum waits for the other vectors.
   public var graceMilliseconds: Int
+  /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was complete.
+  public var graceShare = 0.25
+  /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
+  public var adaptAboveMilliseconds = 50
   /// `graceMilliseconds` at step 0, where processes start one after the other.
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses.
@@ -281,8 +285,16 @@ extension Timeouts {
   package static let fields: [FieldDeclaration<Self>] = [
     .integer(
       "grace_ms", \.graceMilliseconds, in: 0...longestWait,
-      "The longest time that a node with a quorum waits for the other vectors. After step 0, it waits for a "
-        + "quarter of the time that the step has taken if these are momentums, and for an eighth if they are models."),
+      "The longest time that a node with a quorum waits for the other vectors. After step 0, it waits for `grace_share` "
+        + "of the time that the step has taken if these are momentums, and for an eighth if they are models."),
+    .number(
+      "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
+      "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was "
+        + "complete. A larger share admits slower workers, and lets Byzantine ones prolong each step by as much."),
+    .integer(
+      "adapt_above_ms", \.adaptAboveMilliseconds, in: 0...longestWait,
+      "In an asynchronous run, [late workers compute less](slow-sites.md) if their work and the steps take at least this "
+        + "long; 0 for never."),
     .integer(
       "start_grace_ms", \.startGraceMilliseconds, in: 0...longestWait,
       "`grace_ms` at step 0, where processes start one after the other."),

@@ -41,6 +41,8 @@ public struct WorkerMachine: Machine {
   var models: QuorumCollector
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
+  private var workPolicy: WorkPolicy
+  private var reportedShare = 1.0
   /// Judges servers by this worker's pulls. Other workers pull from them in other steps.
   var pullFailureDetector: FailureDetector
   /// The servers whose model was missing when the worker last waited for it.
@@ -72,13 +74,17 @@ public struct WorkerMachine: Machine {
   ///   - index: its number among the workers, from 0.
   ///   - configuration: the run.
   ///   - checkpoints: the saved checkpoints of a restarted worker.
-  public init(_ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = []) {
+  ///   - workShare: the largest share of the full work that it does, above 0 and at most 1.
+  public init(
+    _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [], workShare: Double = 1
+  ) {
     id = .worker(index)
     saved = checkpoints
     self.configuration = configuration
     servers = configuration.quorums.serverIDs
     models = QuorumCollector(by: servers, wanting: 0, in: configuration.training.mode)
     waitPolicy = WaitPolicy(configuration)
+    workPolicy = WorkPolicy(configuration, limit: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
     pullFailureDetector = models.failureDetector
     estimator = MomentumEstimator(configuration.training, statistics: configuration.statistics)
@@ -199,6 +205,9 @@ public struct WorkerMachine: Machine {
     case .counts(let received):
       counts[sender] = received
       return reportCounts()
+    case .arrival(let arrival):
+      workPolicy.note(arrival, from: sender)
+      return []
     case .resumption, .forwarded, .statements, .stop:
       // `rejection` drops votes, stops and forwarded vectors, which only servers get. `SigningMachine` handles statements.
       return []
@@ -293,7 +302,16 @@ extension WorkerMachine {
 
   mutating func compute(_ candidate: Candidate) -> [Action] {
     phase = .computing(candidate)
-    return [.computeGradient(step: candidate.step, draw: 0, at: candidate.parameters)]
+    workPolicy.beginStep(at: now)
+    let share = workPolicy.currentShare
+    defer { reportedShare = share }
+    return (share == reportedShare ? [] : [.report(.adapted(step: candidate.step, share: share))])
+      + [requestGradient(of: candidate.step, at: candidate.parameters)]
+  }
+
+  func requestGradient(of step: Int, at parameters: Vector) -> Action {
+    .computeGradient(
+      step: step, draw: 0, work: workPolicy.work == configuration.work ? nil : workPolicy.work, at: parameters)
   }
 
   /// Without a quorum of the wanted step, moves to a newer step if the servers have left this one.
@@ -357,7 +375,10 @@ extension WorkerMachine {
       estimator = MomentumEstimator(
         configuration.training, statistics: configuration.statistics, after: checkpoint.momentum)
       saved = []
+    } else if nextStep == 0 {
+      estimator.join(at: step)
     }
+    workPolicy.endStep(at: now)
     let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
     divergence.record(isFinite: isFinite)
     if divergence.hasDiverged {
@@ -389,7 +410,8 @@ extension WorkerMachine {
   private mutating func momentum(of gradient: Vector, at parameters: Vector) -> (vector: Vector, isFinite: Bool) {
     let former = estimator
     let encoding = configuration.encoding
-    let momentum = encoding.rounded(estimator.update(gradient: gradient, at: parameters))
+    let momentum = encoding.rounded(
+      estimator.update(gradient: gradient, at: parameters, share: workPolicy.currentShare))
     if momentum.isFinite { return (momentum, true) }
     let trained = 0..<momentum.count - configuration.statistics
     var own = momentum.part(trained)

@@ -147,7 +147,7 @@ extension WorkerMachine {
     }
     if gradient.isFinite, let parameters = filters.parametersToCompare(at: candidate.step) {
       phase = .comparing(candidate, gradient: gradient, loss: loss)
-      return [.computeGradient(step: candidate.step, draw: 0, at: parameters)]
+      return [requestGradient(of: candidate.step, at: parameters)]
     }
     guard let reason = filters.rejection(ofGradient: gradient, at: candidate.step) else {
       return finish(candidate, gradient: gradient, loss: loss)

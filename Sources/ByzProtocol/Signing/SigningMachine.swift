@@ -226,7 +226,7 @@ extension Action {
   fileprivate var reachedStep: Int? {
     switch self {
     case .send(.vector(let kind, let step, _), _) where kind != .checkpoint: step
-    case .computeGradient(let step, _, _, _), .report(.adopted(let step, _, _)), .report(.resumed(let step, _)): step
+    case .computeGradient(let step, _, _, _, _), .report(.adopted(let step, _, _)), .report(.resumed(let step, _)): step
     default: nil
     }
   }

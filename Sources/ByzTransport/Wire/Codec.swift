@@ -79,6 +79,7 @@ extension Codec {
     case .resumption: header(.resumption)
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
+    case .arrival(let arrival): header(.arrival, elements: Int(arrival.bits))
     case .stop: header(.stop)
     case .done: header(.done)
     }
@@ -230,6 +231,11 @@ extension Codec {
       guard let payload, payload.count == MomentumCounts.length else { throw .payloadLength(payload?.count ?? 0) }
       guard let counts = MomentumCounts(payload, steps: configuration.training.steps) else { throw .counts }
       return .counts(counts)
+    case .arrival:
+      guard fields.step == 0 else { throw .step(fields.step) }
+      guard let arrival = Arrival(bits: fields.elements) else { throw .dimension(fields.elements) }
+      if let payload { throw .payloadLength(payload.count) }
+      return .arrival(arrival)
     case .stop:
       try requireNothing(in: fields, payload)
       return .stop

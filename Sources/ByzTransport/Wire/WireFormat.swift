@@ -19,7 +19,7 @@ import ByzProtocol
 /// |      8 |     4 | index of the sender in its role                            |
 /// |     12 |     4 | number, see `InFlight`                                     |
 /// |     16 |     8 | step                                                       |
-/// |     24 |     8 | elements of the vector, or topic of statements             |
+/// |     24 |     8 | elements of the vector, topic of statements, or `Arrival`  |
 /// |     32 |    32 | SHA-256 digest of the sender's topology                    |
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
@@ -58,6 +58,7 @@ public enum WireFormat {
     /// The payload is `MomentumCounts`.
     case counts = 35
     case stop = 36
+    case arrival = 37
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
@@ -65,7 +66,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .digest, .resumption, .statements, .counts, .stop, .done, .hello, .refusal: false
+      case .digest, .resumption, .statements, .counts, .arrival, .stop, .done, .hello, .refusal: false
       }
     }
   }

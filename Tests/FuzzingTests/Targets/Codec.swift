@@ -49,7 +49,7 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .stop, .done: try demand(frames.count == 1, "\(message) has a payload")
+      case .request, .arrival, .stop, .done: try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
@@ -91,7 +91,7 @@ private enum Run {
       case .resumption(let word): return [[8] + header + word.bytes]
       case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .stop, .done: return [[0] + header]
+      case .request, .arrival, .stop, .done: return [[0] + header]
       }
     }
     var counts = MomentumCounts()

@@ -105,6 +105,7 @@ class Task:
     batch        the number of examples; for an evaluation, how many training needs memory for
     step, draw   together with the seed and the worker, they determine the examples and all other random numbers
     local_steps  the number of steps to take; above 1 only for programs with their own optimiser
+    full_batch, full_local_steps   the run's values; `batch` and `local_steps` are smaller if a slow worker has reduced its work
     steps        the number of these steps in the whole run
     flips_labels whether an attack wants flipped labels: of C classes, class y becomes C - 1 - y
     state        the path of a file for what a restarted worker needs, such as an optimiser's state; None if the run cannot be resumed
@@ -127,7 +128,8 @@ class Task:
             self.batch, self.step, self.draw = request["batch"], request["step"], request["draw"]
             self.flips_labels = request["flips_labels"]
             self.local_steps, self.steps = request["local_steps"], request["steps"]
-            self.is_last = (self.step + 1) * self.local_steps >= self.steps
+            self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
+            self.is_last = (self.step + 1) * self.full_local_steps >= self.steps
             self.state, self.saves_state = request.get("state"), request.get("saves_state", False)
             self.begin(0)
         else:
@@ -135,7 +137,7 @@ class Task:
 
     def begin(self, local_step):
         """Seeds `random` for a local step."""
-        step = self.step * self.local_steps + local_step
+        step = self.step * self.full_local_steps + local_step
         # The shares use 0 in place of 1.
         self.random = np.random.default_rng([self._bridge.seed, 1, self.worker.index, step, self.draw])
 

@@ -43,10 +43,14 @@ class Optimizer:
             if not is_finite(loss, self.parameters):
                 return loss
             take_step(self.optimizer, differentiate)
+        self.advance(number)
+        return float(loss)
+
+    def advance(self, number):
+        """Moves the scheduler past step `number`, which a slow worker may have omitted."""
         # After a restart, a worker may repeat a step that its state already includes. Some schedulers fail after their last step.
         if self.schedule and (self.first_count is None or self.count() - self.first_count <= number):
             self.schedule.step()
-        return float(loss)
 
     def count(self):
         """The scheduler's own count of its steps; None if it has none. A ChainedScheduler leaves counting to its parts."""

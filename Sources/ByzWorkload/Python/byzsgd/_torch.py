@@ -76,6 +76,8 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate):
             for local_step in range(task.local_steps):
                 batch = Batch(network, own, task, local_step, make_network)
                 losses.append(optimizers[key].step(batch.differentiate, batch.number) if optimizer else batch.differentiate())
+            for omitted in range(task.local_steps, task.full_local_steps):
+                optimizers[key].advance(task.step * task.full_local_steps + omitted)
             # The optimiser has skipped steps with another loss.
             losses = [loss for loss in losses if math.isfinite(loss)]
             network.write(task.result, moved_from=task.vector if optimizer else None)
@@ -104,11 +106,14 @@ class Batch:
 
     def __init__(self, network, examples, task, local_step, make):
         self.network, self.examples, self.task, self.make = network, examples, task, make
-        self.number = task.step * task.local_steps + local_step
+        self.number = task.step * task.full_local_steps + local_step
         rows = examples.order([task.worker.seed, 2, task.worker.index, task.draw], self.number)
         if local_step:
             task.begin(local_step)
         self.seed = int(task.random.integers(2**63))
+        if rows is not None and task.batch < task.full_batch:
+            # A random part, since a DataLoader may have the same order in every epoch.
+            rows = task.random.permutation(rows)[:max(2, len(rows) * task.batch // task.full_batch)]
         self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
         seed_all(self.seed)
 
