@@ -104,11 +104,14 @@ public struct Schedule: Hashable, Sendable {
     public let at: Double
     public let after: Double
     public let isOrderly: Bool
+    /// The nodes that restart as new members, without checkpoints.
+    public var joining: Set<NodeID>
 
-    public init(at: Double, after: Double, isOrderly: Bool = false) {
+    public init(at: Double, after: Double, isOrderly: Bool = false, joining: Set<NodeID> = []) {
       self.at = at
       self.after = after
       self.isOrderly = isOrderly
+      self.joining = joining
     }
   }
 

@@ -22,11 +22,13 @@ struct LocalSteps: GradientSource {
     let rate = Float(training.localRate(at: step))
     let trained = 0..<parameters.count - statistics
     var (position, sum, statistic, loss, skippedExamples) = (parameters, nil as Vector?, nil as Vector?, 0.0, 0)
+    var validation: Evaluation?
     for local in 0..<count {
       // Reduced work omits the first gradients of a step, because programs save their state with the last one.
       let sample = try source.gradient(
         at: position, step: (step + 1) * training.localSteps - count + local, draw: draw,
         flippingLabels: flippingLabels, work: work.map { Work(batch: $0.batch) })
+      validation = validation ?? sample.validation
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)
@@ -34,7 +36,8 @@ struct LocalSteps: GradientSource {
       guard gradient.isFinite else {
         loss = .nan
         if local == count - 1, sum == nil {
-          return GradientSample(gradient: gradient, loss: loss, skippedExamples: skippedExamples)
+          return GradientSample(
+            gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
         }
         continue
       }
@@ -46,7 +49,8 @@ struct LocalSteps: GradientSource {
     }
     let mean = sum ?? parameters
     return GradientSample(
-      gradient: statistics > 0 ? statistic.map(mean.joined) ?? mean : mean, loss: loss, skippedExamples: skippedExamples
+      gradient: statistics > 0 ? statistic.map(mean.joined) ?? mean : mean, loss: loss,
+      skippedExamples: skippedExamples, validation: validation
     )
   }
 }

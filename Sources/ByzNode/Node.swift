@@ -221,7 +221,8 @@ extension Node {
   /// versions of a library can draw different numbers from it.
   private func compareStart(with model: Vector, of server: NodeID) {
     // Later, a worker's own script may have ended, and would start again.
-    guard record.step == 0, !topology.model.sources.isEmpty, model.count == topology.model.dimension,
+    guard record.step == 0, topology.initialModel == nil, !topology.model.sources.isEmpty,
+      model.count == topology.model.dimension,
       compared.insert(server).inserted
     else { return }
     gradients?.perform { [topology, logger] _ in
@@ -261,6 +262,8 @@ extension Node {
       // A run that ends early skips to its last step.
       logger.info("step \(min(step, record.step)): \(evaluation)")
       evaluations?.startNext()
+    case .validated(let step, let result):
+      record.note(validation: result, step: step)
     case .stopped:
       guard ending == nil, !hasLoopEnded else { return }
       hasLoopEnded = true
@@ -361,6 +364,7 @@ extension Node {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
         if sample.skippedExamples > 0 { mailbox.post(.unusableExamples(sample.skippedExamples)) }
+        if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.isLast, draw == 0 { mailbox.post(.stopped) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss))
       } catch {

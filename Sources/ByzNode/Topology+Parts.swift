@@ -1,5 +1,6 @@
 import ByzAdversary
 import ByzProtocol
+import ByzRecord
 import ByzTopology
 import ByzWorkload
 
@@ -21,7 +22,7 @@ extension Topology {
     case .worker:
       honest = WorkerMachine(id.index, configuration, resuming: checkpoints ?? [], workShare: nodes[id]?.workShare ?? 1)
     case .server:
-      let start = try model.initialParameters(seed: seed)
+      let start = try initialParameters()
       honest = ServerMachine(id.index, configuration, model: start, resuming: checkpoints)
     }
     if let signing { honest = SigningMachine(honest, configuration, signing) }

@@ -89,6 +89,8 @@ enum NodeEvent: Sendable {
   /// The worker's program has ended after the last step.
   case programEnded
   case evaluated(step: Int, Evaluation)
+  /// A worker has measured the model of `step` on its own data.
+  case validated(step: Int, Evaluation)
   case failed(String)
   /// The worker's program runs, or its examples are loaded.
   case ready

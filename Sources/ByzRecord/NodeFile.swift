@@ -23,6 +23,10 @@ package struct NodeFile: Sendable {
   package static let log = NodeFile(name: "log.txt", grows: true) { topology in
     topology.training.steps / topology.training.evaluateEvery * 4096 + 64 << 20
   }
+  /// A worker's measurements on its own data, as lines of `MetricsLine`. They are in no other file, so that a site can withhold them.
+  package static let validation = NodeFile(name: "validation.jsonl", grows: true) { topology in
+    topology.training.steps / topology.training.evaluateEvery * 8192 + 1 << 20
+  }
   /// The node's state at a step, with a server's model.
   package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", most: Checkpoint.maxCount) { topology in
     3 * (4 * topology.model.dimension + 512 * topology.model.tensors.count) + 1 << 16
@@ -37,7 +41,7 @@ package struct NodeFile: Sendable {
   package static let lock = NodeFile(name: "lock") { _ in 0 }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
-  package static let all = [metrics, log, checkpoint, programState, evidence, summary, lock, ending]
+  package static let all = [metrics, log, validation, checkpoint, programState, evidence, summary, lock, ending]
 }
 
 extension NodeFile {

@@ -11,6 +11,7 @@ package final class NodeRecord {
   private let topology: Topology
   private let directory: RunDirectory
   private let metrics: MetricsLog
+  private var validations: MetricsLog?
   private let clock: NodeClock
   private let logger: Logger?
   /// The summary without the values that are computed at the end.
@@ -179,6 +180,17 @@ package final class NodeRecord {
     let step = topology.canEndEarly ? min(step, known.step) : step
     known.take(result, step: step)
     metrics.write(.evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics))
+  }
+
+  /// Records how good the model of `step` is on a worker's own data.
+  package func note(validation result: Evaluation, step: Int) {
+    let step = topology.canEndEarly ? min(step, known.step) : step
+    do {
+      validations = try validations ?? MetricsLog(path: directory.validation(of: id), clock: clock, logger: logger)
+      validations?.write(.evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics))
+    } catch {
+      logger?.warning("\(error); the validation of step \(step) is not recorded")
+    }
   }
 
   private func measure(_ processor: () -> ProcessorTime, isLast: Bool) {

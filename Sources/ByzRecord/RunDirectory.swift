@@ -10,7 +10,7 @@ import Foundation
 public struct RunDirectory: Sendable {
   public let path: String
   /// The directory that the user named: this one, or one above it. No links below it are followed.
-  private let root: String
+  let root: String
 
   public init(path: String) { self.init(path: path, beneath: path) }
 
@@ -23,6 +23,7 @@ public struct RunDirectory: Sendable {
   public func summary(of node: NodeID) -> String { path(of: .summary, node) }
   public func metrics(of node: NodeID) -> String { path(of: .metrics, node) }
   public func log(of node: NodeID) -> String { path(of: .log, node) }
+  package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func ending(of node: NodeID) -> String { path(of: .ending, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
@@ -85,7 +86,11 @@ public struct RunDirectory: Sendable {
   /// Links to the directory of the nodes' secret keys, where `node` looks for it.
   package func link(toKeysIn folder: String) {
     let link = "\(path)/keys"
-    if folder != link { symlink(folder, link) }
+    guard URL(filePath: folder).resolvingSymlinksInPath().path != URL(filePath: link).resolvingSymlinksInPath().path
+    else { return }
+    // A resumed run may have other keys. This removes a link, but not a directory.
+    unlink(link)
+    symlink(folder, link)
   }
 
   /// Deletes the files that say how the run ended, since it is resumed.

@@ -31,6 +31,8 @@ public struct RunSummary: Codable, Sendable {
     public var rejected: [String: [String: NodeSummary.Rejections]]?
     /// Its mean share of the full work of a step; nil if it always did all.
     public var work: Double?
+    /// Its last measurement of the common model on its own data.
+    public var validation: Validation?
   }
 
   public struct Memory: Codable, Sendable {
@@ -266,7 +268,8 @@ struct SummaryBuilder {
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite, unusableExamples: summary?.unusableExamples,
       pulled: summary?.pulled,
-      rejected: summary?.rejected, work: summary?.work)
+      rejected: summary?.rejected, work: summary?.work,
+      validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)
   }
 
   /// Warnings about honest workers whose momentums were rarely used. Lost workers are reported elsewhere.

@@ -94,7 +94,7 @@ public struct Report {
     }
     parts.append(Part(id: "figures", content: "<div class=\"figures\">\(figures)</div>"))
     if runs.count == 1, let summary = runs[0].summary {
-      parts.append(Part(id: "summary", content: nodeTable(summary)))
+      parts.append(Part(id: "summary", content: "\(siteTable(summary))\(nodeTable(summary))"))
     }
     if sweep != nil { parts.append(Part(id: "runs", content: comparison)) }
     return parts
@@ -112,6 +112,17 @@ public struct Report {
       "<p>\(reason)</p>"
     }
     return "<h1>\(run.topology.name)</h1><p><strong>\(summary.headline)</strong></p>\(reasons)"
+  }
+
+  private func siteTable(_ summary: RunSummary) -> Markup {
+    let rows = summary.validationRows.map { row -> Markup in
+      "<tr><th scope=\"row\">\(row.worker)</th><td>\(row.site)</td><td>\(row.step)</td><td>\(row.figures)</td></tr>\n"
+    }
+    if rows.isEmpty { return "" }
+    return """
+      <h2>The common model on each site's own data</h2><p>Sites report these figures themselves.</p><div class="wide"><table><thead>\
+      <tr><th>worker</th><th>site</th><th>step</th><th>result</th></tr></thead><tbody>\(rows)</tbody></table></div>
+      """
   }
 
   private func nodeTable(_ summary: RunSummary) -> Markup {

@@ -12,7 +12,7 @@ extension RunSummary {
 
   package func text(directory: RunDirectory) -> String {
     var lines = [headline] + reasons.map { "  \($0)" } + [""]
-    lines += (servers + workers).map(row) + [""]
+    lines += (servers + workers).map(row) + [""] + validationLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
     lines += workers.compactMap(\.nonfiniteText) + workers.compactMap(\.unusableExamplesText)
@@ -44,17 +44,30 @@ extension RunSummary {
   }
 
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`.
-  public var figures: [String] {
-    let own = (metrics ?? [:]).sorted { $0.key < $1.key }.map {
-      "\($0.key.harmless) \(String(format: "%.4g", $0.value))"
+  public var figures: [String] { texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:]) }
+
+  /// A row for each worker that has shared how good the common model is on its own data.
+  var validationRows: [(worker: String, site: String, step: Int, figures: String)] {
+    workers.compactMap { worker in
+      worker.validation.map {
+        (
+          worker.id, $0.site ?? "", $0.step,
+          texts(accuracy: $0.accuracy, loss: $0.loss, metrics: $0.metrics).joined(separator: ", ")
+        )
+      }
     }
-    return texts(accuracy: accuracy, loss: loss) + own
+  }
+
+  private var validationLines: [String] {
+    let rows = validationRows.map {
+      "  \(column($0.worker))\(column("step \($0.step)"))\($0.site.isEmpty ? "" : column($0.site))\($0.figures)"
+    }
+    return rows.isEmpty ? [] : ["the common model on each site's own data:"] + rows + [""]
   }
 
   /// For example `worker-5    step 500    Byzantine (reversed): selected in 0 % of the steps, arrived in time in 98 %`.
   private func row(_ node: Node) -> String {
-    let name = node.id.padding(toLength: 12, withPad: " ", startingAt: 0)
-    let steps = "step \(node.step)".padding(toLength: 12, withPad: " ", startingAt: 0)
+    let (name, steps) = (column(node.id), column("step \(node.step)"))
     let again = node.restarts == 1 ? "restarted once" : "restarted \(node.restarts) times"
     let state = (lost.contains(node.id) ? ["lost"] : node.figures) + (node.restarts == 0 ? [] : [again])
     let fault = node.fault.map { "Byzantine (\($0))" + (state.isEmpty ? "" : ": ") }
@@ -62,9 +75,12 @@ extension RunSummary {
   }
 }
 
-private func texts(accuracy: Double?, loss: Double?) -> [String] {
-  [accuracy.map { String(format: "accuracy %.4f", $0) }, loss.map { String(format: "loss %.4g", $0) }].compactMap(
-    \.self)
+private func column(_ text: String) -> String { text + String(repeating: " ", count: max(1, 12 - text.count)) }
+
+private func texts(accuracy: Double?, loss: Double?, metrics: [String: Double] = [:]) -> [String] {
+  let usual = [accuracy.map { String(format: "accuracy %.4f", $0) }, loss.map { String(format: "loss %.4g", $0) }]
+  return usual.compactMap(\.self)
+    + metrics.sorted { $0.key < $1.key }.map { "\($0.key.harmless) \(String(format: "%.4g", $0.value))" }
 }
 
 extension RunSummary.Node {

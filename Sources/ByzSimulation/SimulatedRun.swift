@@ -69,7 +69,10 @@ public final class SimulatedRun {
       gradients: { [unowned self] node in
         let source = try topology.gradientSource(of: node, sharing: common)
         sources.append((node, source))
-        return CountingSource(source: source) { self.records[node]?.unusableExamples = $0 }
+        return ObservedSource(source: source) { step, sample in
+          if sample.skippedExamples > 0 { self.records[node]?.unusableExamples = sample.skippedExamples }
+          if let result = sample.validation { self.records[node]?.note(validation: result, step: step) }
+        }
       })
     for record in records.values { record.noteReadiness() }
     do { _ = try simulation.run() } catch is Interrupted {} catch is QuorumLost {}
@@ -215,15 +218,15 @@ extension SimulatedRun {
   }
 }
 
-/// A worker's gradients. Reports how many examples could not be used.
-private struct CountingSource: GradientSource {
+/// A worker's gradients. Reports each with its step.
+private struct ObservedSource: GradientSource {
   let source: any GradientSource
-  let note: (Int) -> Void
+  let note: (Int, GradientSample) -> Void
 
   func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
   {
     let sample = try source.gradient(at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
-    if sample.skippedExamples > 0 { note(sample.skippedExamples) }
+    note(step, sample)
     return sample
   }
 }

@@ -60,6 +60,7 @@ extension Simulation {
       } else if let newest = nodes[node].disk.keys.max(), network.uniform() < 0.3 {
         nodes[node].disk[newest] = nil
       }
+      if outage.joining.contains(roster.id(node)) { nodes[node].disk = [:] }
       nodes[node].condition = .down
       nodes[node].incarnation += 1
       nodes[node].honestAgainAt = nil

@@ -76,11 +76,11 @@ extension Simulation {
 
   private func isDelayed(_ node: Int, by adversary: Schedule.NetworkAdversary) -> Bool {
     guard isHonest[node] else { return false }
-    let peers = roster.peers(of: node)
-    switch adversary.delays {
-    case .none: return false
-    case .behind: return peers.contains { isHonest[$0] && nodes[$0].step > nodes[node].step }
-    case .ahead: return peers.contains { isHonest[$0] && nodes[$0].step < nodes[node].step }
+    // Not `contains`, whose closure would copy the whole simulation.
+    for peer in roster.peers(of: node) where isHonest[peer] {
+      let lead = nodes[node].step - nodes[peer].step
+      if (adversary.delays == .behind && lead < 0) || (adversary.delays == .ahead && lead > 0) { return true }
     }
+    return false
   }
 }

@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzNode
 import ByzProtocol
+import ByzRecord
 import ByzTopology
 import ByzWorkload
 
@@ -143,7 +144,7 @@ public struct Simulation {
     network = Network(topology.schedule.scaled(forLocalSteps: training.localSteps), roster: roster, seed: topology.seed)
     links = LinkQueues(nodes: roster.all.count, capacity: 2 * configuration.timeouts.retainedSteps)
     checker = Checker(
-      configuration, isHonest: isHonest, initialParameters: try topology.model.initialParameters(seed: topology.seed),
+      configuration, isHonest: isHonest, initialParameters: try topology.initialParameters(),
       holdsDelta: Self.holdsDelta(topology))
     quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.timeouts)

@@ -35,6 +35,9 @@ extension Swarm {
     var outages = Outages(seed: seed)
     outages.add(to: &schedule, &timeouts, quorums, steps: steps)
     LoopEnds(seed: seed).add(to: &schedule, quorums, steps: steps)
+    var sites = Sites(seed: seed)
+    sites.addSpeeds(to: &schedule, &training, &timeouts, quorums)
+    sites.addMembers(to: &schedule, quorums)
     if isSigned {
       var trial = EquivocationTrial(seed: seed)
       trial.set(&faults, &schedule, steps: steps)
@@ -140,6 +143,39 @@ struct LoopEnds {
     guard draw.happens(0.2), quorums.hasServerMajority else { return }
     let longest = draw.integer(1...2 * steps)
     for worker in quorums.workerIDs { schedule.loopEnds[worker] = draw.integer(longest / 2...longest) }
+  }
+}
+
+/// Draws workers of unequal speed and new members, with its own generator.
+struct Sites {
+  private var draw: Draw
+
+  init(seed: UInt64) {
+    draw = Draw(seed: seed)
+    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 6])
+  }
+
+  /// In one of three scenarios some workers need their own time for a gradient, and late ones reduce their work.
+  mutating func addSpeeds(
+    to schedule: inout Schedule, _ training: inout TrainingParameters, _ timeouts: inout Timeouts, _ quorums: Quorums
+  ) {
+    timeouts.adaptAboveMilliseconds = 0
+    guard draw.happens(0.33) else { return }
+    (timeouts.adaptAboveMilliseconds, timeouts.graceShare) = (1, draw.pick([0, 0.25, 0.25, 1]))
+    training.batch = draw.pick([1, 8, 32])
+    for worker in draw.some(of: quorums.workerIDs) {
+      schedule.workerGradients[worker] = draw.pick([0, 1.3, 3, 10]) * max(1, schedule.gradient)
+    }
+  }
+
+  /// Half of the runs that stop continue with new workers and servers. At least 3 f_ps + 1 servers remain.
+  mutating func addMembers(to schedule: inout Schedule, _ quorums: Quorums) {
+    guard !schedule.outages.isEmpty, draw.happens(0.5) else { return }
+    let spare = quorums.servers.count - quorums.fewestRemainingServers
+    let joining = Set(draw.some(of: quorums.serverIDs).prefix(spare) + draw.some(of: quorums.workerIDs))
+    schedule.outages = [
+      Schedule.Outage(at: schedule.outages[0].at, after: schedule.outages[0].after, isOrderly: true, joining: joining)
+    ]
   }
 }
 

@@ -116,6 +116,7 @@ extension Schedule {
     for index in cuts.indices { reduce(true) { $0.cuts.remove(at: index) } }
     for index in restarts.indices { reduce(true) { $0.restarts.remove(at: index) } }
     for index in outages.indices { reduce(true) { $0.outages.remove(at: index) } }
+    reduce(!workerGradients.isEmpty) { $0.workerGradients = [:] }
     reduce(!loopEnds.isEmpty) { $0.loopEnds = [:] }
     reduce(adversary != nil) { $0.adversary = nil }
     if let adversary {
@@ -141,6 +142,8 @@ extension Schedule {
     var schedule = self
     schedule.slow = slow.filter { quorums.contains($0.key) }
     schedule.restarts = restarts.filter { quorums.contains($0.node) }
+    schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
+    for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }
     schedule.loopEnds = loopEnds.filter { quorums.contains($0.key) }
     schedule.cuts = cuts.compactMap { cut in
       let nodes = cut.nodes.filter(quorums.contains)

@@ -9,7 +9,7 @@ extension Schedule {
     if let loss { lines.append("loss: {share: \(loss.share), again_ms: \(loss.again)}") }
     lines += Self.mapping("slow_ms", slow) + Self.mapping("worker_gradient_ms", workerGradients)
     lines += Self.list("cuts", cuts.map(\.yaml)) + Self.list("restarts", restarts.map(\.yaml))
-    lines += Self.list("outages", outages.map { "{at_ms: \($0.at), after_ms: \($0.after), orderly: \($0.isOrderly)}" })
+    lines += Self.list("outages", outages.map(\.yaml))
     lines += Self.mapping("loop_ends", loopEnds)
     if let adversary { lines.append("adversary: \(adversary.yaml)") }
     return lines
@@ -29,6 +29,12 @@ extension Schedule.Cut {
   fileprivate var yaml: String {
     let names = nodes.sorted().map(\.description).joined(separator: ", ")
     return "{nodes: [\(names)], from_ms: \(from), to_ms: \(to), direction: \(direction.rawValue), lossy: \(isLossy)}"
+  }
+}
+
+extension Schedule.Outage {
+  fileprivate var yaml: String {
+    "{at_ms: \(at), after_ms: \(after), orderly: \(isOrderly)\(joining.isEmpty ? "" : ", joining: \(joining.sorted())")}"
   }
 }
 

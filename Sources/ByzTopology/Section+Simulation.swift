@@ -42,12 +42,14 @@ struct ScheduleValues {
     for item in section["cuts"].items() ?? [] { read(cut: item) }
     for item in section["restarts"].items() ?? [] { read(restart: item) }
     for item in section["outages"].items() ?? [] {
-      let outage = Section<String>(item, known: ["at_ms", "after_ms", "orderly"])
+      let outage = Section<String>(item, known: ["at_ms", "after_ms", "orderly", "joining"])
+      let joining = (outage["joining"].items() ?? []).compactMap { $0.required("a node, such as server-0").nodeID() }
+      mentions += joining.map { ([$0], outage["joining"]) }
       schedule.outages.append(
         Schedule.Outage(
           at: outage["at_ms"].time("the time when all nodes stop"),
           after: outage["after_ms"].milliseconds(defaultValue: 0),
-          isOrderly: outage["orderly"].bool()))
+          isOrderly: outage["orderly"].bool(), joining: Set(joining)))
     }
     schedule.loopEnds = byWorker(section["loop_ends"], "steps", only: "have training loops") {
       $0.integer(in: 0...NumberBounds.largest, defaultValue: 0)

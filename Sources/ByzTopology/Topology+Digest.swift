@@ -35,7 +35,7 @@ extension Topology {
     let rule = AggregationSpecification(
       rule: aggregation.rule.movingCode { CodeFile.name(of: $0) }, preAggregations: aggregation.preAggregations)
     let lines =
-      ["byzsgd topology 1", "seed \(seed)"] + model.agreement
+      ["byzsgd topology 1", "seed \(seed)"] + model.agreement + (initialModel == nil ? [] : ["initial model"])
       + TrainingParameters.fields.digestLines(of: training, defaultValue: TrainingParameters())
       + ["aggregation \(rule)", "servers \(quorums.servers.agreement)", "workers \(quorums.workers.agreement)"]
       + Timeouts.fields.digestLines(of: timeouts, defaultValue: Timeouts())

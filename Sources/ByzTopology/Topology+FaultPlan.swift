@@ -3,20 +3,6 @@ import ByzProtocol
 import ByzWorkload
 
 extension Topology {
-  /// The initial model as a server's checkpoint of step 0, which needs no file; nil if `steps` contains 0, or the server would have deleted it by
-  /// now.
-  ///
-  /// - Parameter steps: the steps of the saved checkpoints.
-  package func initialCheckpoint(of node: NodeID, besides steps: some Collection<Int>) throws -> Checkpoint? {
-    let kept = Checkpoint.kept(of: Set(steps).union([0]), savedEvery: timeouts.checkpointEvery)
-    guard node.role == .server, kept.contains(0), !steps.contains(0) else { return nil }
-    return Checkpoint(step: 0, model: try model.initialParameters(seed: seed))
-  }
-}
-
-// MARK: - Faults
-
-extension Topology {
   /// What the faulty nodes of a real run know of each other.
   public var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
 

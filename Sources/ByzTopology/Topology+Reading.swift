@@ -2,7 +2,9 @@ import ByzFields
 import ByzWorkload
 
 enum TopologyKey: String, CaseIterable {
-  case name, seed, model, data, training, security, servers, workers, quorum, checkpoint, faults, simulation
+  case name, seed, model, data
+  case initialModel = "initial_model"
+  case training, security, servers, workers, quorum, checkpoint, faults, simulation
 }
 
 extension Topology {
@@ -64,6 +66,7 @@ extension Topology {
     let name = root[.name].runName(defaultValue: file.defaultName)
     let seed = root[.seed].integer(in: 0...Int.max, defaultValue: 1)
     let model = Workloads.read(root[.model], data: root[.data], folder: folder)
+    let initialModel = root[.initialModel].path(in: folder)
     let training = TrainingValues(root[.training], folder: folder)
     let servers = PopulationValues(root[.servers], role: .server, folder: folder)
     let workers = PopulationValues(root[.workers], role: .worker, folder: folder)
@@ -94,6 +97,7 @@ extension Topology {
       timeouts: quorum.timeouts, security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.place) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
+    self.initialModel = initialModel
   }
 }
 

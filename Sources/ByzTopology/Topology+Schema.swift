@@ -24,6 +24,9 @@ extension Topology {
       "model": Workloads.schema.described(
         "What is trained: a network on a data set, an analytic problem without data, or your own model in Python."),
       "data": NamedDataset.schema.described("Training and test data of a network or of your own model."),
+      "initial_model": .anyText.described(
+        "A file of `byzsgd export` from which the run starts. Each server needs a copy on its host. Default: the model's own initial parameters."
+      ),
       "training": .mapping(TrainingParameters.fields.schema(defaultValue: TrainingParameters()) + [aggregation])
         .described("How the model is trained."),
       "security": .choice(of: Security.allCases.map(\.rawValue)).described(
@@ -173,8 +176,12 @@ extension Schedule {
           required: ["node", "at_ms"])
       ).described("Nodes that crash and restart: without state, or with their checkpoints if `disk: true`."),
       "outages": .items(
-        .mapping(["at_ms": time, "after_ms": time, "orderly": ["type": ["boolean", "null"]]], required: ["at_ms"])
-      ).described("All nodes stop, and restart one after the other with their checkpoints."),
+        .mapping(
+          ["at_ms": time, "after_ms": time, "orderly": ["type": ["boolean", "null"]], "joining": .items(.anyText)],
+          required: ["at_ms"])
+      ).described(
+        "All nodes stop, and restart one after the other with their checkpoints. New members without any replace the nodes in `joining`."
+      ),
       "loop_ends": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.largest)).described(
         "By worker: the step after which its training loop ends, as in programs that call `byzsgd.join`."),
       "adversary": JSONValue.mapping([

@@ -4,11 +4,13 @@ import ByzProtocol
 
 extension Topology {
   /// The topology with all fields, in the documented order, and absolute paths. Reading it gives an equal topology.
+  ///
+  /// Default quorums are omitted, so that they follow if a resumed run has other numbers of nodes.
   public var yaml: String {
-    let quorum =
-      ["servers: \(quorums.servers.quorum)", "workers: \(quorums.workers.quorum)"] + Timeouts.fields.yaml(of: timeouts)
+    let quorum = chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + Timeouts.fields.yaml(of: timeouts)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }
     var lines = ["name: \(name.yamlScalar)", "seed: \(seed)"] + model.yaml
+    if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
     lines += section("training", TrainingParameters.fields.yaml(of: training) + ["aggregation: \(aggregation.yaml)"])
     lines.append("security: \(security.rawValue)")
     lines += population(.server, quorums.servers) + population(.worker, quorums.workers)
@@ -16,6 +18,16 @@ extension Topology {
     lines += faults.isEmpty ? ["faults: {}"] : section("faults", faults)
     lines += section("simulation", schedule.yaml)
     return lines.map { "\($0)\n" }.joined()
+  }
+
+  /// The quorums that differ from their default.
+  var chosenQuorums: [(role: Role, quorum: Int, default: Int)] {
+    let (servers, workers) = (quorums.servers, quorums.workers)
+    let derived = Quorums(
+      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: training.mode,
+      signed: timeouts.areVectorsSigned)
+    return [(.server, servers.quorum, derived.servers.quorum), (.worker, workers.quorum, derived.workers.quorum)].filter
+    { $0.1 != $0.2 }
   }
 
   private func section(_ name: String, _ lines: [String]) -> [String] { ["\(name):"] + lines.map { "  \($0)" } }

@@ -32,6 +32,8 @@ public struct Topology: Sendable, Equatable {
   public package(set) var faults: [NodeID: FaultSpecification]
   /// The behaviour of the network and the nodes in simulated runs.
   public package(set) var schedule: Schedule
+  /// The absolute path of an exported model from which servers start; nil for the model's own initial parameters.
+  public package(set) var initialModel: String?
 
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload

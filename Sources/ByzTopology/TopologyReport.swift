@@ -14,9 +14,12 @@ public struct TopologyReport {
   public var text: String {
     // A program must be started to learn its examples.
     let shares = topology.model.sources.isEmpty ? shares : nil
-    let parts = [bounds, topology.isDescribed ? costs : nil, hosts, shares, code, warnings, digest]
+    let parts = [bounds, topology.isDescribed ? costs : nil, waiting, sites, shares, code, warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
+
+  /// The parts that depend on the members.
+  var promises: String { [bounds, sites].compactMap(\.self).joined(separator: "\n\n") }
 
   /// What to do if the topology does not describe its program's model.
   public static func howToDescribe(_ path: String) -> String {
@@ -128,21 +131,43 @@ public struct TopologyReport {
       """
   }
 
-  /// Whether the run survives a lost or hostile host; nil if there is only one.
-  private var hosts: String? {
-    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
-    let nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedHost }
-    guard nodes[nil] == nil, nodes.count > 1 else { return nil }
-    let needed = nodes.compactMap { host, nodes -> String? in
-      let (here, others) = (nodes.count { $0.role == .server }, nodes.count { $0.role == .worker })
-      guard here > servers.byzantine || others > workers.byzantine else { return nil }
-      return "  \((host ?? "").shown()): \(here) servers and \(others) workers"
+  /// How long servers wait for slow workers, and what that can cost.
+  private var waiting: String? {
+    let (workers, timeouts) = (topology.quorums.workers, topology.timeouts)
+    var lines: [String] = []
+    if !topology.training.mode.isSynchronous, workers.quorum < workers.count {
+      let share = timeouts.graceShare
+      lines = [
+        "after its quorum, a server waits \(Self.short(100 * share)) % longer (quorum.grace_share), at most \(timeouts.graceMilliseconds) ms",
+        "workers that use up this time, Byzantine or not, can cost \(Self.short(100 * share / (1 + share))) % of the steps a second",
+        timeouts.adaptAboveMilliseconds > 0
+          ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps take at least \(timeouts.adaptAboveMilliseconds) ms"
+          : "slower workers do not count, since quorum.adapt_above_ms is 0",
+      ]
     }
-    if needed.isEmpty { return "the run survives any one host that is lost or Byzantine" }
-    return
-      (["hosts with more nodes than may fail; the run does not survive if one of them is lost or Byzantine:"]
-      + needed.sorted())
-      .joined(separator: "\n")
+    for worker in topology.quorums.workerIDs {
+      guard let share = topology.nodes[worker]?.workShare else { continue }
+      let full = GradientWork(topology.training, on: topology.model).full
+      lines.append("\(worker) does at most \(Self.short(100 * full.reduced(to: share).share(of: full))) % of the work")
+    }
+    return lines.isEmpty ? nil : (["slow workers:"] + lines).joined(separator: "\n  ")
+  }
+
+  /// For each site, whether the run tolerates it as Byzantine, and continues without it; nil unless there are several.
+  private var sites: String? {
+    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
+    let nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedSite }
+    guard nodes[nil] == nil, nodes.count > 1 else { return nil }
+    let lines = nodes.map { site, nodes in
+      let (ownServers, ownWorkers) = (nodes.count { $0.role == .server }, nodes.count { $0.role == .worker })
+      let isTolerated =
+        ownServers <= servers.byzantine && ownWorkers <= (topology.rule is Average ? 0 : workers.byzantine)
+      let isNeeded = servers.count - ownServers < servers.quorum || workers.count - ownWorkers < workers.quorum
+      return
+        "  \((site ?? "").shown()): \(ownServers) server\(ownServers == 1 ? "" : "s") and \(ownWorkers) worker\(ownWorkers == 1 ? "" : "s"); "
+        + "\(isTolerated ? "tolerated" : "NOT tolerated") if Byzantine; the run \(isNeeded ? "STALLS" : "continues") without it"
+    }
+    return (["sites, each if all others are honest and running:"] + lines.sorted()).joined(separator: "\n")
   }
 
   /// The workers' shares of the examples; nil if they are equal, or unknown, as on a host without the data. May start the user's program.

@@ -11,6 +11,8 @@ public struct TopologyTemplate: Sendable {
   public var hosts: [String]
   public var servers: Int
   public var workers: Int
+  /// The hosts that run a given number of the workers. The other hosts share the rest.
+  public var workersOfHosts: [String: Int] = [:]
   /// The bound f_ps.
   public var byzantineServers: Int
   /// The bound f_w.
@@ -66,6 +68,13 @@ extension TopologyTemplate {
     ] where !range.contains(number) {
       return "\(option) must be from \(range.lowerBound) to \(range.upperBound), not \(number)"
     }
+    if let unknown = workersOfHosts.keys.filter({ !hosts.contains($0) }).min() {
+      return
+        "--workers-of \(unknown.shown()): there is no such --host; the hosts are \(hosts.map { $0.shown() }.joined(separator: ", "))"
+    }
+    if workerHosts.count != workers {
+      return "--workers-of gives the hosts \(workerHosts.count) workers, but --workers is \(workers)"
+    }
     if !(1...65_535).contains(port) || port + servers - 1 > 65_535 {
       return "--port \(port): the \(servers) servers listen at ports from there on, which must be from 1 to 65535"
     }
@@ -79,6 +88,18 @@ extension TopologyTemplate {
     return nil
   }
 
+  /// The index of each worker's host. Hosts take turns until they have their number.
+  private var workerHosts: [Int] {
+    var rest = workers - hosts.reduce(0) { $0 + (workersOfHosts[$1] ?? 0) }
+    return (0..<workersOfHosts.values.reduce(workers, max)).flatMap { turn in
+      hosts.indices.filter { index in
+        if let count = workersOfHosts[hosts[index]] { return turn < count }
+        rest -= 1
+        return rest >= 0
+      }
+    }
+  }
+
   private func text(for hosts: [TemplateHost]) -> String {
     func host(_ index: Int) -> TemplateHost { hosts[index % hosts.count] }
     let serverLines = (0..<servers).map { index in
@@ -87,7 +108,7 @@ extension TopologyTemplate {
       let bind = place.bind.map { ", bind: \"\($0)\"" } ?? ""
       return "    - {id: server-\(index), host: \(host.name.yamlScalar), address: \"\(place.address)\"\(bind)}"
     }
-    let workerLines = (0..<workers).map { "    - {id: worker-\($0), host: \(host($0).name.yamlScalar)}" }
+    let workerLines = workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
     let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
     let (model, dataset) = program.map { ("python: \($0.yamlScalar)", "") } ?? ("architecture: mlp", "dataset: mnist, ")
     return """
@@ -118,6 +139,7 @@ extension TopologyTemplate {
       \(serverLines.joined(separator: "\n"))
       workers:
         # f_w, the number of workers that may be Byzantine: there must be at least 3 f_w + 1 workers.
+        # The rule can exclude data that only f_w workers have, because it cannot distinguish these from Byzantine ones.
         byzantine: \(byzantineWorkers)
         # Workers only connect to servers, so they need no addresses.
         nodes:

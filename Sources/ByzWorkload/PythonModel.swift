@@ -15,13 +15,17 @@ public struct PythonModel: Hashable, Sendable {
   private(set) var description: PythonDescription?
   /// How the program's `worker.share` divides a common data set.
   var partition = Partition.equal
+  /// Whether one process serves all workers of a host.
+  public private(set) var isShared = false
 
   /// Gets a message when a program of this process died and is restarted. If nil, the message goes to standard error.
   package static let restartListener = Mutex<(@Sendable (String) -> Void)?>(nil)
 
   /// The same model with its program at `path`.
   public func running(_ path: String) -> PythonModel {
-    PythonModel(program: PythonProgram(path), dataPath: dataPath, description: description, partition: partition)
+    PythonModel(
+      program: PythonProgram(path), dataPath: dataPath, description: description, partition: partition,
+      isShared: isShared)
   }
 
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
@@ -135,14 +139,14 @@ extension PythonModel: Workload {
   /// The program with its tensors, so that a reader need not run it.
   public var yaml: [String] {
     [
-      "model: {\((["python: \(program.path.yamlScalar)"] + descriptionFields).joined(separator: ", "))}",
+      "model: {\((["python: \(program.path.yamlScalar)"] + (isShared ? ["process: host"] : []) + descriptionFields).joined(separator: ", "))}",
       "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
     ]
   }
 }
 
 extension PythonModel: WorkloadKind {
-  package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics"]
+  package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics", "process"]
   package static let hasData = true
 
   package static var schema: [JSONValue.Member] {
@@ -157,7 +161,10 @@ extension PythonModel: WorkloadKind {
       ("tensors", shapes, "The trained tensors: shapes by name."),
       ("statistics", shapes, "Tensors that are measured and not trained, such as running means: shapes by name."),
     ]
-    return [JSONValue.Member(name: "python", value: program)]
+    let process = JSONValue.choice(of: ["worker", "host"]).described(
+      "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
+      defaultValue: "worker")
+    return [JSONValue.Member(name: "python", value: program), JSONValue.Member(name: "process", value: process)]
       + trained.map { name, value, meaning in
         let written = "\(meaning) `byzsgd describe` writes it here.\(FieldAgreement.sentence)"
         return JSONValue.Member(name: name, value: value.described(written))
@@ -193,7 +200,8 @@ extension PythonModel: WorkloadKind {
     }
     return PythonModel(
       program: PythonProgram(path), dataPath: dataPath, description: description,
-      partition: Partition.read(section["partition"]))
+      partition: Partition.read(section["partition"]),
+      isShared: model["process"].choice(of: [("worker", false), ("host", true)], defaultValue: "worker") ?? false)
   }
 
   private static func shapes(in field: Field) -> [ParameterShape] {
@@ -226,6 +234,8 @@ struct PythonRequest: Encodable {
   /// The number of the program's steps in the whole run, including local steps.
   var steps: Int?
   var flipsLabels: Bool?
+  /// Whether to measure the model on the worker's validation data first.
+  var validates: Bool?
   /// The path of the worker's state, and whether to write it after this gradient.
   var state: String?
   var savesState: Bool?
@@ -246,6 +256,7 @@ private final class PythonGradientSource: GradientSource {
   private var others: [Int: PythonModel] = [:]
   /// Whether the program has got the last model.
   private var hasLastModel = false
+  private lazy var validation = run.validation
 
   init(model: PythonModel, worker: Int, run: WorkloadRun) { (self.model, self.worker, self.run) = (model, worker, run) }
 
@@ -257,8 +268,11 @@ private final class PythonGradientSource: GradientSource {
     let skippedExamples: Int?
     /// Whether the program's own loop has ended.
     let hasEnded: Bool?
+    let validation: PythonEvaluator.Answer?
 
-    enum CodingKeys: String, CodingKey { case loss, examples, skippedExamples = "left_out", hasEnded = "ended" }
+    enum CodingKeys: String, CodingKey {
+      case loss, examples, validation, skippedExamples = "left_out", hasEnded = "ended"
+    }
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
@@ -274,7 +288,7 @@ private final class PythonGradientSource: GradientSource {
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
     return GradientSample(
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
-      isLast: answer.hasEnded ?? false)
+      isLast: answer.hasEnded ?? false, validation: try answer.validation?.evaluation(by: model.program.path))
   }
 
   func compute(
@@ -285,6 +299,7 @@ private final class PythonGradientSource: GradientSource {
       step: step,
       draw: draw, localSteps: work?.localSteps ?? run.localSteps, fullBatch: run.batch, fullLocalSteps: run.localSteps,
       steps: run.steps * run.localSteps, flipsLabels: flippingLabels,
+      validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
       partitionValue: model.partition.value)

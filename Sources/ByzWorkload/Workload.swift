@@ -137,6 +137,8 @@ public struct WorkloadRun: Sendable {
   public let state: StateFile?
   /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
   public let common: CommonExamples?
+  /// When a worker measures the common model on its own data; nil for never.
+  public var validation: ValidationSchedule?
 
   /// A file for a worker's state, such as an optimiser's, with which a restarted program continues.
   public struct StateFile: Sendable {
@@ -217,9 +219,14 @@ public struct GradientSample: Sendable {
   public let skippedExamples: Int
   /// Whether the worker's own training loop has ended (`Workload.hasOwnLoop`).
   public let isLast: Bool
+  /// The quality of the common model on the worker's own validation data, if it was measured.
+  public var validation: Evaluation?
 
   /// A gradient with its loss.
-  public init(gradient: Vector, loss: Double, skippedExamples: Int = 0, isLast: Bool = false) {
+  public init(
+    gradient: Vector, loss: Double, skippedExamples: Int = 0, isLast: Bool = false, validation: Evaluation? = nil
+  ) {
+    self.validation = validation
     (self.gradient, self.loss, self.skippedExamples, self.isLast) = (gradient, loss, skippedExamples, isLast)
   }
 }

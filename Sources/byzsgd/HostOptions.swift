@@ -109,8 +109,10 @@ struct HostOptions: ParsableArguments {
 }
 
 extension KeyFolder {
+  /// Makes the keys that `nodes` lack here, and returns the public keys of all.
   func makeSecretKeys(of nodes: [NodeID]) throws -> [NodeID: PublicKey] {
-    try Dictionary(uniqueKeysWithValues: nodes.map { ($0, try makeSecretKey(of: "\($0)").publicKey) })
+    let keys = try nodes.map { try holdsSecretKey(of: "\($0)") ? secretKey(of: "\($0)") : makeSecretKey(of: "\($0)") }
+    return Dictionary(uniqueKeysWithValues: zip(nodes, keys.map(\.publicKey)))
   }
 
   /// - Throws: also if `topology`, the file at `path`, lists another public key for `node`.

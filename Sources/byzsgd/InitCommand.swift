@@ -19,8 +19,11 @@ struct InitCommand: Command {
   @Option(help: "The number of servers.")
   var servers: Int
 
-  @Option(help: "The number of workers.")
-  var workers: Int
+  @Option(help: "The number of workers. Default: one for each host, or as many as --workers-of gives it.")
+  var workers: Int?
+
+  @Option(help: ArgumentHelp("Give a large site several workers, as in alpha=3. Repeatable.", valueName: "host=number"))
+  var workersOf: [String] = []
 
   @Option(help: "How many servers may be Byzantine. Default: the maximum, (servers - 2) / 3.")
   var byzantineServers: Int?
@@ -48,10 +51,12 @@ struct InitCommand: Command {
   var output = "topology.yaml"
 
   func perform() throws -> Int32 {
+    let counts = try workersOfHosts()
+    let workers = workers ?? hosts.reduce(0) { $0 + (counts[$1] ?? 1) }
     var template = TopologyTemplate(
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
-    (template.port, template.program) = (port, model)
+    (template.port, template.program, template.workersOfHosts) = (port, model, counts)
     let own = URL(filePath: template.dataPath, relativeTo: URL(filePath: output)).path
     let installed = FileManager.default.fileExists(atPath: own) ? nil : try installedExample(template.dataPath)
     template.dataPath = data ?? installed ?? template.dataPath
@@ -59,6 +64,17 @@ struct InitCommand: Command {
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
     try write(checkingUsage { try template.yaml(file: output) })
     return try finish(printing: report(template))
+  }
+
+  private func workersOfHosts() throws -> [String: Int] {
+    try workersOf.reduce(into: [:]) { counts, text in
+      let parts = text.split(separator: "=").map(String.init)
+      guard parts.count == 2, let count = Int(parts[1]), 0...1000 ~= count else {
+        throw UsageFailure(
+          description: "--workers-of \(text): must be a host and a number from 0 to 1000, as in alpha=3")
+      }
+      try require(counts.updateValue(count, forKey: parts[0]) == nil, "--workers-of names \(parts[0]) twice")
+    }
   }
 
   private func write(_ text: String) throws {
@@ -82,7 +98,7 @@ struct InitCommand: Command {
       ? ""
       : "  byzsgd describe \(output)\n      describes the model, so that others need not run the program first\n"
     return """
-      created \(output): \(servers) servers (\(template.byzantineServers) may be Byzantine) and \(workers) workers \
+      created \(output): \(servers) servers (\(template.byzantineServers) may be Byzantine) and \(template.workers) workers \
       (\(template.byzantineWorkers) may be Byzantine) on \(hosts.count) host\(hosts.count == 1 ? "" : "s")
       next steps:
       \(description)\

@@ -88,6 +88,11 @@ struct NodeCommand: Command {
       withOthers || !directory.isOver(topology),
       "the other nodes have already completed the run; to train for more steps: byzsgd resume "
         + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
+    if node.role == .worker, (topology.model as? PythonModel)?.isShared == true {
+      // Programs that start from now on share a process with those that have the same value.
+      topology.model.release()
+      setenv("BYZSGD_SHARED_PROCESS", "\(topology.digestText) \(RunDirectory.absolute(directory.path))", 1)
+    }
     let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
     let logger = Logger(label: "byzsgd") { _ in handler }
     for warning in topology.warnings { logger.warning("\(warning)") }

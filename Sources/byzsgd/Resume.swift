@@ -11,6 +11,9 @@ struct Resume: Command {
       Each node continues from its checkpoints, on the host where it ran. To train a completed run further, ask for \
       more steps: --set training.steps=1000. Progress, summary and exit status are those of launch.
 
+      To continue with other workers, servers, keys or hosts, pass the new topology with --topology. Quorums follow \
+      the new numbers, and the new guarantees are printed first.
+
       The run directory records how the run was launched. But it may come from another user, so it never decides which \
       code is executed, or which keys are sent to hosts. Pass Python files with --code, and for a run over ssh the \
       directory of the secret keys with --keys.
@@ -18,37 +21,40 @@ struct Resume: Command {
 
   @OptionGroup var run: RunArgument
 
+  @Option(
+    help: ArgumentHelp("Continue with this topology. It needs the same model and seed.", valueName: "file"),
+    completion: .file(extensions: ["yaml", "yml"]))
+  var topology: String?
+
   @OptionGroup var options: LaunchOptions
 
   func perform() throws -> Int32 {
     let (directory, former) = try run.read()
     let record = try directory.hasLaunchRecord ? directory.readLaunchRecord() : nil
     try checkingUsage { try options.hosts.check(over: record?.shell) }
-    if let summary = try completedRun(of: former, in: directory) {
+    let overrides = options.overrides
+    let wanted =
+      try topology.map(overrides.read)
+      ?? checkingUsage {
+        try directory.readTopology(overriding: overrides.fields.assignments, faults: overrides.faults)
+      }
+    // The model of a new topology may be unknown until its program has run.
+    if wanted.isDescribed { try wanted.checkContinuation(of: former) }
+    if let summary = try completedRun(of: former, in: directory, wanted: wanted) {
       return try options.terminal.report(summary, directory)
     }
     var launch = options
     if let record { launch.hosts.reach = options.hosts.reach.completed(for: record) }
     return try RunLaunch(
-      topologyPath: directory.topology, place: .stopped(directory, record), shell: record?.shell, options: launch
+      topologyPath: topology ?? directory.topology, place: .stopped(directory, record), shell: record?.shell,
+      options: launch
     ).run()
   }
 
   /// The summary of the run in `directory`; nil unless the run has completed all steps.
   ///
-  /// - Parameter former: the topology of the run until now.
-  /// - Throws: `UsageFailure` if the run cannot continue with the new settings.
-  private func completedRun(of former: Topology, in directory: RunDirectory) throws -> RunSummary? {
-    let overrides = options.overrides
-    let wanted = try checkingUsage {
-      try directory.readTopology(overriding: overrides.fields.assignments, faults: overrides.faults)
-    }
-    // Nodes would reject every checkpoint of another seed or model.
-    try require(
-      wanted.seed == former.seed, "the run has seed \(former.seed), which cannot be changed; omit --set seed")
-    try require(
-      wanted.model.tensors == former.model.tensors,
-      "the model of a run cannot be changed; omit options that set the field model")
+  /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
+  private func completedRun(of former: Topology, in directory: RunDirectory, wanted: Topology) throws -> RunSummary? {
     guard let summary = directory.readSummary() else { return nil }
     let more = "to continue, ask for more steps with --set training.steps=..."
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")
@@ -58,5 +64,17 @@ struct Resume: Command {
     options.terminal.display(for: former).show(
       "the run has completed its \(summary.steps) steps" + (hasEndedEarly ? "" : "; \(more)"))
     return summary
+  }
+}
+
+extension Topology {
+  /// - Throws: `UsageFailure` if nodes would reject the checkpoints of `former`.
+  func checkContinuation(of former: Topology) throws {
+    try require(
+      seed == former.seed,
+      "the run has seed \(former.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
+    try require(
+      model.tensors == former.model.tensors,
+      "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
   }
 }

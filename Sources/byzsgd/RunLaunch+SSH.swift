@@ -14,7 +14,7 @@ extension RunLaunch {
     do { places = try topology.hosts() } catch { throw UsageFailure(description: "\(topologyPath): \(error)") }
     // A run directory may come from another user, and must not choose the keys that are sent to its hosts.
     try require(
-      !isResuming || options.hosts.keys != nil || topology.security == .none,
+      !isTopologyOfRun || options.hosts.keys != nil || topology.security == .none,
       "--keys is missing: pass the directory of the nodes' secret keys, which the hosts need again")
     let keys = try options.hosts.readKeys(of: topology, at: topologyPath)
     return try run(topology, on: places, over: .ssh, keys: keys)

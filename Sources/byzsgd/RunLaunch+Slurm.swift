@@ -48,7 +48,10 @@ extension RunLaunch {
     case .new(let option):
       words += ["launch", RunDirectory.absolute(topologyPath), "--over", "slurm"]
       if let path = option.runDirectory { words += ["--run-directory", RunDirectory.absolute(path)] }
-    case .stopped(let directory, _): words += ["resume", directory.path]
+    case .stopped(let directory, _):
+      words +=
+        ["resume", directory.path]
+        + (topologyPath == directory.topology ? [] : ["--topology", RunDirectory.absolute(topologyPath)])
     }
     words += options.noRestart ? ["--no-restart"] : []
     for assignment in options.overrides.fields.assignments { words += ["--set", assignment] }

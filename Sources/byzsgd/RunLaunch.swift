@@ -26,6 +26,12 @@ struct RunLaunch {
 
   var isResuming: Bool { if case .stopped = place { true } else { false } }
 
+  /// Whether the topology is in a run directory, which may come from another user.
+  var isTopologyOfRun: Bool {
+    guard case .stopped(let directory, _) = place else { return false }
+    return RunDirectory.absolute(topologyPath).hasPrefix(RunDirectory.absolute(directory.path) + "/")
+  }
+
   var formerRecord: LaunchRecord? { if case .stopped(_, let record) = place { record } else { nil } }
 
   var policy: StartPolicy {
@@ -47,9 +53,10 @@ struct RunLaunch {
     // keys, so they can sign.
     let topology = try options.code.prepare(
       topologyPath, overriding: overrides.fields.assignments, faults: overrides.faults,
-      running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isResuming,
+      running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isTopologyOfRun,
       assuming: shell == .slurm ? ["quorum.signatures=true"] : []
     ).withNewRunName()
+    if case .stopped(let directory, _) = place { try checkChanges(to: topology, in: directory) }
     guard let metrics = options.metrics else { return topology }
     try require(
       topology.quorums.servers.count <= StartPolicy.maxServers
@@ -57,6 +64,22 @@ struct RunLaunch {
       "--metrics \(metrics): not enough ports for \(topology.quorums.nodeIDs.count) nodes; the last port is 65535, and "
         + "at most \(StartPolicy.maxServers) servers can have one")
     return topology
+  }
+
+  /// Shows how the members of a resumed run change.
+  ///
+  /// - Throws: `UsageFailure` if it cannot continue with `topology`.
+  private func checkChanges(to topology: Topology, in directory: RunDirectory) throws {
+    let former = try checkingUsage { try directory.readTopology() }
+    try topology.checkContinuation(of: former)
+    guard let change = MemberChange(from: former, to: topology, usesHosts: shell == .ssh) else { return }
+    if let problem = change.problem {
+      throw UsageFailure(
+        description:
+          "\(topologyPath): \(problem); change fewer at a time, or save the model with byzsgd export, and launch a new run "
+          + "with that file as initial_model")
+    }
+    if !options.terminal.quiet { note(change.text) }
   }
 
   /// The run directory, and a display that already shows the warnings of the topology.

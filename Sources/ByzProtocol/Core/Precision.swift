@@ -64,7 +64,7 @@ public struct VectorEncoding: Sendable {
     case .resumption(let word): word.bytes.count
     case .statements(_, let statements): SignedStatement.length * statements.count
     case .counts: MomentumCounts.length
-    case .request, .stop, .done: 0
+    case .request, .arrival, .stop, .done: 0
     }
   }
 }

@@ -84,6 +84,9 @@ public struct Quorums: Hashable, Sendable {
   /// Whether n_ps > 3 f_ps, so that a quorum of servers is reliable whatever the delays.
   public var hasServerMajority: Bool { servers.count > 3 * servers.byzantine }
 
+  /// How many servers must keep their checkpoints if others join: these take the median of 2 f_ps + 1, and f_ps may be silent.
+  public var fewestRemainingServers: Int { 3 * servers.byzantine + 1 }
+
   /// Whether the run has a node `id`.
   public func contains(_ id: NodeID) -> Bool {
     id.index < (id.role == .server ? servers.count : workers.count)

@@ -168,7 +168,7 @@ public struct ServerMachine: Machine {
     case (.collecting, .timer(wait.retryTimer)), (.gathering, .timer(wait.retryTimer)):
       return retry()
     case (.resuming, .timer(wait.retryTimer)):
-      return negotiateResumption()
+      return retryResuming()
     case (.collecting, .timer(let timer)), (.gathering, .timer(let timer)):
       wait.end(timer)
       return advance()

@@ -28,6 +28,9 @@
 /// A server without a checkpoint of such a step uses the median of 2 f_ps + 1 others'. So all honest servers have a step in common, even if some had
 /// fallen far behind or have lost their checkpoints.
 ///
+/// Servers that join a run have only the initial model, which the others may still keep, too. So that the run does not start over, servers delay
+/// their readiness for step 0 while an honest one has a later checkpoint (`delaysStart`). The new servers fetch that checkpoint meanwhile.
+///
 /// If vectors are signed and n_ps >= 3 f_ps + 2, a server continues from a step when it has 2 f_ps + 1 others' checkpoints of it, which it can then
 /// forward. It requests the newest step that an honest server has, and an older one only after a while: the others may take long to start, and later
 /// steps would be lost.
@@ -40,7 +43,9 @@ struct Resumption {
   private var others: [NodeID: ResumeVote] = [:]
   private var requests: [Int: Int] = [:]
   /// How often the checkpoints of the newest step are requested before those of an older one.
-  private static let requestsForNewest = 20
+  static let requestsForNewest = 20
+  /// Whether new servers have had enough time to fetch a checkpoint.
+  var hasWaited = false
 
   init(from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
     // A run cannot continue from its last step.
@@ -102,9 +107,17 @@ struct Resumption {
 
   mutating func updateReady() -> Bool {
     let steps = others.values.reduce(own.saved) { $0.union($1.saved).union($1.ready) }.subtracting(own.ready)
-    let ready = steps.filter { count(of: $0, in: \.saved) >= quorum || count(of: $0, in: \.ready) > byzantine }
+    let ready = steps.filter {
+      (count(of: $0, in: \.saved) >= quorum && ($0 > 0 || !delaysStart)) || count(of: $0, in: \.ready) > byzantine
+    }
     own.ready = own.ready.union(ready).newest
     return !ready.isEmpty
+  }
+
+  /// Whether the run may still continue from a later step than 0. With 3 f_ps + 1 claims it will: 2 f_ps + 1 honest servers serve that checkpoint.
+  private var delaysStart: Bool {
+    let later = others.values.reduce(own.saved) { $0.union($1.saved) }.subtracting([0])
+    return later.contains { count(of: $0, in: \.saved) > (hasWaited ? 3 * byzantine : byzantine) }
   }
 
   /// The newest step from which q_ps servers are ready to continue.

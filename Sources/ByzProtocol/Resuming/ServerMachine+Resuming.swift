@@ -14,6 +14,14 @@ extension ServerMachine {
 
   mutating func startResuming() -> [Action] {
     wait = waitPolicy.wait(for: .model, step: 0)
+    return retryResuming()
+  }
+
+  mutating func retryResuming() -> [Action] {
+    let timeouts = configuration.timeouts
+    resumption.hasWaited =
+      wait.requestCount
+      >= max(Resumption.requestsForNewest, timeouts.startGraceMilliseconds / timeouts.retryMilliseconds)
     _ = resumption.updateReady()
     return negotiateResumption() + resumeFromAgreedStep()
   }
@@ -57,7 +65,10 @@ extension ServerMachine {
     if resumesFromSignedCheckpoints { return resumption.wanted }
     // Usually all servers have a step in common.
     guard wait.requestCount > 0 else { return nil }
-    return resumption.steps(savedBy: configuration.adoptionQuorum).first { resumption[$0] == nil }
+    let missing = resumption.steps(savedBy: configuration.adoptionQuorum).filter { resumption[$0] == nil }
+    // Later in turns, since Byzantine servers may claim a checkpoint that they do not serve.
+    return wait.requestCount < Resumption.requestsForNewest || missing.isEmpty
+      ? missing.first : missing[wait.requestCount % missing.count]
   }
 
   mutating func receive(_ vote: ResumeVote, from server: NodeID) -> [Action] {

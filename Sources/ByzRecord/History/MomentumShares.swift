@@ -19,16 +19,18 @@ extension RunHistory {
   package func momentumShares(
     in steps: ClosedRange<Int>, parts: Int, ofFirst count: Int = .max
   ) -> [[MomentumShare?]] {
-    let servers = honestServers.map { server -> [[NodeHistory.Step]] in
-      var sorted = [[NodeHistory.Step]](repeating: [], count: parts)
+    let servers = honestServers.map { server -> [[(step: Int, fates: [NodeHistory.Fate])]] in
+      var sorted = [[(step: Int, fates: [NodeHistory.Fate])]](repeating: [], count: parts)
       for (step, value) in server.history.steps.values where steps ~= step {
-        sorted[(step - steps.lowerBound) * parts / steps.count].append(value)
+        sorted[(step - steps.lowerBound) * parts / steps.count].append((step, value.fates))
       }
       return sorted
     }
     return topology.quorums.workerIDs.prefix(count).map { worker in
-      (0..<parts).map { part in
-        let shares = servers.map { $0[part] }.filter { !$0.isEmpty }.map { values in
+      let joinedAt = nodes[worker]?.joinedAt ?? 0
+      return (0..<parts).map { part in
+        let members = servers.map { $0[part].filter { $0.step >= joinedAt } }
+        let shares = members.filter { !$0.isEmpty }.map { values in
           let count = Double(values.count)
           return MomentumShare(
             used: Double(values.count { $0.fates[worker.index] == .used }) / count,

@@ -42,6 +42,8 @@ package struct NodeHistory: Sendable {
 
   // MARK: Of a worker
 
+  /// The step from which it is a member: above 0 if its first process belongs to a resumed run.
+  private(set) var joinedAt: Int?
   /// Losses of mini-batches by step, with the seconds since the run's start.
   package private(set) var losses: Downsampled<(time: Double, value: Double)>
   /// By step and server: the distance of the server's model from the median, divided by the median's norm; NaN if unknown.
@@ -83,13 +85,14 @@ package struct NodeHistory: Sendable {
     // A run that ends early evaluates its last model at any step.
     case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
     // A line has the number of completed steps, one more than the step of the models that the worker used.
-    case (.worker, .step): losses.keeps(step) || distances.keeps(step - 1)
+    case (.worker, .step): joinedAt == nil || losses.keeps(step) || distances.keeps(step - 1)
     default: false
     }
   }
 
   private mutating func note(_ event: MetricsLine.Event, at time: Double) {
     switch event {
+    case .started: joinedAt = joinedAt ?? 0
     case .resumed(let step):
       steps.removeSteps(after: step)
       evaluations.removeSteps(after: step)
@@ -113,6 +116,7 @@ package struct NodeHistory: Sendable {
         }
       }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
+      joinedAt = joinedAt ?? step
       if losses.keeps(step) {
         // This line also represents those of skipped steps.
         usesKnown += Double(losses.stride)

@@ -18,7 +18,7 @@ __all__ = [
     "pre_aggregations", "resume", "rules", "simulate", "sweep", "tasks", "train"]
 
 
-def train(model, loss, data, test=None, metrics=None, optimizer=None, scheduler=None, collate=None):
+def train(model, loss, data, test=None, metrics=None, optimizer=None, scheduler=None, collate=None, validate=None):
     """Trains a PyTorch model in the run that started this program.
 
     model    a function without parameters that returns the module. All nodes call it with the same seed. Parameters that require a gradient are
@@ -34,12 +34,14 @@ def train(model, loss, data, test=None, metrics=None, optimizer=None, scheduler=
     scheduler  a function that returns a scheduler for that optimiser, such as `lambda optimizer: StepLR(optimizer, 100)`. It is stepped after each step
              of the optimiser. A second parameter gets the total number of steps, which some schedulers need.
     collate  a function that makes a batch from a list of examples, as in a DataLoader.
+    validate validate(worker): the site's own validation set, in the forms of `data`. The worker measures the common model on it every
+             `training.evaluate_every` steps, and writes the results to `validation.jsonl` in its directory.
 
     An example is (input, target), (first, second, target) or a dictionary. The module gets the entries of a dictionary as named arguments, and the loss
     gets the whole dictionary as the target.
     """
     from ._torch import train as run
-    run(model, loss, data, test, metrics or {}, optimizer, scheduler, collate)
+    run(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate)
 
 
 def join(model, test=None):

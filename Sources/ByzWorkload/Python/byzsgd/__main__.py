@@ -60,8 +60,9 @@ def run(path):
 def fail(message):
     """Reports an error to the node, and ends this process."""
     if _bridge and _bridge.Bridge.opened():
-        _bridge.Bridge.opened().has_failed = True
-    os.write(node, json.dumps({"error": message}).encode() + b"\n")
+        _bridge.Bridge.opened().fail(message)
+    else:
+        os.write(node, json.dumps({"error": message}).encode() + b"\n")
     sys.exit(1)
 
 
@@ -79,10 +80,15 @@ if __name__ == "__main__":
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
         os.environ.setdefault("OMP_NUM_THREADS", "1")
+    listener = None
+    if (key := os.environ.pop("BYZSGD_SHARED_PROCESS", None)) and program != "--functions":
+        # From this directory, and not as a part of the package, which imports NumPy.
+        import _sharing
+        listener = _sharing.listen_or_hand_over(f"{key} {sys.executable} {program}")
     try:
         # This package, even if another version is installed.
         sys.path[0] = os.path.dirname(package)
-        from byzsgd import _bridge, _errors
+        from byzsgd import _bridge, _errors, _shared_bridge
     except ModuleNotFoundError as error:
         fail(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
     if program == "--functions":
@@ -92,7 +98,7 @@ if __name__ == "__main__":
         # As if the program had been started directly.
         sys.path[0] = os.path.dirname(os.path.abspath(program))
     sys.path.append(os.path.dirname(package))
-    bridge = _bridge.Bridge.open()
+    bridge = _shared_bridge.SharedBridge.open(listener) if listener else _bridge.Bridge.open()
     try:
         if program == "--functions":
             from byzsgd import _functions

@@ -87,6 +87,16 @@ def finite(value):
     return float(value) if value is not None and math.isfinite(value) else None
 
 
+def checked(loss, accuracy, metrics):
+    """The result of a measurement, for JSON."""
+    if accuracy is not None and not 0 <= accuracy <= 1:
+        raise ProgramError(f"the accuracy must be from 0 to 1, not {accuracy}")
+    for name in metrics:
+        if not (name.isascii() and name.isprintable() and 0 < len(name) <= 64):
+            raise ProgramError(f"the name of the metric {name!r} must have 1 to 64 printable ASCII characters")
+    return {"loss": finite(loss), "accuracy": finite(accuracy), "metrics": {name: finite(value) for name, value in metrics.items()}}
+
+
 def size(shape):
     count = 1
     for length in shape:
@@ -111,11 +121,13 @@ class Task:
     state        the path of a file for what a restarted worker needs, such as an optimiser's state; None if the run cannot be resumed
     saves_state  whether to write that file after this gradient, with `save`
     is_last      whether this is the run's last step
+    validates    whether it is time to measure `parameters` on the worker's own validation data, and to pass the result to `validated`
     """
 
     def __init__(self, bridge, request):
         self._bridge = bridge
-        self.worker = self.server = self.gradient = None
+        self.worker = self.server = self.gradient = self._validation = None
+        self.validates = request.get("validates", False)
         # The number of the worker's examples that cannot be used, and whether the program's own training loop has ended.
         self.left_out, self.ended = 0, False
         self.vector = bridge.vector(request["parameters"])
@@ -161,19 +173,18 @@ class Task:
         except (OSError, RuntimeError, ValueError) as error:
             print(f"cannot write {self.state}: {error}", file=sys.stderr)
 
+    def validated(self, loss, accuracy=None, **metrics):
+        """Records how good `parameters` are on the worker's own validation data. Call it before `answer`. Other nodes do not get the result."""
+        self._validation = checked(loss, accuracy, metrics)
+
     def answer(self, loss, accuracy=None, **metrics):
         """Completes the task with the mean loss over the batch or the test set, and further metrics."""
-        if accuracy is not None and not 0 <= accuracy <= 1:
-            raise ProgramError(f"the accuracy must be from 0 to 1, not {accuracy}")
-        for name in metrics:
-            if not (name.isascii() and name.isprintable() and 0 < len(name) <= 64):
-                raise ProgramError(f"the name of the metric {name!r} must have 1 to 64 printable ASCII characters")
+        result = checked(loss, accuracy, metrics)
         # The script of a worker that restarts at the end gets only the last model.
         if self.worker and not (self._bridge.loop and self.is_last):
             self._check_share(self.worker)
         self._bridge.answer({
-            "loss": finite(loss), "accuracy": finite(accuracy),
-            "metrics": {name: finite(value) for name, value in metrics.items()},
+            **result, **({"validation": self._validation} if self._validation else {}),
             **({"examples": self.worker.examples} if self.worker and self.worker.examples else {}),
             **({"left_out": self.left_out} if self.left_out else {}), **({"ended": True} if self.ended else {})})
 
@@ -202,14 +213,24 @@ def tasks(initial, statistics=None, loss="loss", moves=False):
     return bridge.tasks(initial, statistics or {}, loss, moves)
 
 
+class Connection:
+    """A node's socket, and the memory file with its vectors."""
+
+    def __init__(self, socket, memory):
+        self.socket, self.memory = socket, memory
+        self.lines = socket.makefile("r", encoding="utf-8")
+        # By offset.
+        self.vectors = {}
+
+
 class Bridge:
     _opened = None
 
     @classmethod
-    def open(cls):
+    def open(cls, *arguments):
         """The connection to the node, which the first call opens."""
         if cls._opened is None:
-            cls._opened = cls()
+            Bridge._opened = cls(*arguments)
         return cls._opened
 
     @classmethod
@@ -219,10 +240,9 @@ class Bridge:
 
     def __init__(self):
         try:
-            self._socket = socket.socket(fileno=os.dup(0))
+            self.node = Connection(socket.socket(fileno=os.dup(0)), os.dup(1))
         except OSError:
             raise SystemExit(f"Only a node can start this program. To test it, run: byzsgd try {sys.argv[0]}") from None
-        self.memory = os.dup(1)
         # The program reads nothing from standard input, and prints to standard error.
         nothing = os.open(os.devnull, os.O_RDONLY)
         os.dup2(nothing, 0)
@@ -231,9 +251,8 @@ class Bridge:
         # Whole lines, even with PYTHONUNBUFFERED: the node and other programs write to the same file.
         for stream in sys.stdout, sys.stderr:
             stream.reconfigure(line_buffering=True, write_through=False)
-        self._lines = self._socket.makefile("r", encoding="utf-8")
         self._shapes = {}
-        self._vectors = {}
+        self.description = None
         # The workers whose examples came from `worker.share`.
         self.shared = set()
         self._is_open = False
@@ -243,30 +262,35 @@ class Bridge:
         if greeting["version"] != VERSION:
             raise ProgramError(f"this package has version {VERSION} of the protocol, and the node has version {greeting['version']}")
         self.seed = greeting["seed"]
-        threading.Thread(target=self._watch, daemon=True).start()
+        threading.Thread(target=self._watch, args=[self.node], daemon=True).start()
 
-    def _watch(self):
+    def _watch(self, node):
         """Ends the process when the node has ended, even during a computation."""
         poll = select.poll()
-        poll.register(self._socket, select.POLLRDHUP)
+        poll.register(node.socket, select.POLLRDHUP)
         poll.poll()
         os._exit(0)
 
     def receive(self):
-        line = self._lines.readline()
+        line = self.node.lines.readline()
         if not line:
             raise NodeGone
         return json.loads(line)
 
     def answer(self, answer):
         self._is_open = False
-        self._socket.sendall(json.dumps(answer).encode() + b"\n")
+        self.node.socket.sendall(json.dumps(answer).encode() + b"\n")
+
+    def fail(self, message):
+        """Reports an error, after which the program must end."""
+        self.has_failed = True
+        self.answer({"error": message})
 
     def vector(self, offset):
-        if offset not in self._vectors:
+        if offset not in self.node.vectors:
             length = 4 * sum(size(shape) for shape in self._shapes.values())
-            self._vectors[offset] = Vector(map_memory(self.memory, length, offset), self._shapes)
-        return self._vectors[offset]
+            self.node.vectors[offset] = Vector(map_memory(self.node.memory, length, offset), self._shapes)
+        return self.node.vectors[offset]
 
     def tasks(self, initial, statistics, loss, moves, save=None, joins=False):
         """Like the function `tasks`. save(vector, path) saves a model in a directory. `joins`: whether the program has its own training loop."""
@@ -274,10 +298,11 @@ class Bridge:
         if not initial or any(size(value.shape) == 0 for value in start.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
         self._shapes = {name: value.shape for name, value in start.items()}
-        self.answer({
+        self.description = {
             "tensors": [[name, list(start[name].shape)] for name in initial],
             "statistics": [[name, list(start[name].shape)] for name in statistics], "loss": loss,
-            "moves": moves, "joins": joins})
+            "moves": moves, "joins": joins}
+        self.answer(self.description)
         while True:
             request = self.receive()
             if request["task"] == "start":

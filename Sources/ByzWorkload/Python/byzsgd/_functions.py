@@ -32,7 +32,7 @@ def perform(request, bridge, memory):
         matching(function, {}, request["parameters"], label, 0 if inspect.isclass(function) else 1)
         return memory
     if memory is None or len(memory) < 4 * (count + 1) * length:
-        memory = mmap.mmap(bridge.memory, 0)
+        memory = mmap.mmap(bridge.node.memory, 0)
     vectors = np.frombuffer(memory, np.float32, (count + 1) * length).reshape(count + 1, length)
     result = call(function, vectors[:count], {**request["facts"], **request["parameters"]}, request["parameters"], label)
     if result is None:

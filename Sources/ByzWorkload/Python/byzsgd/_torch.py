@@ -16,13 +16,13 @@ from ._optimizer import Optimizer, is_finite
 from ._turns import in_turn
 
 
-def train(model, loss, data, test, metrics, optimizer, scheduler, collate):
+def train(model, loss, data, test, metrics, optimizer, scheduler, collate, validate):
     bridge = Bridge.open()
     # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
     warnings.filterwarnings("error", message="Using a target size")
     if isinstance(model, torch.nn.Module):
         raise ProgramError("model= must be a function that returns the model, not the model: it is called with the run's seed")
-    for name, value in dict(data=data, test=test, optimizer=optimizer, scheduler=scheduler, collate=collate).items():
+    for name, value in dict(data=data, test=test, optimizer=optimizer, scheduler=scheduler, collate=collate, validate=validate).items():
         if value is not None and not callable(value):
             raise ProgramError(f"{name}= must be a function, not {describe(value)}")
     if isinstance(loss, type):
@@ -67,6 +67,12 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate):
             own = examples_of(worker, worker.index, data, f"data(worker) for worker-{worker.index}")
             network = network_of(worker.index)
             network.load(task.vector)
+            if validate:
+                # Loaded with the first gradient, so that errors appear at once.
+                held_out = examples_of(worker, ("validate", worker.index), validate, f"validate(worker) for worker-{worker.index}")
+                if task.validates:
+                    task.validated(**network.measure(held_out, metrics, task.full_batch, bridge.seed))
+                    network.load(task.vector)
             # Each worker has an optimiser, and so has each extra batch of an attack.
             key = worker.index, task.draw
             if optimizer and key not in optimizers:

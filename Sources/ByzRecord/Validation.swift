@@ -1,0 +1,35 @@
+import ByzProcess
+import ByzProtocol
+import ByzTopology
+import Foundation
+
+/// How good the common model is on a worker's own validation data, as that worker reports it.
+public struct Validation: Codable, Sendable {
+  /// The worker's organisation or host; nil if the topology names neither.
+  public var site: String?
+  /// The step of the model.
+  public var step: Int
+  /// From 0 to 1; nil for models without classes.
+  public var accuracy: Double?
+  /// Nil if it was not finite.
+  public var loss: Double?
+  /// The user's metrics, by name.
+  public var metrics: [String: Double]
+}
+
+extension RunDirectory {
+  /// The last measurement of `worker`; nil if it has shared none. Skips impossible numbers, since the file may be untrusted.
+  func lastValidation(of worker: NodeID, in topology: Topology) -> Validation? {
+    var last: Validation?
+    var lines = TailReader(path: validation(of: worker), beneath: root, last: 1 << 16)
+    lines.read { text in
+      guard case .evaluated(let step, let accuracy, let loss, let metrics)? = MetricsLine(Data(text))?.event,
+        0...topology.training.steps ~= step, 0...1 ~= accuracy ?? 0, NodeSummary.areNames(metrics.keys),
+        (metrics.values + [loss ?? 0]).allSatisfy(NodeSummary.isFigure)
+      else { return }
+      last = Validation(
+        site: topology.nodes[worker]?.resolvedSite, step: step, accuracy: accuracy, loss: loss, metrics: metrics)
+    }
+    return last
+  }
+}

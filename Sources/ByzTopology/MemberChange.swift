@@ -1,0 +1,57 @@
+import ByzFields
+import ByzProtocol
+
+/// How the members of a resumed run differ from those before.
+package struct MemberChange {
+  private let former: Topology
+  private let next: Topology
+  private let joining: [NodeID]
+  private let leaving: [NodeID]
+  /// The nodes that have another host, and so lose their checkpoints.
+  private let moving: [NodeID]
+  private let rekeyed: [NodeID]
+
+  /// Nil if nodes, keys, hosts and bounds are the same.
+  ///
+  /// - Parameter usesHosts: whether nodes run on the hosts that the topologies name.
+  package init?(from former: Topology, to next: Topology, usesHosts: Bool) {
+    (self.former, self.next) = (former, next)
+    joining = next.quorums.nodeIDs.filter { !former.quorums.contains($0) }
+    leaving = former.quorums.nodeIDs.filter { !next.quorums.contains($0) }
+    let staying = next.quorums.nodeIDs.filter(former.quorums.contains)
+    moving = staying.filter { usesHosts && former.nodes[$0]?.resolvedHost != next.nodes[$0]?.resolvedHost }
+    rekeyed = staying.filter { next.security == .curve && former.nodes[$0]?.publicKey != next.nodes[$0]?.publicKey }
+    if former.quorums == next.quorums && moving.isEmpty && rekeyed.isEmpty { return nil }
+  }
+
+  /// Why the new servers may be unable to get the model; nil if they can.
+  package var problem: String? {
+    let (servers, needed) = (next.quorums.servers, next.quorums.fewestRemainingServers)
+    let remaining = servers.count - (joining + moving).count { $0.role == .server }
+    if remaining >= min(needed, servers.count) { return nil }
+    return
+      "with servers.byzantine: \(servers.byzantine), at least 3 f_ps + 1 = \(needed) servers must keep their id and host, "
+      + "so that new ones can get the model, and only \(remaining) do"
+  }
+
+  /// What changes, and the guarantees after that.
+  package var text: String {
+    let lists = [
+      ("joining", joining), ("leaving", leaving), ("on another host", moving), ("with another key", rekeyed),
+    ]
+    let changes = lists.filter { !$1.isEmpty }.map { "  \($0): \($1.map(\.description).joined(separator: ", "))" }
+    let groups = [("servers", \Quorums.servers), ("workers", \Quorums.workers)].compactMap { name, path -> String? in
+      let (old, new) = (former.quorums[keyPath: path], next.quorums[keyPath: path])
+      return old == new ? nil : "  \(name): from \(old.text) to \(new.text)"
+    }
+    let chosen = next.chosenQuorums.map {
+      "  warning: quorum.\($0.role.rawValue)s is set to \($0.quorum); without that field it would be \($0.default)"
+    }
+    return (["the members change:"] + changes + groups + chosen + ["", TopologyReport(next, file: "").promises, ""])
+      .joined(separator: "\n")
+  }
+}
+
+extension Group {
+  fileprivate var text: String { "\(count) (\(byzantine) may be Byzantine, quorum \(quorum))" }
+}

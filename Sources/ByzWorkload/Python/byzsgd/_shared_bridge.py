@@ -1,0 +1,74 @@
+"""The connections of a process that serves all workers of a host."""
+import contextlib
+import json
+import os
+import select
+import socket
+
+from . import _sharing
+from ._bridge import Bridge, Connection, NodeGone
+
+
+class SharedBridge(Bridge):
+    """Serves its own node, and in turns those whose processes connect to `listener`."""
+
+    def __init__(self, listener):
+        self._listener, self._queue = listener, []
+        super().__init__()
+        self._own, self._queue = self.node, [self.node]
+        # By connection: the descriptor of the node's log, and the socket on which the node's process waits for the end of this one.
+        self._logs, self._waiting = {self.node: os.dup(2)}, {}
+        os.register_at_fork(after_in_child=lambda: [each.close() for each in (listener, *self._waiting.values())])
+
+    def receive(self):
+        if not self._queue:
+            return super().receive()
+        while True:
+            ready = select.select([self._listener, *(node.socket for node in self._queue)], [], [])[0]
+            if self._listener in ready:
+                self._accept()
+                continue
+            # The node that was served longest ago comes first.
+            self.node = next(node for node in self._queue if node.socket in ready)
+            self._queue.remove(self.node)
+            try:
+                request = super().receive()
+            except (NodeGone, ConnectionError, json.JSONDecodeError):
+                if self.node is self._own:
+                    raise NodeGone from None
+                self._close(self.node)
+                continue
+            self._queue.append(self.node)
+            for output in 1, 2:
+                os.dup2(self._logs[self.node], output)
+            if "task" in request:
+                # The other workers do not use their cores meanwhile.
+                return {**request, "threads": min(request.get("threads", 1) * len(self._queue), len(os.sched_getaffinity(0)))}
+            self.answer(self.description)
+
+    def answer(self, answer):
+        # `receive` notices that the node has ended.
+        with contextlib.suppress(ConnectionError):
+            super().answer(answer)
+
+    def fail(self, message):
+        """Only the node whose task has failed gets the error. The others restart the program."""
+        super().fail(message)
+        _sharing.restart()
+
+    def _accept(self):
+        if accepted := _sharing.accept(self._listener):
+            waiting, (requests, memory, log) = accepted
+            node = Connection(socket.socket(fileno=requests), memory)
+            self._queue.append(node)
+            self._logs[node], self._waiting[node] = log, waiting
+
+    def _close(self, node):
+        for each in node.lines, node.socket, self._waiting.pop(node):
+            each.close()
+        # Frees the pages, but keeps the mappings, of which the program may still have views.
+        size = os.fstat(node.memory).st_size
+        os.ftruncate(node.memory, 0)
+        os.ftruncate(node.memory, size)
+        os.close(node.memory)
+        os.close(self._logs.pop(node))

@@ -1,0 +1,62 @@
+"""Logistic regression on MNIST in NumPy, for sites that pretend to be slow. Documentation/consortium.md uses it.
+
+A full batch takes 100 ms. With SLOWDOWN=10 in the environment, it takes the last worker ten times as long. With RARE=1, only that worker has nines.
+"""
+import functools
+import gzip
+import os
+import time
+
+import byzsgd
+import numpy as np
+
+SLOWDOWN, RARE = float(os.environ.get("SLOWDOWN", 1)), os.environ.get("RARE") == "1"
+# Each site keeps this many of its examples for validation.
+HELD_OUT = 500
+
+
+@functools.cache
+def read(path, part):
+    with gzip.open(f"{path}/{part}-images-idx3-ubyte.gz") as images, gzip.open(f"{path}/{part}-labels-idx1-ubyte.gz") as labels:
+        return np.frombuffer(images.read()[16:], np.uint8).reshape(-1, 784), np.frombuffer(labels.read()[8:], np.uint8)
+
+
+def rows_of(worker, labels):
+    rows = worker.share(np.arange(len(labels)), labels)
+    if not RARE:
+        return rows
+    return np.union1d(rows, np.flatnonzero(labels == 9)) if worker.index == worker.count - 1 else rows[labels[rows] != 9]
+
+
+def log_probabilities(model, images):
+    scores = images / np.float32(255) @ model["weight"] + model["bias"]
+    return scores - np.logaddexp.reduce(scores, axis=1, keepdims=True)
+
+
+def measure(model, images, labels):
+    logs = log_probabilities(model, images)
+    return {"loss": -logs[np.arange(len(labels)), labels].mean(), "accuracy": np.mean(logs.argmax(1) == labels)}
+
+
+shares = {}
+for task in byzsgd.tasks({"weight": np.zeros((784, 10)), "bias": np.zeros(10)}, loss="cross_entropy"):
+    model, worker = task.parameters, task.worker
+    if task.server:
+        images, labels = read(task.server.path, "t10k")
+        task.answer(**measure(model, images, labels), recall_of_nines=measure(model, images[labels == 9], labels[labels == 9])["accuracy"])
+        continue
+    images, labels = read(worker.path, "train")
+    if worker.index not in shares:
+        shares[worker.index] = np.split(rows_of(worker, labels), [HELD_OUT])
+    held_out, rows = shares[worker.index]
+    if task.validates:
+        task.validated(**measure(model, images[held_out], labels[held_out]))
+    batch = task.random.choice(rows, task.batch)
+    targets = np.eye(10)[9 - labels[batch] if task.flips_labels else labels[batch]]
+    logs = log_probabilities(model, images[batch])
+    errors = (np.exp(logs) - targets) / task.batch
+    task.gradient["weight"][...], task.gradient["bias"][...] = images[batch].T @ errors / 255, errors.sum(0)
+    # The simulator has its own clock, and does not set this variable.
+    if "BYZSGD_NODE" in os.environ:
+        time.sleep(0.1 * task.batch / task.full_batch * (SLOWDOWN if worker.index == worker.count - 1 else 1))
+    task.answer(loss=-(logs * targets).sum() / task.batch)
