@@ -113,13 +113,7 @@ extension CodeConsent {
     }
     let missing = (running.missingData(for: nodes) + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
-    return try checkingUsage {
-      let described = try running.described()
-      if described.initialModel != nil, nodes.contains(where: { $0.role == .server }) {
-        _ = try described.initialParameters()
-      }
-      return described
-    }
+    return try checkingUsage { try running.described() }
   }
 }
 

@@ -102,7 +102,8 @@ import Testing
 
   /// The launcher restarts every node. As many nodes are killed together as may be Byzantine.
   @Test func theLauncherRestartsEveryNode() throws {
-    let run = try launch(steps: 3_000, in: files.path)
+    // A shorter run could end before the last restart.
+    let run = try launch(steps: 1_000_000, in: files.path)
     #expect(run.waits(for: "steps/s"))
     for (index, server) in servers.enumerated() {
       let dying = [server] + workers.dropFirst(2 * index).prefix(2)
@@ -114,7 +115,10 @@ import Testing
         #expect(isRunning, "\(node)")
       }
     }
-    try expectWhole(run, [], restarts: Dictionary(uniqueKeysWithValues: (servers + workers).map { ($0, 1) }))
+    run.process.interrupt()
+    #expect(try run.wait().status == 130)
+    let summary = try files.summary()
+    #expect(summary.lost.isEmpty && (summary.servers + summary.workers).allSatisfy { $0.restarts == 1 }, "\(summary)")
   }
 
   /// Up to one server and two workers at a time, as many as may fail, are killed or stopped for a while.
