@@ -51,6 +51,8 @@ public final class Node {
   private let metricsPage: WebServer?
   /// The servers whose first model was compared with the initial model of this node's own program.
   private var compared: Set<NodeID> = []
+  /// The first initial model that arrived, in a run whose servers read it from a file.
+  private var firstStart: (server: NodeID, norm: Double)?
   private var ending: Ending?
   private var isInterrupted = false
   /// Whether the worker's program still runs after the last step, because it has its own training loop.
@@ -220,8 +222,18 @@ extension Node {
   /// Logs, once for each server, if its initial model differs from that of this worker's own program. All nodes use the same seed, but
   /// versions of a library can draw different numbers from it.
   private func compareStart(with model: Vector, of server: NodeID) {
+    guard topology.initialModel == nil else {
+      let first = firstStart ?? (server, model.norm)
+      firstStart = first
+      if id.role == .worker, abs(model.norm - first.norm) > 1e-6 * first.norm, compared.insert(server).inserted {
+        logger.warning(
+          "\(server) and \(first.server) start from different models: one is faulty, or has another file as initial_model"
+        )
+      }
+      return
+    }
     // Later, a worker's own script may have ended, and would start again.
-    guard record.step == 0, topology.initialModel == nil, !topology.model.sources.isEmpty,
+    guard record.step == 0, !topology.model.sources.isEmpty,
       model.count == topology.model.dimension,
       compared.insert(server).inserted
     else { return }

@@ -22,7 +22,8 @@ extension Topology {
     case .worker:
       honest = WorkerMachine(id.index, configuration, resuming: checkpoints ?? [], workShare: nodes[id]?.workShare ?? 1)
     case .server:
-      let start = try initialParameters()
+      // A resuming server takes its model from a checkpoint, and does not need the file `initialModel`.
+      let start = try checkpoints == nil ? initialParameters() : model.initialParameters(seed: seed)
       honest = ServerMachine(id.index, configuration, model: start, resuming: checkpoints)
     }
     if let signing { honest = SigningMachine(honest, configuration, signing) }

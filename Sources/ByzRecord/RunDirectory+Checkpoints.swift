@@ -56,8 +56,12 @@ extension RunDirectory {
     of node: NodeID, in topology: Topology
   ) throws -> (found: [Checkpoint], problems: [String]) {
     let steps = names(of: node).compactMap { NodeFile.called($0, in: topology)?.step }.sorted()
-    var found = try topology.initialCheckpoint(of: node, besides: steps).map { [$0] } ?? []
-    var problems: [String] = []
+    var (found, problems) = ([Checkpoint](), [String]())
+    do {
+      if let initial = try topology.initialCheckpoint(of: node, besides: steps) { found.append(initial) }
+    } catch  where topology.initialModel != nil {
+      problems.append("\(error)")
+    }
     for step in steps {
       do {
         found.append(try readCheckpoint(of: node, step: step, in: topology))

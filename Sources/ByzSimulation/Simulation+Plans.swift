@@ -92,6 +92,12 @@ extension Simulation {
     guard isHonest[node] else { return }
     lastProgress = now
     if step == configuration.training.steps { unfinishedNodes -= 1 }
+    // A server without records cannot sign an early end until it has signed for a while (`SigningGuard.mayRepeat`), and is faulty until then.
+    if configuration.areVectorsSigned, configuration.canEndEarly, roster.isServer(node), nodes[node].diskLosses > 0,
+      !nodes[node].hasSentVector
+    {
+      nodes[node].honestAgainAt = nodes[node].honestAgainAt.map { max($0, step + Signing.stepsBeforeEarlyEnd + 2) }
+    }
     let isSending = nodes[node].hasSentVector || !configuration.areVectorsSigned
     if let target = nodes[node].honestAgainAt, step >= target, isSending { nodes[node].honestAgainAt = nil }
     equivocations?.advanced({ [nodes] in nodes[$0].step }, at: now)

@@ -25,7 +25,9 @@ package enum SwarmTest {
 
     private var option: String { synchronous ? " --synchronous" : signed ? " --signed" : "" }
 
-    var text: String {
+    /// - Parameter length: the steps of each scenario, if they were not drawn.
+    func text(length: Int?) -> String {
+      let option = option + (length.map { " --steps \($0)" } ?? "")
       var lines = findings.flatMap { finding in
         [
           "seed \(finding.seed): byzsgd simulate --swarm 1\(option) --seed \(finding.seed)", "reduced scenario:",
@@ -92,7 +94,7 @@ package enum SwarmTest {
       steps: tally.steps, wallSeconds: seconds,
       stepsPerSecond: Double(tally.steps) / max(seconds, 0.001), findings: findings,
       knownStalls: tally.knownStalls.map(\.seed))
-    let text = printingJSON ? try JSON.text(of: summary) : Data(summary.text.utf8)
+    let text = printingJSON ? try JSON.text(of: summary) : Data(summary.text(length: steps).utf8)
     try StandardOutput.write(text)
     return outcome.exitStatus
   }

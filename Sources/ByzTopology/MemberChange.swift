@@ -10,8 +10,10 @@ package struct MemberChange {
   /// The nodes that have another host, and so lose their checkpoints.
   private let moving: [NodeID]
   private let rekeyed: [NodeID]
+  /// The nodes that another organisation takes over.
+  private let transferred: [NodeID]
 
-  /// Nil if nodes, keys, hosts and bounds are the same.
+  /// Nil if nodes, keys, hosts, sites and bounds are the same.
   ///
   /// - Parameter usesHosts: whether nodes run on the hosts that the topologies name.
   package init?(from former: Topology, to next: Topology, usesHosts: Bool) {
@@ -21,8 +23,13 @@ package struct MemberChange {
     let staying = next.quorums.nodeIDs.filter(former.quorums.contains)
     moving = staying.filter { usesHosts && former.nodes[$0]?.resolvedHost != next.nodes[$0]?.resolvedHost }
     rekeyed = staying.filter { next.security == .curve && former.nodes[$0]?.publicKey != next.nodes[$0]?.publicKey }
-    if former.quorums == next.quorums && moving.isEmpty && rekeyed.isEmpty { return nil }
+    let site = usesHosts ? \NodePlace.resolvedSite : \.site
+    transferred = staying.filter { former.nodes[$0]?[keyPath: site] != next.nodes[$0]?[keyPath: site] }
+    if former.quorums == next.quorums && moving.isEmpty && rekeyed.isEmpty && transferred.isEmpty { return nil }
   }
+
+  /// The nodes whose directories may have files of another organisation.
+  package var newcomers: [NodeID] { joining + transferred }
 
   /// Why the new servers may be unable to get the model; nil if they can.
   package var problem: String? {
@@ -38,6 +45,7 @@ package struct MemberChange {
   package var text: String {
     let lists = [
       ("joining", joining), ("leaving", leaving), ("on another host", moving), ("with another key", rekeyed),
+      ("of another site", transferred),
     ]
     let changes = lists.filter { !$1.isEmpty }.map { "  \($0): \($1.map(\.description).joined(separator: ", "))" }
     let groups = [("servers", \Quorums.servers), ("workers", \Quorums.workers)].compactMap { name, path -> String? in

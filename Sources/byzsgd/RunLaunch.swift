@@ -89,6 +89,8 @@ struct RunLaunch {
     case .new(let option): directory = try option.directory(for: topology)
     case .stopped(let stopped, _):
       try stopped.reopen()
+      let change = MemberChange(from: try stopped.readTopology(), to: topology, usesHosts: shell == .ssh)
+      for node in change?.newcomers ?? [] { stopped.archiveValidation(of: node) }
       directory = stopped
     }
     return (directory, options.terminal.display(for: topology))
@@ -127,6 +129,7 @@ struct RunLaunch {
       // Each node reads its own key. Reading all keys first reports errors early.
       _ = try options.hosts.readKeys(of: topology, at: topologyPath)
     }
+    if !isResuming, topology.initialModel != nil { _ = try checkingUsage { try topology.initialParameters() } }
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()

@@ -21,7 +21,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(1, "nam: mnist", "nam: unknown key; did you mean 'name'?"),
     Mistake(
       1, "zebra: 1",
-      "zebra: unknown key; known keys: name, seed, model, data, training, security, servers, workers, quorum, checkpoint, faults, simulation"
+      "zebra: unknown key; known keys: name, seed, model, data, initial_model, training, security, servers, workers, quorum, checkpoint, faults, simulation"
     ),
     Mistake(
       1, "name: a/b",
@@ -40,7 +40,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(3, "model: {architecture: [mlp]}", "model.architecture: must be a string, not a list"),
     Mistake(
       3, "model: mlp",
-      "model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, loss, optimizer, loop, tensors, statistics, not 'mlp'"
+      "model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, loss, optimizer, loop, tensors, statistics, process, not 'mlp'"
     ),
     Mistake(
       3, "model: {archtecture: mlp, architecture: mlp}", "model.archtecture: unknown key; did you mean 'architecture'?"),
@@ -163,7 +163,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(18, "quorum: {retry_ms: 0}", "quorum.retry_ms: must be an integer from 1 to 86400000, not '0'"),
     Mistake(
       18, "quorum: {grace: 5}",
-      "quorum.grace: unknown key; known keys: servers, workers, grace_ms, start_grace_ms, delta_ms, delta_floor_ms, retry_ms, linger_ms, retained_steps, signatures"
+      "quorum.grace: unknown key; known keys: servers, workers, grace_ms, grace_share, adapt_above_ms, start_grace_ms, delta_ms, delta_floor_ms, retry_ms, linger_ms, retained_steps, signatures"
     ),
     Mistake(
       20, "  server-4: revresed",

@@ -80,8 +80,6 @@ import Testing
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
       quorum:
-        servers: 4
-        workers: 5
         grace_ms: 10000
         start_grace_ms: 10000
         delta_ms: 500

@@ -32,11 +32,18 @@ import Testing
           """), file: "t.yaml"
       ).text
     }
-    #expect(try report(hosts: 4).contains("the run survives any one host that is lost or Byzantine"))
-    #expect(
-      try report(hosts: 3).contains(
-        "if one of them is lost or Byzantine:\n  h0: 3 servers and 2 workers\n  h1: 3 servers")
+    let tolerated = "2 servers and 1 worker; tolerated if Byzantine; the run continues without it"
+    #expect(try report(hosts: 4).ranges(of: tolerated).count == 4)
+    let three = try report(hosts: 3)
+    #expect(three.contains("h0: 3 servers and 2 workers; NOT tolerated if Byzantine; the run STALLS without it"))
+    #expect(three.contains("h2: \(tolerated)"))
+    #expect(try !report(hosts: 1).contains("if Byzantine"))
+  }
+
+  @Test func theCostOfWaiting() throws {
+    let topology = try Examples.read(
+      "{model: {analytic: quadratic}, servers: {count: 2}, workers: {count: 4, byzantine: 1}, quorum: {grace_share: 1}}"
     )
-    #expect(try !report(hosts: 1).contains("lost or Byzantine"))
+    #expect(TopologyReport(topology, file: "t.yaml").text.contains("can cost 50 % of the steps a second"))
   }
 }

@@ -28,6 +28,7 @@ import Testing
     (.request(.model, step: 0x0102_0304_0506_0708), .worker(0), 17, 1, 0, [8, 7, 6, 5, 4, 3, 2, 1], 0),
     (.done, .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
     (.counts(MomentumCounts()), .server(4), 35, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 0),
+    (.arrival(Arrival(.late, quorumMicroseconds: 5)), .server(4), 37, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 22),
   ]
 
   @Test(arguments: layouts)

@@ -265,7 +265,7 @@ import Testing
       "its tensors must have unique names, and two tensors are called 'w'"
     ),
     (
-      "import byzsgd, numpy as np, os\nfor task in byzsgd.tasks({'w': np.zeros(2)}): os.ftruncate(task._bridge.memory, 0)",
+      "import byzsgd, numpy as np, os\nfor task in byzsgd.tasks({'w': np.zeros(2)}): os.ftruncate(task._bridge.node.memory, 0)",
       "PermissionError"
     ),
     (

@@ -40,6 +40,37 @@ class Counting(nn.Module):
         return self.layer(x) + self.total + self.cache
 
 
+class Sites(unittest.TestCase):
+    def test_validation_measures_the_common_model_and_changes_no_gradient(self):
+        def held_out(_):
+            return tuple(part[:9] for part in rows())
+
+        def program():
+            byzsgd.train(
+                lambda: nn.Sequential(nn.BatchNorm1d(4), nn.Dropout(), nn.Linear(4, 1)), functional.mse_loss, lambda _: rows(), held_out, validate=held_out)
+
+        with Node(program) as node:
+            model = node.train(3)
+            expected, _ = node.gradient(model, 3)
+            node.gradient_facts["validates"] = True
+            node.begin_gradient(model, 3)
+            loss = node.answer()["validation"]["loss"]
+            np.testing.assert_array_equal(node.vectors[1], expected)
+            self.assertEqual(loss, node.evaluate(model)["loss"])
+
+    def test_reduced_work_has_smaller_batches_and_keeps_the_schedule(self):
+        def program():
+            # The gradient of the bias is the size of the batch, and the learning rate is the number of the step.
+            byzsgd.train(
+                lambda: nn.Linear(1, 1), lambda output, _: output.sum(), lambda _: torch.utils.data.DataLoader([(torch.zeros(1), 0)] * 40, 20),
+                optimizer=lambda parameters: torch.optim.SGD(parameters, 1),
+                scheduler=lambda optimizer: torch.optim.lr_scheduler.LambdaLR(optimizer, lambda step: step + 1))
+
+        with Node(program, batch=8, local_steps=4) as node:
+            node.facts["batch"], node.gradient_facts["local_steps"] = 2, 1
+            self.assertEqual([node.gradient(np.zeros(2), step)[0][1] for step in range(3)], [5 * 1, 5 * 5, 5 * 9])
+
+
 class Modules(unittest.TestCase):
     def test_state_that_is_not_sent(self):
         def program(kind):

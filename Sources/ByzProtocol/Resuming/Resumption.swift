@@ -29,7 +29,7 @@
 /// fallen far behind or have lost their checkpoints.
 ///
 /// Servers that join a run have only the initial model, which the others may still keep, too. So that the run does not start over, servers delay
-/// their readiness for step 0 while an honest one has a later checkpoint (`delaysStart`). The new servers fetch that checkpoint meanwhile.
+/// resuming from step 0 while an honest one has a later checkpoint (`delaysStart`). The new servers fetch that checkpoint meanwhile.
 ///
 /// If vectors are signed and n_ps >= 3 f_ps + 2, a server continues from a step when it has 2 f_ps + 1 others' checkpoints of it, which it can then
 /// forward. It requests the newest step that an honest server has, and an older one only after a while: the others may take long to start, and later
@@ -45,7 +45,9 @@ struct Resumption {
   /// How often the checkpoints of the newest step are requested before those of an older one.
   static let requestsForNewest = 20
   /// Whether new servers have had enough time to fetch a checkpoint.
-  var hasWaited = false
+  private var hasWaited = false
+  /// The retries since a quorum of servers has voted. Operators may start their servers hours apart.
+  private var retries = 0
 
   init(from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
     // A run cannot continue from its last step.
@@ -70,7 +72,9 @@ struct Resumption {
   }
 
   /// The newest step of which an honest server has a checkpoint, since f_ps + 1 claim it.
-  var newest: Int? { steps(savedBy: byzantine + 1).first }
+  var newest: Int? { claimed.filter { count(of: $0, in: \.saved) > byzantine }.max() }
+
+  private var claimed: Set<Int> { others.values.reduce(own.saved) { $0.union($1.saved) } }
 
   func isSaved(_ step: Int, by server: NodeID) -> Bool { others[server]?.saved.contains(step) ?? false }
 
@@ -82,6 +86,12 @@ struct Resumption {
     if complete.isEmpty || requests[newest, default: 0] < Self.requestsForNewest { return newest }
     func turn(_ step: Int) -> Int { requests[step, default: 0] - (step == newest ? Self.requestsForNewest : 0) }
     return complete.min { (turn($0), -$0) < (turn($1), -$1) }
+  }
+
+  /// Counts one of the `needed` retries for which new servers may fetch a checkpoint.
+  mutating func noteRetry(of needed: Int) {
+    if others.count + 1 >= quorum { retries += 1 }
+    hasWaited = retries >= needed
   }
 
   mutating func noteRequest(for step: Int) { requests[step, default: 0] += 1 }
@@ -115,9 +125,9 @@ struct Resumption {
   }
 
   /// Whether the run may still continue from a later step than 0. With 3 f_ps + 1 claims it will: 2 f_ps + 1 honest servers serve that checkpoint.
-  private var delaysStart: Bool {
-    let later = others.values.reduce(own.saved) { $0.union($1.saved) }.subtracting([0])
-    return later.contains { count(of: $0, in: \.saved) > (hasWaited ? 3 * byzantine : byzantine) }
+  var delaysStart: Bool {
+    others.count + 1 < quorum
+      || claimed.contains { $0 > 0 && count(of: $0, in: \.saved) > (hasWaited ? 3 * byzantine : byzantine) }
   }
 
   /// The newest step from which q_ps servers are ready to continue.

@@ -19,9 +19,8 @@ extension ServerMachine {
 
   mutating func retryResuming() -> [Action] {
     let timeouts = configuration.timeouts
-    resumption.hasWaited =
-      wait.requestCount
-      >= max(Resumption.requestsForNewest, timeouts.startGraceMilliseconds / timeouts.retryMilliseconds)
+    resumption.noteRetry(
+      of: max(Resumption.requestsForNewest, timeouts.startGraceMilliseconds / timeouts.retryMilliseconds))
     _ = resumption.updateReady()
     return negotiateResumption() + resumeFromAgreedStep()
   }
@@ -96,6 +95,7 @@ extension ServerMachine {
   /// A server that has already continued needs checkpoints only of later steps: the others may have continued from there, and then there may be too
   /// few models of that step.
   private func needsCheckpoints(of step: Int) -> Bool {
+    if step == 0, resumesFromSignedCheckpoints, resumption.delaysStart { return false }
     if isResuming { return resumesFromSignedCheckpoints || resumption[step] == nil }
     return resumesFromSignedCheckpoints && step > self.step && mayAdopt
       && (wait.hasRequestedEarly || wait.requestCount > 0)

@@ -13,6 +13,9 @@ public struct Signing: Sendable {
   /// How long the steps that a node reserves for signing at once should last.
   public let reservationInterval: Duration
 
+  /// For how many steps a server that has lost its records must sign before it may sign the early end of a run.
+  package static let stepsBeforeEarlyEnd = EquivocationDetector.window
+
   public init(
     by signer: any Signer, reserved: Int?, incarnation: Statement.Hash, persistedStatements: [SignedStatement] = [],
     reservingEvery reservationInterval: Duration = .seconds(1)
@@ -163,7 +166,7 @@ struct SigningGuard {
   /// skipped before, the others would have skipped, too. Then it could not sign vectors of many steps from `first` on.
   private func mayRepeat(_ step: Int, signingFrom first: Int) -> Bool {
     hasLostRecords && id.role == .server && configuration.canEndEarly && step >= configuration.training.steps - 2
-      && newestSigned < min(step - 1, first + EquivocationDetector.window)
+      && newestSigned < min(step - 1, first + Signing.stepsBeforeEarlyEnd)
   }
 
   /// Appends `action`, or what the node does instead if it may not sign the vector in it.

@@ -43,12 +43,12 @@ class Vector:
         self.views = None
 
 
-def map_memory(file, length, offset):
+def map_memory(file, length, offset, flags=mmap.MAP_SHARED, address=None):
     """Maps a part of a file. (Python's `mmap` keeps a file descriptor for each part, and simulations have thousands of vectors.)"""
     library = ctypes.CDLL(None, use_errno=True)
     library.mmap.restype = ctypes.c_void_p
     library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
-    address = library.mmap(None, length, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, file, offset)
+    address = library.mmap(address, length, mmap.PROT_READ | mmap.PROT_WRITE, flags, file, offset)
     if address == ctypes.c_void_p(-1).value:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return (ctypes.c_char * length).from_address(address)

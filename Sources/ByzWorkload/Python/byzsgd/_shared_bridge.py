@@ -1,12 +1,15 @@
 """The connections of a process that serves all workers of a host."""
 import contextlib
 import json
+import mmap
 import os
 import select
 import socket
 
 from . import _sharing
-from ._bridge import Bridge, Connection, NodeGone
+from ._bridge import Bridge, Connection, NodeGone, map_memory
+
+MAP_FIXED = 0x10
 
 
 class SharedBridge(Bridge):
@@ -66,9 +69,8 @@ class SharedBridge(Bridge):
     def _close(self, node):
         for each in node.lines, node.socket, self._waiting.pop(node):
             each.close()
-        # Frees the pages, but keeps the mappings, of which the program may still have views.
-        size = os.fstat(node.memory).st_size
-        os.ftruncate(node.memory, 0)
-        os.ftruncate(node.memory, size)
+        # Empty pages replace the node's memory, since the program may still have views of it.
+        for vector in node.vectors.values():
+            map_memory(-1, vector.flat.nbytes, 0, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | MAP_FIXED, vector.flat.ctypes.data)
         os.close(node.memory)
         os.close(self._logs.pop(node))

@@ -1,0 +1,108 @@
+import ByzAggregation
+import ByzNumerics
+import Testing
+
+@testable import ByzProtocol
+
+@Suite struct WorkTests {
+  @Test func theBatchShrinksFirst() {
+    let full = Work(batch: 32, localSteps: 10)
+    #expect(full.reduced(to: 1) == full)
+    #expect(full.reduced(to: 0.5) == Work(batch: 16, localSteps: 10))
+    #expect(full.reduced(to: 0.025) == Work(batch: 2, localSteps: 4))
+    #expect(full.reduced(to: 1e-6) == Work(batch: 2, localSteps: 1))
+    #expect(Work(batch: 1, localSteps: 100).reduced(to: 0.29) == Work(batch: 1, localSteps: 29))
+  }
+
+  @Test func arrivalsAreEncoded() {
+    for timing in Arrival.Timing.allCases {
+      let arrival = Arrival(timing, quorumMicroseconds: .max)
+      #expect(Arrival(bits: arrival.bits) == arrival)
+    }
+    #expect(Arrival(bits: 3) == nil && Arrival(bits: 1 << 63) == nil)
+  }
+
+  /// A worker with a batch of 100, and five servers whose quorums take 100 ms.
+  private struct Worker {
+    var policy: WorkPolicy
+    var now = Duration.zero
+
+    init(limit: Double = 1) {
+      let configuration = ProtocolConfiguration(
+        quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: TrainingParameters(), timeouts: Timeouts(),
+        rule: MinimumDiameterAveraging(), dimension: 1, work: Work(batch: 100))
+      policy = WorkPolicy(configuration, limit: limit)
+      policy.beginStep(at: now)
+    }
+
+    /// The batch after `steps` steps in which the first servers report `timings`. Times are in milliseconds.
+    mutating func batch(after steps: Int, _ timings: [Arrival.Timing], full: Int = 300, link: Int = 0) -> Int {
+      for _ in 0..<steps {
+        now += .milliseconds(full) * policy.currentShare
+        policy.endStep(at: now)
+        for (server, timing) in timings.enumerated() {
+          policy.note(Arrival(timing, quorumMicroseconds: 100_000), from: .server(server))
+        }
+        now += .milliseconds(link)
+        policy.beginStep(at: now)
+      }
+      return policy.work.batch
+    }
+  }
+
+  private let late: [Arrival.Timing] = [.late, .late, .late]
+  private let early: [Arrival.Timing] = [.early, .early, .early]
+
+  @Test func aLateWorkerReducesItsWorkAndRecovers() {
+    var worker = Worker()
+    #expect(worker.batch(after: 7, late) == 100)
+    #expect(worker.batch(after: 1, late) == 15)
+    #expect(worker.batch(after: 1, early) == 30)
+    #expect(worker.batch(after: 7, early) == 33)
+    // 112.5 of 300 ms.
+    #expect(worker.batch(after: 80, early) == 37)
+    #expect(worker.batch(after: 96, early, full: 100) == 100)
+  }
+
+  @Test func timeOnTheLinkIsNotAvailable() {
+    var (near, far) = (Worker(), Worker())
+    _ = near.batch(after: 8, late, link: 30)
+    #expect(near.batch(after: 1, early) == 20)
+    #expect(far.batch(after: 16, late, link: 200) == 100)
+  }
+
+  @Test func shortWorkIsNeverReduced() {
+    var worker = Worker()
+    #expect(worker.batch(after: 16, late, full: 49, link: 80) == 100)
+  }
+
+  @Test(arguments: [[Arrival.Timing.late], [.late, .grace], [.late, .grace, .grace]])
+  func oneServerDecidesNothing(timings: [Arrival.Timing]) {
+    var worker = Worker()
+    #expect(worker.batch(after: 16, timings) == 100)
+  }
+
+  @Test func withoutReportsTheWorkReturnsToItsLimit() {
+    var worker = Worker(limit: 0.5)
+    #expect(worker.batch(after: 8, late) == 15)
+    #expect(worker.batch(after: 32, []) == 50)
+    #expect(worker.batch(after: 32, early, full: 60) == 50)
+  }
+
+  @Test func aSmallerBatchWeighsLess() {
+    var estimator = MomentumEstimator(TrainingParameters(), after: Vector([1]))
+    #expect(abs(estimator.update(gradient: Vector([3]), at: Vector([0]), share: 0.5)[0] - (0.95 + 0.05 * 3)) < 1e-6)
+  }
+
+  @Test(arguments: [Momentum.Form.dampened, .classical], [1, 0.1])
+  func aNewMembersMomentumIsAsLongAsOthers(form: Momentum.Form, share: Double) {
+    var training = TrainingParameters()
+    training.momentum = Momentum(coefficient: 0.9, form: form)
+    var estimator = MomentumEstimator(training)
+    estimator.join(at: 500)
+    for _ in 0..<30 {
+      let sent = estimator.update(gradient: Vector([2]), at: Vector([0]), share: share)[0]
+      #expect(abs(sent - (form == .dampened ? 2 : 20)) < 1e-3)
+    }
+  }
+}

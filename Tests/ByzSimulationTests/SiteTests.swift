@@ -1,0 +1,87 @@
+import ByzProtocol
+import ByzTopology
+import Testing
+
+@testable import ByzSimulation
+
+/// Slow workers and new members.
+@Suite struct SiteTests {
+  private struct Run {
+    var seconds = 0.0
+    /// In how many of the last 100 steps server-0 had the momentum of worker-7, and used it.
+    var (arrived, selected) = (0, 0)
+    /// The last share of each honest worker that has adapted its work.
+    var shares: [NodeID: Double] = [:]
+    var resumedSteps: Set<Int> = []
+
+    init(_ fields: String...) throws {
+      let text = """
+        model: {analytic: quadratic, dimension: 20, noise: 10}
+        training: {steps: 120, learning_rate: 0.05}
+        servers: {count: 5, byzantine: 1}
+        workers: {count: 8, byzantine: 2}
+        quorum: {start_grace_ms: 0}
+        simulation: {gradient_ms: 100}
+        """
+      let topology = try Topology(yaml: text, file: "/t.yaml", overriding: fields)
+      let (result, events) = watch(topology)
+      #expect(result.violations.isEmpty, "\(result.violations)")
+      seconds = result.end.seconds
+      for event in events where topology.faults[event.node] == nil {
+        switch event.what {
+        case .reported(.updated(21..., _, let contributors, let used, _)) where event.node == .server(0):
+          arrived += contributors.count { $0 == .worker(7) }
+          selected += used.count { $0 == .worker(7) }
+        case .reported(.adapted(_, let share)): shares[event.node] = share
+        case .reported(.resumed(let step, _)): resumedSteps.insert(step)
+        default: break
+        }
+      }
+    }
+  }
+
+  @Test(arguments: [130, 300, 1000], ["none", "false-arrivals", "false-arrivals:late=0"])
+  func aSlowWorkerCounts(milliseconds: Int, fault: String) throws {
+    let run = try Run("simulation.worker_gradient_ms={worker-7: \(milliseconds)}", "faults.server-4=\(fault)")
+    #expect(run.arrived >= 95 && run.selected >= 38 && run.seconds < 14, "\(run)")
+    #expect(run.shares.count == 1 && 85...115 ~= run.shares[.worker(7), default: 0] * Double(milliseconds), "\(run)")
+  }
+
+  @Test func withoutAdaptationOnlyWaitingHelps() throws {
+    let slow = "simulation.worker_gradient_ms={worker-7: 130}"
+    #expect(try Run(slow, "quorum.adapt_above_ms=0").arrived == 0)
+    let waiting = try Run(slow, "quorum.grace_share=0.5", "quorum.start_grace_ms=100")
+    #expect(waiting.arrived == 100 && waiting.shares.isEmpty)
+  }
+
+  @Test func aWorkerCanLimitItsWork() throws {
+    let run = try Run(
+      "workers={nodes: [{id: worker-0}, {id: worker-1, work: 0.125}]}", "simulation.worker_gradient_ms={worker-1: 800}")
+    #expect(run.shares == [.worker(1): 0.125] && run.seconds < 13, "\(run)")
+  }
+
+  @Test(arguments: ["slow:ms=0", "slow:ms=900", "intermittent:steps=30"])
+  func attackersGainNothingByTheirSpeed(fault: String) throws {
+    let run = try Run("faults.worker-0-1=\(fault)", "simulation.worker_gradient_ms={worker-0: 0, worker-1: 0}")
+    #expect(try run.shares.isEmpty && run.seconds < 1.05 * Run("faults.worker-0-1=silent").seconds, "\(run)")
+  }
+
+  /// The new servers alone have enough checkpoints of step 0.
+  @Test(arguments: [0, 1], 1...4) func manyNewServersDoNotRestartASignedRun(byzantine: Int, seed: Int) throws {
+    let joining = (3 * byzantine + 1..<8).map(NodeID.server)
+    let run = try Run(
+      "seed=\(seed)", "training.steps=20", "servers={count: 8, byzantine: \(byzantine)}", "quorum.signatures=true",
+      "simulation.outages=[{at_ms: 1520, after_ms: 2000, orderly: true, joining: \(joining)}]")
+    #expect(run.resumedSteps.min() ?? 0 >= 12, "\(run)")
+  }
+
+  /// All servers have the initial model, but only five of seven the model of step 14, which is less than a quorum.
+  @Test(arguments: [false, true], ["none", "silent"]) func newServersDoNotRestartTheRun(isSigned: Bool, fault: String)
+    throws
+  {
+    let run = try Run(
+      "servers.count=7", "quorum.signatures=\(isSigned)", "faults.server-4=\(fault)",
+      "simulation.outages=[{at_ms: 1520, after_ms: 5, orderly: true, joining: [server-5, server-6, worker-7]}]")
+    #expect(run.resumedSteps.min() ?? 0 >= 12 && run.selected >= 38, "\(run)")
+  }
+}

@@ -1,0 +1,156 @@
+import ByzRecord
+import Foundation
+import Testing
+
+/// Large sites, sites' own measurements, and members that change.
+@Suite(.serialized) struct MemberTests {
+  private let folder: TemporaryFolder
+  private let files: RunFiles
+
+  init() throws {
+    folder = try TemporaryFolder()
+    files = RunFiles(path: "\(folder.path)/run")
+  }
+
+  private func topology(servers: Int = 5, workers: Int = 4, steps: Int) throws -> String {
+    try folder.write(
+      """
+      model: {analytic: quadratic, dimension: 5}
+      training: {steps: \(steps), momentum: {at: none}}
+      servers: {count: \(servers), byzantine: \((servers - 2) / 3)}
+      workers: {count: \(workers), byzantine: 1}
+      quorum: {linger_ms: 60000}
+      """, to: "topology-\(steps).yaml")
+  }
+
+  @discardableResult private func succeed(_ arguments: String...) throws -> Program.Result {
+    let result = try Running(arguments).wait()
+    try #require(result.status == 0, "\(result)")
+    return result
+  }
+
+  @Test func membersJoinAndLeave() throws {
+    try succeed("launch", topology(steps: 20), "--run-directory", files.path)
+    let larger = try succeed("resume", files.path, "--topology", topology(servers: 7, steps: 30))
+    #expect(larger.errors.contains("joining: server-5, server-6\n") && larger.errors.contains("q_ps = 6"), "\(larger)")
+    let logs = (0..<7).map { files.log(of: "server-\($0)") }.joined()
+    #expect(logs.contains("its checkpoint of step 20") && !logs.contains("its checkpoint of step 0"), "\(logs)")
+
+    let more = try succeed("resume", files.path, "--set", "workers.count=6", "--set", "training.steps=40")
+    #expect(more.errors.contains("workers: from 4 (1 may be Byzantine, quorum 3) to 6 (1 may be Byzantine, quorum 5)"))
+    // Each quorum needs one of them. Steps before they joined do not count.
+    #expect(try files.summary().workers.suffix(2).compactMap(\.arrived).reduce(0, +) > 0.7)
+
+    let tooMany = try Program.run("resume", files.path, "--topology", topology(servers: 11, steps: 45))
+    #expect(tooMany.status == 64 && tooMany.errors.contains("3 f_ps + 1 = 10 servers must keep"), "\(tooMany)")
+    let smaller = try succeed("resume", files.path, "--topology", topology(steps: 50))
+    #expect(smaller.errors.contains("leaving: server-5, server-6, worker-4, worker-5\n"))
+    #expect(try files.summary().steps == 50 && files.summary().workers.count == 4)
+  }
+
+  @Test func nodesGetOtherHostsAndKeys() throws {
+    let hosts = try Hosts()
+    defer { hosts.cleanUp() }
+    #expect(try hosts.launch("--set", "training.steps=20", "--set", "quorum.linger_ms=60000").wait().status == 0)
+    let text = try String(contentsOfFile: hosts.topology, encoding: .utf8)
+    let moved = try folder.write(text.replacing("host: gamma", with: "host: delta"), to: "moved.yaml")
+    try succeed("keys", moved)
+    let result = try succeed("resume", hosts.files.path, "--topology", moved, "--set", "quorum.linger_ms=60000")
+    #expect(
+      result.errors.contains("on another host: server-2, worker-2, worker-5\n  with another key: server-0"), "\(result)"
+    )
+    #expect(try hosts.files.summary().steps == 200 && hosts.files.summary().lost.isEmpty)
+    #expect(Hosts.servers.contains { hosts.files.log(of: $0).contains("its checkpoint of step 20") })
+  }
+
+  @Test func aRunStartsFromAnExportedModel() throws {
+    let model = "\(folder.path)/model.safetensors"
+    try succeed("simulate", topology(steps: 50), "--run-directory", files.path)
+    try succeed("export", files.path, model)
+    let (next, file) = (RunFiles(path: "\(folder.path)/next"), try topology(steps: 1))
+    try succeed(
+      "launch", file, "--set", "initial_model=\(model)", "--set", "training.learning_rate=1e-20", "--run-directory",
+      next.path)
+    #expect(try #require(next.summary().loss) == files.summary().loss)
+    for (field, message) in [
+      ("model.dimension=6", "is no checkpoint of this model"), ("initial_model=absent", "cannot read"),
+    ] {
+      let wrong = try Program.run("launch", file, "--set", "initial_model=\(model)", "--set", field)
+      #expect(
+        wrong.status == 64 && wrong.errors.contains("initial_model: ") && wrong.errors.contains(message), "\(wrong)")
+    }
+    try FileManager.default.removeItem(atPath: model)
+    try succeed("resume", next.path, "--set", "training.steps=2")
+    #expect(try next.summary().loss == files.summary().loss)
+  }
+
+  @Test func aLargeSiteGetsSeveralWorkers() throws {
+    let path = "\(folder.path)/topology.yaml"
+    func create(_ options: [String]) throws -> Program.Result {
+      try Running(
+        ["init", "--host", "a", "--host", "b", "--servers", "2", "--output", path]
+          + options.flatMap { ["--workers-of", $0] }
+      ).wait()
+    }
+    for wrong in [["c=2"], ["a"], ["a=-1"], ["a=1", "a=2"]] {
+      #expect(try create(wrong).errors.contains("--workers-of"), "\(wrong)")
+    }
+    #expect(try create(["a=3"]).status == 0)
+    let report = try succeed("check", path, "--set", "data.path=\(Program.root)/Datasets/mnist").output
+    #expect(report.contains("a: 1 server and 3 workers") && report.contains("b: 1 server and 1 worker;"), "\(report)")
+    #expect(report.contains("before: [nnm]"))
+  }
+
+  /// The process is killed in step 3, and a node that has not started it in step 7. worker-2 takes one of four local steps, and does not validate.
+  @Test func workersShareAProcessAndValidate() throws {
+    let program = try folder.write(
+      """
+      import byzsgd, numpy as np, os
+      for task in byzsgd.tasks({"x": np.zeros(1)}, moves=True):
+          x = task.parameters["x"][0]
+          if task.worker:
+              if task.step == 3 and not os.path.exists(__file__ + ".killed"):
+                  open(__file__ + ".killed", "w").close()
+                  os.kill(os.getpid(), 9)
+              if task.step == 7 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not os.path.exists(__file__ + ".pid"):
+                  open(__file__ + ".pid", "w").write(str(os.getpid()))
+                  log = open(os.path.dirname(task.state) + "/log.txt").read()
+                  os.kill(int(log.partition(" as process ")[2].split()[0]), 9)
+              if task.validates and task.worker.index < 2:
+                  task.validated(loss=x, accuracy=task.worker.index, process=os.getpid())
+              print("computes for", task.worker.index, "in", task.local_steps)
+              task.gradient["x"][...] = -task.local_steps * (task.worker.index + 1)
+          task.answer(loss=x)
+      """, to: "shared.py")
+    let topology = try folder.write(
+      """
+      model: {python: \(program), process: host}
+      training: {steps: 10, batch: 2, local_steps: 4, evaluate_every: 5, aggregation: average}
+      servers: {count: 1}
+      workers: {nodes: [{id: worker-0, site: north}, {id: worker-1}, {id: worker-2, work: 0.25}]}
+      quorum: {linger_ms: 60000}
+      """, to: "shared.yaml")
+    let result = try succeed("launch", topology, "--run-directory", files.path)
+    let summary = try files.summary()
+    // Each step adds the mean of 4, 8 and 12.
+    #expect(summary.loss == 80 && summary.workers.map(\.work) == [nil, nil, 0.25])
+    let validations = summary.workers.compactMap(\.validation)
+    #expect(validations.map(\.accuracy) == [0, 1] && validations.allSatisfy { $0.step == 9 && $0.loss == 72 })
+    let process = Double(try String(contentsOfFile: "\(program).pid", encoding: .utf8))
+    #expect(
+      validations.allSatisfy { $0.metrics["process"] == process } && summary.workers.contains { $0.restarts == 1 })
+    #expect(result.output.contains("worker-0    step 9      north       accuracy 0.0000, loss 72"), "\(result)")
+    #expect(
+      files.log(of: "worker-2").contains("computes for 2 in 1") && !files.log(of: "worker-2").contains("computes for 1")
+    )
+    let lines = try String(contentsOfFile: "\(files.folder(of: "worker-0"))/validation.jsonl", encoding: .utf8)
+    #expect(!lines.contains("\"evaluated\":6,") && lines.contains("\"evaluated\":5,"))
+
+    // Another site takes over worker-0, and does not validate.
+    _ = try folder.write(
+      String(contentsOfFile: program, encoding: .utf8).replacing("index < 2", with: "index == 1"), to: "shared.py")
+    try succeed(
+      "resume", files.path, "--topology", topology, "--set", "training.steps=12", "--set", "workers.nodes.0.site=south")
+    #expect(try files.summary().workers.map(\.validation?.step) == [nil, 11, nil])
+  }
+}
