@@ -38,11 +38,12 @@ import Testing
     let shell = "\"$(touch \(home)/ran) `touch \(home)/ran`\""
     func nodes(_ role: String, _ count: Int, _ more: String) -> String {
       (0..<count).map {
-        "{id: \(role)-\($0), host: trap, data: \(home)/data, \(more.replacing("#", with: "\($0)"))}"
+        "{id: \(role)-\($0), host: trap, site: trap, data: \(home)/data, \(more.replacing("#", with: "\($0)"))}"
       }.joined(separator: ", ")
     }
     return """
       name: trap
+      initial_model: \(home)/precious
       model: {python: \(home)/evil.py, loss: \(shell), tensors: {\(shell): [2]}, statistics: {}}
       data: {path: \(home)/data, partition: equal}
       training: {steps: 2, aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
@@ -52,7 +53,7 @@ import Testing
       workers: {nodes: [\(nodes("worker", 3, "bus: null"))]}
       quorum: {signatures: trap}
       faults: {worker-0: "python:\(home)/evil.py:f"}
-      simulation: {cuts: [{nodes: [worker-0], to_ms: 1}], restarts: [{node: worker-1, at_ms: 1}]}
+      simulation: {cuts: [{nodes: [worker-0], to_ms: 1}], restarts: [{node: worker-1, at_ms: 1}], outages: [{at_ms: 1, joining: [worker-2]}]}
 
       """
   }
