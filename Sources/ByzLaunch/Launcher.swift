@@ -15,7 +15,7 @@ public final class Launcher {
   let display: Display
   private let launchedAt: Double
   private var progress: RunProgress
-  private(set) var nodes: RunWatch
+  private var nodes: RunWatch
   private var checkpoints: CheckpointWatch
 
   /// - Parameters:
@@ -42,29 +42,35 @@ public final class Launcher {
   public func run() throws -> RunSummary {
     let interruption = Interruption(nodeGroup.waker)
     defer { interruption.cancel() }
+    try start()
+    watch(interruption)
+    return try conclude()
+  }
+
+  func start() throws {
     do {
       try nodeGroup.start()
     } catch {
       nodeGroup.stop(immediately: true)
       throw error
     }
-    watch(interruption)
-    return try conclude()
   }
 
-  /// Returns whether the run has ended; false after an interruption.
-  @discardableResult func watch(_ interruption: Interruption) -> Bool {
+  /// Returns whether the run has ended; false after an interruption, and once `isEnough`.
+  @discardableResult func watch(_ interruption: Interruption, until isEnough: () -> Bool = { false }) -> Bool {
     while !interruption.isRaised {
       if update() { return true }
+      if isEnough() { break }
       nodeGroup.wait(milliseconds: Display.refreshMilliseconds)
     }
     return false
   }
 
   /// Shows progress. Returns whether the run has ended.
-  func update() -> Bool {
+  private func update() -> Bool {
     let messages = nodes.note(
-      nodeGroup.endings, at: progress.step, finished: progress.finished, transferring: nodeGroup.transferring)
+      nodeGroup.endings, at: progress.step, finished: progress.finished, transferring: nodeGroup.transferring,
+      unreachable: nodeGroup.unreachable)
     for message in messages { display.show(message) }
     if let message = checkpoints.newFailures() { display.show(message) }
     progress.show(on: display)
@@ -77,6 +83,6 @@ public final class Launcher {
     display.finish()
     nodeGroup.stop(immediately: false)
     nodes.writeEndings()
-    return try directory.summarize(topology, launchedAt: launchedAt)
+    return try directory.summarize(topology, launchedAt: launchedAt, outages: nodeGroup.outages)
   }
 }

@@ -34,6 +34,10 @@ package final class LocalNodes: NodeGroup {
 
   package var transferring: Set<NodeID> { [] }
 
+  package var unreachable: Set<NodeID> { [] }
+
+  package var outages: [Outage] { [] }
+
   package func wait(milliseconds: Int) { processes.wait(milliseconds: milliseconds) }
 
   package func stop(immediately: Bool) {

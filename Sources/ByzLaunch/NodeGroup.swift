@@ -9,8 +9,14 @@ package protocol NodeGroup: AnyObject {
   /// How nodes ended. Running nodes are missing.
   var endings: [NodeID: NodeEnding] { get }
 
-  /// Nodes whose host is sending checkpoints, which may delay their endings.
+  /// Nodes whose host is sending checkpoints or older files, which may delay their endings.
   var transferring: Set<NodeID> { get }
+
+  /// Nodes whose host the launcher tries to reach again. They may have ended meanwhile.
+  var unreachable: Set<NodeID> { get }
+
+  /// When the launcher did not see hosts.
+  var outages: [Outage] { get }
 
   /// Waits for an event, at most `milliseconds`.
   func wait(milliseconds: Int)

@@ -93,11 +93,12 @@ final class NodeProcesses {
     childWatch = ChildProcess.watchExits { [wake] in wake.signal() }
   }
 
+  /// - Parameter again: whether the nodes have died in this launch, while others continued.
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
-  func start(_ nodes: [NodeID]) throws {
+  func start(_ nodes: [NodeID], again: Bool = false) throws {
     for node in nodes {
-      unlink(directory.ending(of: node))
-      try start(node, policy.isResuming ? ["--resume", "--with-others"] : [])
+      if again { directory.write(.restarted, of: node) } else { unlink(directory.ending(of: node)) }
+      try start(node, again ? ["--resume"] : policy.isResuming ? ["--resume", "--with-others"] : [])
     }
   }
 

@@ -30,13 +30,6 @@ struct RunWatch {
   /// How the run ended; nil while it continues.
   var verdict: Verdict? { .early(parts, in: topology) }
 
-  /// Whether the run counts as failed only because of `unseen` nodes, which may still run on unreachable hosts.
-  func isUndecided(without unseen: [NodeID]) -> Bool {
-    var parts = parts
-    for node in unseen where directory.readEnding(of: node)?.isFinal != true { parts[node] = Part(.inFlight) }
-    return verdict?.outcome == .failed && Verdict(parts, in: topology).outcome != .failed
-  }
-
   /// How long nodes may take after others have completed the run, in milliseconds. Completed nodes serve them for a
   /// while, longer if steps are slow, and then end.
   private var timeout: Int { max(topology.timeouts.lingerMilliseconds, 4 * stepMilliseconds) + 10_000 }
@@ -51,9 +44,10 @@ struct RunWatch {
   /// - Parameters:
   ///   - finished: servers that have completed their last step.
   ///   - transferring: see `NodeGroup`.
+  ///   - unreachable: see `NodeGroup`. They get the time of two more attempts to connect.
   mutating func note(
     _ endings: [NodeID: NodeEnding], at step: Int, finished: Set<NodeID> = [], transferring: Set<NodeID> = [],
-    now: MonotonicTime = .now
+    unreachable: Set<NodeID> = [], now: MonotonicTime = .now
   ) -> [String] {
     var messages: [String] = []
     for node in topology.quorums.nodeIDs where !late.contains(node) {
@@ -83,7 +77,7 @@ struct RunWatch {
         let isBusy = finished.subtracting(killedAtEnd).union(transferring).contains(node)
         // A worker's own program may still measure and save its model.
         let maySave = topology.model.hasOwnLoop && directory.hasCompletedStep(node)
-        let timeout = isBusy || maySave ? longTimeout : timeout
+        let timeout = isBusy || maySave ? longTimeout : timeout + (unreachable.contains(node) ? 40_000 : 0)
         guard now.milliseconds - completion.milliseconds > timeout else { continue }
         late.insert(node)
         parts[node] = Part(.lost(nil))

@@ -21,7 +21,8 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
   }()
 
   private final class Raised: Sendable {
-    package let flag = Atomic(false)
+    let flag = Atomic(false)
+    let isByUser = Atomic(false)
   }
 
   /// Watches until `cancel` is called.
@@ -36,6 +37,7 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
     sources = Self.signals.filter { $0 != SIGHUP || !ignoresHangup }.map { number in
       let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
       source.setEventHandler {
+        if number == SIGINT { raised.isByUser.store(true, ordering: .releasing) }
         raised.flag.store(true, ordering: .releasing)
         handle()
       }
@@ -45,6 +47,9 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
   }
 
   package var isRaised: Bool { raised.flag.load(ordering: .acquiring) }
+
+  /// Whether the signal was that of Ctrl-C, and not one of a terminal that closes or a host that shuts down.
+  package var isByUser: Bool { raised.isByUser.load(ordering: .acquiring) }
 
   package func cancel() { for source in sources { source.cancel() } }
 }

@@ -84,6 +84,8 @@ public struct RunSummary: Codable, Sendable {
   public var lost: [String]
   /// The nodes proven to have equivocated; nil if vectors are not signed.
   public var convicted: [Conviction]? = nil
+  /// When the launcher did not see hosts; nil if it always did, or there was none.
+  public var outages: [Outage]? = nil
   /// What all honest nodes have sent, by kind of message.
   public var messagesSent: [String: Int]
   public var bytesSent: [String: Int]
@@ -120,17 +122,20 @@ extension RunDirectory {
   ///
   /// - Parameters:
   ///   - launchedAt: when the nodes were started, by the clock of their summaries; nil if unknown.
+  ///   - outages: when the launcher did not see hosts.
   ///   - violations: violated invariants, in sentences.
   ///   - traceDigest: the hash of a simulated run's events.
   ///   - realSeconds: the real duration of a simulated run.
   ///   - convicted: the nodes that equivocated in a simulated run, which has no real signatures.
   package func summarize(
-    _ topology: Topology, launchedAt: Double? = nil, violations: [String] = [], traceDigest: String? = nil,
+    _ topology: Topology, launchedAt: Double? = nil, outages: [Outage] = [], violations: [String] = [],
+    traceDigest: String? = nil,
     realSeconds: Double? = nil, convicted: [Conviction]? = nil
   ) throws -> RunSummary {
     let parts = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, part(of: $0, in: topology)) })
     let verdict = Verdict(parts, violations: violations, in: topology)
     var summary = SummaryBuilder(topology: topology, directory: self, launchedAt: launchedAt, verdict: verdict).build()
+    summary.outages = outages.isEmpty ? nil : outages
     summary.traceDigest = traceDigest
     summary.realSeconds = realSeconds
     if topology.timeouts.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }

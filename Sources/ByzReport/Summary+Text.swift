@@ -12,7 +12,7 @@ extension RunSummary {
 
   package func text(directory: RunDirectory) -> String {
     var lines = [headline] + reasons.map { "  \($0)" } + [""]
-    lines += (servers + workers).map(row) + [""] + validationLines
+    lines += (servers + workers).map(row) + [""] + validationLines + outageLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
     lines += workers.compactMap(\.nonfiniteText) + workers.compactMap(\.unusableExamplesText)
@@ -63,6 +63,13 @@ extension RunSummary {
       "  \(column($0.worker))\(column("step \($0.step)"))\($0.site.isEmpty ? "" : column($0.site))\($0.figures)"
     }
     return rows.isEmpty ? [] : ["the common model on each site's own data:"] + rows + [""]
+  }
+
+  private var outageLines: [String] {
+    guard let outages else { return [] }
+    let most = 20
+    let heading = outages.count > most ? "the last \(most) outages (summary.json has \(outages.count)):" : "outages:"
+    return [heading] + outages.suffix(most).map { "  \($0.sentence)" } + [""]
   }
 
   /// For example `worker-5    step 500    Byzantine (reversed): selected in 0 % of the steps, arrived in time in 98 %`.

@@ -4,7 +4,7 @@ import ByzWorkload
 enum TopologyKey: String, CaseIterable {
   case name, seed, model, data
   case initialModel = "initial_model"
-  case training, security, servers, workers, quorum, checkpoint, faults, simulation
+  case training, security, servers, workers, quorum, checkpoint, faults, launch, simulation
 }
 
 extension Topology {
@@ -74,6 +74,7 @@ extension Topology {
     let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint])
     let quorums = quorum.quorums(servers: servers, workers: workers, in: training?.parameters.mode ?? .asynchronous)
     let faults = FaultValues(root[.faults], folder: folder)
+    let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
     // The following checks compare fields, so all of them must be valid.
     try problems.throwIfAny()
@@ -98,6 +99,7 @@ extension Topology {
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.place) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
+    self.launch = launch
   }
 }
 

@@ -42,6 +42,8 @@ extension Topology {
         "Attacks and failures to inject, by node. Nodes without an entry are honest. `worker-5-9` stands for five workers; if a node has two "
           + "entries, the later one counts. On the command line: `--fault worker-3=reversed`. [faults.md](faults.md) lists all faults."
       ),
+      "launch": .mapping(LaunchSettings.fields.schema(defaultValue: LaunchSettings())).described(
+        "What `launch` takes along to other hosts. See [hosts-programs.md](hosts-programs.md)."),
       "simulation": Schedule.schema.described(
         "Behaviour of the network and the nodes in simulated runs. Real runs ignore it. See [simulator.md](simulator.md)."
       ),

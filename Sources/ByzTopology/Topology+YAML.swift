@@ -16,6 +16,7 @@ extension Topology {
     lines += population(.server, quorums.servers) + population(.worker, quorums.workers)
     lines += section("quorum", quorum) + section("checkpoint", Timeouts.checkpointFields.yaml(of: timeouts))
     lines += faults.isEmpty ? ["faults: {}"] : section("faults", faults)
+    if launch != LaunchSettings() { lines += section("launch", LaunchSettings.fields.yaml(of: launch)) }
     lines += section("simulation", schedule.yaml)
     return lines.map { "\($0)\n" }.joined()
   }

@@ -34,6 +34,8 @@ public struct Topology: Sendable, Equatable {
   public package(set) var schedule: Schedule
   /// The absolute path of an exported model from which servers start; nil for the model's own initial parameters.
   public package(set) var initialModel: String?
+  /// What `launch` takes along to other hosts.
+  package var launch = LaunchSettings()
 
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload

@@ -78,7 +78,9 @@ struct TopologyFile {
   }
 }
 
-func parentFolder(of path: String) -> String { "/" + path.split(separator: "/").dropLast().joined(separator: "/") }
+package func parentFolder(of path: String) -> String {
+  "/" + path.split(separator: "/").dropLast().joined(separator: "/")
+}
 
 package enum RunName {
   static let longest = 100

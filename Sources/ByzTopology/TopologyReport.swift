@@ -249,7 +249,7 @@ public struct TopologyReport {
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
   }
 
-  private static func size(_ bytes: Double) -> String {
+  package static func size(_ bytes: Double) -> String {
     let units = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")]
     let (unit, name) = units.first { bytes >= $0.0 } ?? (1, "B")
     return "\(short(bytes / unit)) \(name)"

@@ -10,7 +10,7 @@ import Synchronization
 public struct PythonModel: Hashable, Sendable {
   let program: PythonProgram
   /// The absolute path of the data directory. Nodes can have their own.
-  let dataPath: String
+  package var dataPath: String
   /// What the program trains; nil until `described(seed:)` has found out.
   private(set) var description: PythonDescription?
   /// How the program's `worker.share` divides a common data set.

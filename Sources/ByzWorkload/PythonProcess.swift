@@ -86,13 +86,13 @@ final class PythonProcess {
   }
 
   /// A command that hides from Python the libraries that were copied to this host with the executable.
-  private static var withoutOwnLibraries: [String] {
+  static var withoutOwnLibraries: [String] {
     let own = (try? executableDirectory()).map { "\($0)/lib" }
     return own != nil && ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"] == own
       ? ["env", "--unset=LD_LIBRARY_PATH"] : []
   }
 
-  private static func package() throws -> String {
+  static func package() throws -> String {
     let package = try executableDirectory() + "/byzsgd_ByzWorkload.resources/Python/byzsgd"
     guard FileManager.default.fileExists(atPath: package) else {
       throw PythonError(

@@ -6,14 +6,14 @@ import ByzRecord
 
 struct Follow: Command {
   static let configuration = CommandConfiguration(
-    abstract: "Follow a run that was launched with --detach.",
+    abstract: "Follow a run on other hosts, after --detach or after launch has ended.",
     discussion: """
-      Copies new files of the nodes to the run directory, shows progress, and prints the summary at the end. Exit \
-      status: as for launch.
+      Copies new files of the nodes to the run directory, shows progress, and prints the summary at the end. Like \
+      launch, it reconnects to hosts, and starts nodes again that have died with their host. Exit status: as for launch.
 
       Ctrl-C stops only this command. The nodes continue, and you can follow them again. An unreachable host counts as \
-      lost only after all other hosts have finished. If too many hosts are unreachable to tell how the run ended, the \
-      exit status is 130.
+      lost only after the other hosts have completed the run. If a run was stopped while a host was unreachable, \
+      follow stops the nodes there.
 
       follow uses the --ssh and --program that you passed to launch. They are saved in ~/.cache/byzsgd, not in the run \
       directory, which may come from another user. To follow a run that another user has launched, pass them again.

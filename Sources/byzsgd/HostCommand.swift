@@ -1,10 +1,8 @@
 import ArgumentParser
 import ByzLaunch
 import ByzProcess
-import ByzProtocol
-import Foundation
 
-/// The internal command that launch starts on a host, and its supervisor.
+/// The internal command that launch starts on a host, with its trial and its supervisor.
 struct HostCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "host", abstract: "Run a host's nodes for a launcher.", shouldDisplay: false)
@@ -12,27 +10,24 @@ struct HostCommand: Command {
   @Argument(help: "The directory of the run on this host, relative to the home directory.")
   var folder: String
 
-  @Option(
-    help: ArgumentHelp(
-      "Run the given nodes with this policy, in a directory that is ready.", valueName: "json"),
-    transform: { try JSONDecoder().decode(StartPolicy.self, from: Data($0.utf8)) })
-  var supervise: StartPolicy?
+  @Flag(help: "Run the nodes of the order in the directory.")
+  var supervise = false
 
-  @Flag(help: "Continue when standard input closes.")
-  var detached = false
+  @Flag(name: .customLong("try"), help: "Check that the nodes can run.")
+  var isTrial = false
 
-  @Argument(help: "The nodes.")
-  var nodes: [String] = []
+  @OptionGroup var launcher: LauncherOption
 
   func perform() throws -> Int32 {
+    launcher.endWithParent()
     let executable = try runningProgram()
-    guard let supervise else {
-      return HostSession(folder: folder, executable: executable).run() ? ExitStatus.completed : ExitStatus.failed
+    if supervise {
+      try Supervisor(folder: folder, executable: executable).run()
+    } else if isTrial {
+      try Trial(folder: folder).run()
+    } else if !HostSession(folder: folder, executable: executable).run() {
+      return ExitStatus.failed
     }
-    try Supervisor(
-      folder: folder, nodes: nodes.compactMap { NodeID($0) }, executable: executable, isDetached: detached,
-      policy: supervise
-    ).run()
     return ExitStatus.completed
   }
 }

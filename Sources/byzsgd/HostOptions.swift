@@ -18,8 +18,20 @@ struct RemoteShellOptions: ParsableArguments {
   )
   var program: String?
 
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "With slurm: options for salloc and sbatch, in shell syntax, such as '--partition=gpu --time=2:00:00'.",
+      valueName: "options"))
+  var slurm: String?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("With slurm: options for srun on each host, in shell syntax.", valueName: "options"))
+  var srun: String?
+
   func program(over kind: RemoteShell.Kind) throws -> HostProgram {
-    let shell = kind == .ssh ? RemoteShell.ssh(command: ssh ?? "ssh") : .slurm
+    let shell = kind == .ssh ? RemoteShell.ssh(command: ssh ?? "ssh") : .slurm(options: srun ?? "")
     if let program { return HostProgram(.at(program), over: shell) }
     let own = try runningProgram()
     return HostProgram(kind == .ssh ? .copied(try ProgramBundle.make(of: own)) : .at(own), over: shell)
@@ -30,12 +42,13 @@ struct RemoteShellOptions: ParsableArguments {
     let former = RemoteShellSettings.saved(for: record)
     var options = self
     (options.ssh, options.program) = (ssh ?? former?.ssh, program ?? former?.program)
+    (options.slurm, options.srun) = (slurm ?? former?.slurm, srun ?? former?.srun)
     return options
   }
 
   /// Saves the options for later commands. On failure, users have to pass them again.
-  func remember(for record: LaunchRecord) {
-    if ssh != nil || program != nil { try? RemoteShellSettings(ssh: ssh, program: program).save(for: record) }
+  func remember(for record: LaunchRecord, of topology: Topology) {
+    try? RemoteShellSettings(ssh: ssh, program: program, slurm: slurm, srun: srun).remember(for: record, of: topology)
   }
 
   /// The options in shell syntax, each after a space.
@@ -55,6 +68,12 @@ struct HostOptions: ParsableArguments {
   @Flag(help: "With ssh: run the nodes in the background. Use byzsgd follow to see their progress.")
   var detach = false
 
+  @Flag(help: "With ssh: show the files and variables that the hosts would get, and contact no host.")
+  var dryRun = false
+
+  @Option(help: "With slurm: the port of server-0. Default: a free one that follows from the job's number.")
+  var port: UInt16?
+
   @Option(name: .customLong("hosts"), help: "With slurm: the number of hosts.")
   var hostCount: Int?
 
@@ -66,7 +85,8 @@ struct HostOptions: ParsableArguments {
   func check(over: RemoteShell.Kind?) throws {
     let restricted: [(name: String, isGiven: Bool, shell: RemoteShell.Kind)] = [
       ("--ssh", reach.ssh != nil, .ssh), ("--hosts", hostCount != nil, .slurm), ("--script", script, .slurm),
-      ("--detach", detach, .ssh),
+      ("--detach", detach, .ssh), ("--dry-run", dryRun, .ssh), ("--slurm", reach.slurm != nil, .slurm),
+      ("--srun", reach.srun != nil, .slurm), ("--port", port != nil, .slurm),
     ]
     if detach && over == .slurm {
       throw ValidationError(
@@ -79,6 +99,8 @@ struct HostOptions: ParsableArguments {
       throw ValidationError("--keys cannot be combined with --over slurm, which creates keys for each run")
     }
     if reach.program != nil && over == nil { throw ValidationError("--program is only for runs over ssh or slurm") }
+    if reach.slurm?.contains(where: \.isNewline) == true { throw ValidationError("--slurm must be one line") }
+    if port == 0 { throw ValidationError("--port must be at least 1") }
     if let hostCount, hostCount < 1 { throw ValidationError("--hosts must be at least 1") }
   }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzLaunch
+import ByzRecord
 
 struct Launch: Command {
   static let configuration = CommandConfiguration(
@@ -10,15 +11,15 @@ struct Launch: Command {
       diverged; 64 for wrong usage or an invalid topology; 130 after an interrupt. To continue a stopped run, use \
       byzsgd resume.
 
-      With --over ssh, each node runs on its host in the topology. ssh must work without a password. The program is \
-      copied to the hosts. The data must be there, at the absolute path in the topology, or at the path that a node \
-      has for its own data. The files of the nodes are copied to the run directory here while they run. An unreachable \
-      host counts as lost. Without --detach, the nodes end when launch ends, or when their host has not heard from it \
-      for a minute. On each host, the run is in ~/byzsgd-runs, with the secret keys of its nodes until they have \
-      ended.
+      With --over ssh, each node runs on its host in the topology. ssh must work without a password. The hosts get \
+      this program, and your Python files with what they import and open. Other data must be there. Before any node \
+      starts, each host checks its ports, data and Python. The files of the nodes are copied to the run directory here \
+      while they run. Only Ctrl-C, byzsgd follow --stop and the end of the run end the nodes: they continue if a \
+      connection is lost or this command is killed. On each host, the run is in ~/byzsgd-runs, with the secret keys of \
+      its nodes until they have ended.
 
       With --over slurm, the nodes are distributed over the hosts of the allocation, and get addresses and keys for \
-      this run. Ports from 7000 on must be free. Outside an allocation, salloc requests one.
+      this run. Outside an allocation, salloc requests one. A job that is requeued resumes its run.
       """)
 
   @Argument(
@@ -38,6 +39,15 @@ struct Launch: Command {
 
   func perform() throws -> Int32 {
     launcher.endWithParent()
+    var place = place
+    if let path = try directoryOfJob() {
+      let directory = RunDirectory(path: RunDirectory.absolute(path))
+      if Allocation.isRequeued && directory.hasLaunchRecord {
+        note("the job was requeued: resuming the run in \(path)")
+        return try Resume.resume(directory, topology: topology, options)
+      }
+      place.runDirectory = path
+    }
     return try RunLaunch(
       topologyPath: topology, place: .new(place), shell: over, options: options,
       isPartOfSweep: launcher.launchedBy != nil

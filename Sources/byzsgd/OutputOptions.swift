@@ -1,4 +1,6 @@
 import ArgumentParser
+import ByzFields
+import ByzLaunch
 import ByzProcess
 import ByzRecord
 import ByzReport
@@ -10,12 +12,18 @@ struct RunDirectoryOption: ParsableArguments {
 
   func directory(for topology: Topology) throws -> RunDirectory {
     guard let runDirectory else { return RunDirectory(path: RunDirectory.newPath(for: topology.name)) }
+    try checkUnused()
+    return RunDirectory(path: RunDirectory.absolute(runDirectory))
+  }
+
+  func checkUnused() throws {
+    guard let runDirectory else { return }
     try require(!runDirectory.isEmpty, "--run-directory is empty; name a new directory")
-    let path = RunDirectory.absolute(runDirectory)
+    let directory = RunDirectory(path: RunDirectory.absolute(runDirectory))
     try require(
-      RunDirectory.isUnused(path),
-      "--run-directory \(runDirectory): the directory is not empty; choose a new one")
-    return RunDirectory(path: path)
+      RunDirectory.isUnused(directory.path),
+      "--run-directory \(runDirectory): the directory is not empty; choose a new one"
+        + (directory.hasLaunchRecord ? ", or watch the run in it: byzsgd follow \(runDirectory.shellQuoted)" : ""))
   }
 }
 

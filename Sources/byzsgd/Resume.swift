@@ -29,7 +29,12 @@ struct Resume: Command {
   @OptionGroup var options: LaunchOptions
 
   func perform() throws -> Int32 {
-    let (directory, former) = try run.read()
+    try Self.resume(RunDirectory(path: RunDirectory.absolute(run.run)), topology: topology, options)
+  }
+
+  /// - Parameter topology: the path of the topology with which the run continues; nil for its own.
+  static func resume(_ directory: RunDirectory, topology: String?, _ options: LaunchOptions) throws -> Int32 {
+    let former = try checkingUsage { try directory.readTopology() }
     let record = try directory.hasLaunchRecord ? directory.readLaunchRecord() : nil
     try checkingUsage { try options.hosts.check(over: record?.shell) }
     let overrides = options.overrides
@@ -40,7 +45,7 @@ struct Resume: Command {
       }
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try wanted.checkContinuation(of: former) }
-    if let summary = try completedRun(of: former, in: directory, wanted: wanted) {
+    if let summary = try completedRun(of: former, in: directory, wanted: wanted, options) {
       return try options.terminal.report(summary, directory)
     }
     var launch = options
@@ -54,7 +59,9 @@ struct Resume: Command {
   /// The summary of the run in `directory`; nil unless the run has completed all steps.
   ///
   /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
-  private func completedRun(of former: Topology, in directory: RunDirectory, wanted: Topology) throws -> RunSummary? {
+  private static func completedRun(
+    of former: Topology, in directory: RunDirectory, wanted: Topology, _ options: LaunchOptions
+  ) throws -> RunSummary? {
     guard let summary = directory.readSummary() else { return nil }
     let more = "to continue, ask for more steps with --set training.steps=..."
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")

@@ -5,42 +5,121 @@ import ByzProcess
 import ByzProtocol
 import ByzRecord
 import ByzTopology
+import ByzWorkload
+import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
+    let scratch = try ScratchDirectory()
+    defer { scratch.remove() }
+    // A program shows which files it needs by opening them.
+    let opened = "\(scratch.path)/opened"
+    PythonNeeds.recordOpenedFiles(in: opened)
     let topology = try prepareTopology()
+    // It may fail here for lack of a module or of data, and still work on the hosts.
+    _ = try? (topology.model as? PythonModel)?.redescribed(seed: topology.seed)
+    topology.model.release()
+    PythonNeeds.recordOpenedFiles(in: nil)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     let places: [RemoteHost]
     do { places = try topology.hosts() } catch { throw UsageFailure(description: "\(topologyPath): \(error)") }
+    for name in topology.launch.python.keys where name != "*" {
+      try require(
+        places.contains { $0.name == name },
+        "\(topologyPath): launch.python: '\(name)' is not \(places.map(\.name).listed(or: "or")), the hosts of the nodes"
+      )
+    }
     // A run directory may come from another user, and must not choose the keys that are sent to its hosts.
     try require(
       !isTopologyOfRun || options.hosts.keys != nil || topology.security == .none,
       "--keys is missing: pass the directory of the nodes' secret keys, which the hosts need again")
     let keys = try options.hosts.readKeys(of: topology, at: topologyPath)
-    return try run(topology, on: places, over: .ssh, keys: keys)
+    let shipment = try makeShipment(of: topology, over: .ssh, opened: opened)
+    scratch.remove()
+    if options.hosts.dryRun {
+      return try finish(printing: "\(shipment.text(listing: .max) ?? "the hosts get no files and no variables")\n")
+    }
+    if let text = shipment.text(listing: 30) { note(text) }
+    guard let tried = try tryHosts(places, over: .ssh, topology, shipment) else { return ExitStatus.interrupted }
+    return try run(tried, keys: keys)
   }
 
-  func run(
-    _ topology: Topology, on places: [RemoteHost], over shell: RemoteShell.Kind, keys: [NodeID: SecretKey]
-  ) throws -> Int32 {
-    // Reads the Python files, to fail before anything is written.
-    _ = try checkingUsage { try topology.codeForHosts() }
+  func makeShipment(of topology: Topology, over shell: RemoteShell.Kind, opened: String? = nil) throws -> Shipment {
+    if isTopologyOfRun, let formerRecord {
+      try require(
+        RemoteShellSettings.permits(topology, of: formerRecord),
+        "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with its "
+          + "hosts, data directories and section launch; read it, and pass your own topology with --topology")
+    }
+    do {
+      return try Shipment(of: topology, over: shell, policy: policy, opened: opened)
+    } catch {
+      throw UsageFailure(description: "\(topologyPath): \(error.inWords)")
+    }
+  }
+
+  /// A launch whose hosts have had their trial.
+  struct TriedLaunch {
+    let topology: Topology
+    let record: LaunchRecord
+    let program: HostProgram
+    let shipment: Shipment
+    let results: TrialResults
+  }
+
+  /// Sends the program to the hosts, and has them check that their nodes can run. Changes no run directory here.
+  ///
+  /// - Returns: nil after an interruption.
+  func tryHosts(
+    _ places: [RemoteHost], over shell: RemoteShell.Kind, _ topology: Topology, _ shipment: Shipment
+  ) throws -> TriedLaunch? {
     let program = try options.hosts.reach.program(over: shell)
-    if case .stopped(let directory, let record?) = place { try checkHosts(of: record, in: directory, program) }
-    let (directory, display) = try open(for: topology)
-    let record = LaunchRecord(
-      name: topology.name, shell: shell, isDetached: options.hosts.detach, hosts: places, resuming: formerRecord)
+    switch place {
+    case .new(let option): try option.checkUnused()
+    case .stopped(let directory, let record): if let record { try checkHosts(of: record, in: directory, program) }
+    }
+    let record = LaunchRecord(name: topology.name, shell: shell, hosts: places, resuming: formerRecord)
+    let scratch = try ScratchDirectory()
+    defer { scratch.remove() }
+    let directory = RunDirectory(path: scratch.path)
     try directory.prepare(for: topology, record)
-    options.hosts.reach.remember(for: record)
+    let results = try RemoteNodes(
+      topology, in: directory, record, program: program, task: .trial(shipment),
+      display: Display(isQuiet: options.terminal.quiet)
+    ).tryHosts(removesFailed: !isResuming)
+    return results.map {
+      TriedLaunch(topology: topology, record: record, program: program, shipment: shipment, results: $0)
+    }
+  }
+
+  func run(_ tried: TriedLaunch, keys: [NodeID: SecretKey]) throws -> Int32 {
+    let (topology, record) = (tried.topology, tried.record)
+    try require(
+      !tried.results.hasProblems, "no node was started, because some hosts cannot run theirs:\n\(tried.results)")
+    if tried.results.isNotable && !options.terminal.quiet { note("\(tried.results)") }
+    let (directory, display) = try open(for: topology)
+    try directory.prepare(for: topology, record)
+    options.hosts.reach.remember(for: record, of: topology)
     let nodeGroup = try RemoteNodes(
-      topology, in: directory, record, program: program, task: .launch(keys: keys, policy), display: display)
+      topology, in: directory, record, program: tried.program,
+      task: .launch(tried.shipment, keys: keys, after: tried.results), display: display)
     let launcher = Launcher(
       topology, directory: directory, nodeGroup: nodeGroup, display: display, launchedAt: record.launchedAt)
-    guard options.hosts.detach else { return try runNodes(of: topology, with: launcher, in: directory, display) }
-    if let summary = try launcher.detach(nodeGroup) { return try options.terminal.report(summary, directory) }
-    let path = RunDirectory.shown(directory.path)
-    display.show("the nodes run on \(places.count == 1 ? "the host" : "\(places.count) hosts"); to follow them:")
-    return try finish(printing: "byzsgd follow \(path.shellQuoted)\(options.hosts.reach.words)\n")
+    let follow = "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)"
+    if record.isDetached && !options.hosts.detach && !options.terminal.quiet {
+      display.show("Ctrl-C stops the run. If this command ends in another way, the nodes continue: \(follow)")
+    }
+    let summary = try options.views.showing(topology, in: directory, display) {
+      try launcher.launch(nodeGroup, detaches: options.hosts.detach)
+    }
+    if let summary { return try report(summary, of: topology, in: directory, display) }
+    guard options.hosts.detach else {
+      display.show("the nodes continue; to follow them: \(follow)")
+      return ExitStatus.interrupted
+    }
+    display.show(
+      "the nodes run on \(record.hosts.count == 1 ? "the host" : "\(record.hosts.count) hosts"); to follow them:")
+    return try finish(printing: "\(follow)\(options.hosts.reach.words)\n")
   }
 
   /// Checks that the run in `directory` can continue on its hosts.
@@ -56,10 +135,8 @@ extension RunLaunch {
     if let problem = record.isDetached ? record.problem(in: topology) : record.folderProblem {
       throw UsageFailure(description: "\(path)/hosts.json is invalid: \(problem)")
     }
-    guard record.isDetached else {
-      // The nodes end with their launcher. It must not be running.
-      return try directory.lockForFollowing()
-    }
+    // The nodes have ended, or end with their launcher, which must not be running.
+    if directory.isFetched || !record.isDetached { return try directory.lockForFollowing() }
     let running = try RemoteNodes(
       topology, in: directory, record, program: program, task: .probe, display: Display(isQuiet: true)
     ).runningHosts()
@@ -68,4 +145,20 @@ extension RunLaunch {
       "the run in \(path) is still running on \(running.map(\.name).joined(separator: ", ")); stop it first: "
         + "byzsgd follow --stop \(path.shellQuoted)\(options.hosts.reach.words)")
   }
+}
+
+/// A temporary directory that only this user can open.
+private struct ScratchDirectory {
+  let path: String
+
+  init() throws {
+    var template = Array("\(NSTemporaryDirectory())byzsgd-launch-XXXXXX".utf8CString)
+    guard let made = mkdtemp(&template).map({ _ in template.dropLast().map(UInt8.init(bitPattern:)) }) else {
+      throw Failure(
+        description: "cannot make a directory in \(NSTemporaryDirectory()): \(String(cString: strerror(errno)))")
+    }
+    path = String(decoding: made, as: UTF8.self)
+  }
+
+  func remove() { try? FileManager.default.removeItem(atPath: path) }
 }

@@ -20,8 +20,22 @@ extension RunLaunch {
       note("warning: --over slurm ignores the hosts, addresses and keys in \(topologyPath)")
     }
     let keys = topology.makeKeys()
-    let placed = topology.placing(on: Array(allocation.hosts.prefix(wanted)), keys: keys)
-    return try run(placed, on: placed.hosts(), over: .slurm, keys: keys)
+    // Each node starts its own Python processes.
+    topology.model.release()
+    var attempt = 0
+    while true {
+      let port = options.hosts.port.map(Int.init) ?? Allocation.firstPort(of: Allocation.job ?? 0, attempt: attempt)
+      try require(
+        port + topology.quorums.servers.count <= 65_536, "--port \(port): the last server would need a port above 65535"
+      )
+      let placed = topology.placing(on: Array(allocation.hosts.prefix(wanted)), keys: keys, firstPort: port)
+      guard let tried = try tryHosts(placed.hosts(), over: .slurm, placed, makeShipment(of: placed, over: .slurm))
+      else { return ExitStatus.interrupted }
+      attempt += 1
+      if !tried.results.needsOtherPorts || options.hosts.port != nil || attempt == 5 {
+        return try run(tried, keys: keys)
+      }
+    }
   }
 
   private func neededHosts() throws -> Int {
@@ -33,9 +47,9 @@ extension RunLaunch {
 
   /// Replaces this process by salloc, which runs the same command in an allocation.
   private func allocate(for topology: Topology) throws -> Int32 {
+    let salloc = "salloc --nodes=\(try neededHosts()) --job-name=\(topology.name) \(options.hosts.reach.slurm ?? "")"
     let words =
-      ["salloc", "--nodes=\(try neededHosts())", "--job-name=\(topology.name)", try runningProgram()]
-      + programArguments.dropFirst()
+      ["/bin/sh", "-c", "exec \(salloc) \"$@\"", "salloc", try runningProgram()] + programArguments.dropFirst()
     let arguments = words.map { strdup($0) } + [nil]
     execvp(words[0], arguments)
     throw UsageFailure(description: "cannot start salloc: \(String(cString: strerror(errno)))")
@@ -57,18 +71,33 @@ extension RunLaunch {
     for assignment in options.overrides.fields.assignments { words += ["--set", assignment] }
     for fault in options.overrides.faults { words += ["--fault", fault] }
     for file in options.code.files { words += ["--code", RunDirectory.absolute(file)] }
-    if let program = options.hosts.reach.program { words += ["--program", program] }
+    let (reach, port) = (options.hosts.reach, options.hosts.port.map(String.init))
+    for case (let name, let value?) in [
+      ("--program", reach.program), ("--slurm", reach.slurm), ("--srun", reach.srun), ("--port", port),
+    ] {
+      words += [name, value]
+    }
     if let metrics = options.metrics { words += ["--metrics", "\(metrics)"] }
     words += options.views.page ? ["--page"] : []
     if let path = options.views.tensorboard { words += ["--tensorboard", RunDirectory.absolute(path)] }
     words += (options.terminal.quiet ? ["--quiet"] : []) + (options.terminal.json ? ["--json"] : [])
-    let script = """
-      #!/bin/sh
-      #SBATCH --job-name=\(topology.name)
-      #SBATCH --nodes=\(count)
-      exec \(words.map(\.shellQuoted).joined(separator: " "))
+    // sbatch uses the last value of an option.
+    let settings = ["--job-name=\(topology.name)", "--nodes=\(count)", "--requeue", "--open-mode=append", reach.slurm]
+    let lines = ["#!/bin/sh"] + settings.compactMap { $0.map { "#SBATCH \($0)" } }
+    return try finish(
+      printing: (lines + ["exec \(words.map(\.shellQuoted).joined(separator: " "))\n"]).joined(separator: "\n"))
+  }
+}
 
-      """
-    return try finish(printing: script)
+extension Launch {
+  /// The run directory of this command in a job of Slurm, which is the same when the job is requeued; nil if there is
+  /// no such directory.
+  func directoryOfJob() throws -> String? {
+    guard over == .slurm, !options.hosts.script, let job = Allocation.job else { return nil }
+    if let path = place.runDirectory { return path }
+    // A job may launch several runs.
+    let command = Topology.text(ofDigest: sha256(of: programArguments.dropFirst().joined(separator: "\0"))).prefix(6)
+    let path = "runs/\(try options.overrides.read(topology).name)-job-\(job)-\(command)"
+    return try Allocation.isRequeued || RunDirectory.isUnused(path) ? path : nil
   }
 }

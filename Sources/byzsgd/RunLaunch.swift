@@ -96,10 +96,9 @@ struct RunLaunch {
     return (directory, options.terminal.display(for: topology))
   }
 
-  func runNodes(
-    of topology: Topology, with launcher: Launcher, in directory: RunDirectory, _ display: Display
-  ) throws -> Int32 {
-    let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
+  func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws
+    -> Int32
+  {
     if summary.outcome == .interrupted { display.show("to continue: \(continuation(of: topology, in: directory))") }
     return try options.terminal.report(summary, directory)
   }
@@ -149,7 +148,8 @@ struct RunLaunch {
     let nodeGroup = try LocalNodes(topology, in: directory, executable: runningProgram(), keys: keys, policy: policy)
     if topology.security == .curve { directory.link(toKeysIn: keys.path) }
     let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display)
-    return try runNodes(of: topology, with: launcher, in: directory, display)
+    let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
+    return try report(summary, of: topology, in: directory, display)
   }
 }
 

@@ -96,18 +96,14 @@ import Testing
     #expect(watch.verdict?.outcome == .completed && watch.verdict?.lost == [])
   }
 
-  /// Nodes on unreachable hosts may still run, unless they have ended before.
-  @Test func aRunIsUndecidedWhileUnreachableNodesDecideIt() throws {
+  /// After the launcher's own network is back, hosts are reached one after the other.
+  @Test func unreachableNodesGetMoreTime() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)
-    let unseen = Array(servers.prefix(2))
-    _ = watch.note(Dictionary(uniqueKeysWithValues: unseen.map { ($0, .unknown("its host is lost")) }), at: 1)
-    #expect(watch.verdict?.outcome == .failed && watch.isUndecided(without: unseen) && !watch.isUndecided(without: []))
-    for server in unseen {
-      try directory.makeFolder(of: server)
-      directory.write(.ended(.exited(1)), of: server)
-    }
-    #expect(!watch.isUndecided(without: unseen))
+    let endings = try end(Array(servers.dropLast() + workers), .completed, in: topology)
+    for time in [0, 50_000] { #expect(watch.note(endings, at: 3, unreachable: [.server(4)], now: later(time)).isEmpty) }
+    #expect(watch.note(endings, at: 3, unreachable: [.server(4)], now: later(51_000)).count == 1)
+    #expect(watch.verdict?.outcome == .completed && watch.verdict?.lost == [.server(4)])
   }
 
   @Test func silentNodesAreLostInTheEnd() throws {

@@ -21,7 +21,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(1, "nam: mnist", "nam: unknown key; did you mean 'name'?"),
     Mistake(
       1, "zebra: 1",
-      "zebra: unknown key; known keys: name, seed, model, data, initial_model, training, security, servers, workers, quorum, checkpoint, faults, simulation"
+      "zebra: unknown key; known keys: name, seed, model, data, initial_model, training, security, servers, workers, quorum, checkpoint, faults, launch, simulation"
     ),
     Mistake(
       1, "name: a/b",

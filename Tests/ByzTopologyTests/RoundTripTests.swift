@@ -16,6 +16,17 @@ import Testing
     #expect(try Topology(yaml: topology.yaml, file: "elsewhere/x.yaml") == topology)
   }
 
+  @Test(arguments: [
+    "{python: ~/a b/python3.11, files: []}", "{python: {ada@alpha: python3, 192.0.2.1: /bin/python}, max_megabytes: 3}",
+    "{environment: [A, b_1], files: ['*.txt', a/b]}",
+  ]) func theSectionLaunchIsKeptAndNotInTheDigest(section: String) throws {
+    let (plain, topology) = (
+      try Examples.read(Examples.listed), try Examples.read(Examples.listed, set: ["launch=\(section)"])
+    )
+    #expect(topology != plain && topology.digest == plain.digest)
+    #expect(try Examples.read(topology.yaml) == topology)
+  }
+
   /// These lines in this order; there may be others, of fields that the example does not need.
   @Test func severalNodesHaveOneFault() throws {
     let topology = try Examples.read(

@@ -3,8 +3,6 @@ import Testing
 
 /// Runs that continue without their launcher.
 @Suite(.serialized) struct FollowTests {
-  private func isRunning(_ process: pid_t) -> Bool { kill(process, 0) == 0 }
-
   /// Follows the run until it makes steps, so that the logs of its nodes are copied.
   private func startedFollower(of hosts: Hosts) throws -> Running {
     let follower = try hosts.follow()

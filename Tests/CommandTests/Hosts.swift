@@ -1,5 +1,6 @@
 import ByzKeys
 import Foundation
+import Testing
 
 /// Simulated hosts: directories, a script in place of ssh, and a topology for them.
 struct Hosts {
@@ -16,7 +17,8 @@ struct Hosts {
   /// - Parameters:
   ///   - hostile: a shell command that the host gamma runs instead.
   ///   - keys: the directory of keys to create; nil for none.
-  init(hostile: String? = nil, keys: String? = nil) throws {
+  ///   - bare: whether hosts have none of the environment variables here.
+  init(hostile: String? = nil, keys: String? = nil, bare: Bool = false) throws {
     folder = try TemporaryFolder()
     files = RunFiles(path: "\(folder.path)/run")
     // Prints text like a login shell, and saves the process ID, so that tests can kill the connection.
@@ -27,11 +29,12 @@ struct Hosts {
       HOME='\(folder.path)/'"$2"; export HOME
       mkdir -p "$HOME"; cd "$HOME"; echo $$ > reached-by
       echo "Welcome to $2!"
+      [ ! -e down ] || set -- -- unreachable
       case "$2" in
       unreachable) echo "ssh: connect to host unreachable port 22: No route to host" >&2; exit 255 ;;
       gamma) \(hostile ?? ":") ;;
       esac
-      exec sh -c "$3"
+      exec \(bare ? #"env -i HOME="$HOME" PATH=/usr/bin:/bin"# : "") sh -c "$3"
       """, to: "ssh")
     chmod(ssh, 0o700)
     var publicKeys: [String: PublicKey] = [:]
@@ -62,13 +65,27 @@ struct Hosts {
   /// The script, quoted for a shell.
   var quotedSSH: String { "'\(ssh)'" }
 
-  func launch(_ options: String...) throws -> Running {
-    try Running(
-      [
-        "launch", topology, "--over", "ssh", "--ssh", quotedSSH, "--program", Program.path, "--run-directory",
-        files.path,
-      ]
-        + options)
+  var launchArguments: [String] {
+    ["launch", topology, "--over", "ssh", "--ssh", quotedSSH, "--program", Program.path, "--run-directory", files.path]
+  }
+
+  func launch(_ options: String...) throws -> Running { try Running(launchArguments + options) }
+
+  /// Ends the connection to the host called `name`, and makes new ones fail.
+  func unplug(_ name: String) throws {
+    let link = try String(contentsOfFile: "\(folder.path)/\(name)/reached-by", encoding: .utf8)
+    _ = try folder.write("", to: "\(name)/down")
+    kill(try #require(pid_t(link.dropLast())), SIGKILL)
+  }
+
+  func plugIn(_ name: String) { unlink("\(folder.path)/\(name)/down") }
+
+  /// The process of each node, once its log is copied.
+  func processes() throws -> [pid_t] {
+    try Self.nodes.map { node in
+      _ = eventually(in: files.folder(of: node)) { files.process(of: node) != nil }
+      return try #require(files.process(of: node), "\(node)")
+    }
   }
 
   func follow(_ options: String...) throws -> Running {
@@ -84,8 +101,19 @@ struct Hosts {
 
   /// Kills all nodes after a failed test.
   func cleanUp() {
-    for node in Self.nodes { if let process = files.process(of: node) { kill(process, SIGKILL) } }
+    // Their supervisors would restart them. The command line shows that a process belongs to this test.
+    for entry in (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? [] {
+      guard let process = pid_t(entry), let line = FileManager.default.contents(atPath: "/proc/\(entry)/cmdline") else {
+        continue
+      }
+      if String(decoding: line, as: UTF8.self).contains("\(folder.path)/") { kill(process, SIGKILL) }
+    }
   }
+}
+
+/// Whether `process` exists and has not ended.
+func isRunning(_ process: pid_t) -> Bool {
+  FileManager.default.contents(atPath: "/proc/\(process)/cmdline")?.isEmpty == false
 }
 
 /// Ports without a listener.
@@ -105,4 +133,20 @@ func freePorts(_ count: Int) throws -> [Int] {
     }
     return Int(UInt16(bigEndian: address.sin_port))
   }
+}
+
+/// A socket that listens at an IPv4 address; nil if that is in use.
+func listen(at address: String, port: Int) -> Int32? {
+  let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+  var place = sockaddr_in()
+  (place.sin_family, place.sin_port) = (sa_family_t(AF_INET), UInt16(port).bigEndian)
+  place.sin_addr.s_addr = inet_addr(address)
+  let isBound = withUnsafePointer(to: &place) { pointer in
+    pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+      bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
+    }
+  }
+  if isBound && listen(descriptor, 1) == 0 { return descriptor }
+  close(descriptor)
+  return nil
 }

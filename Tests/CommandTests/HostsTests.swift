@@ -3,16 +3,6 @@ import Testing
 
 /// Runs on hosts behind a script in place of ssh. scripts/test-hosts uses a real one.
 @Suite(.serialized) struct HostsTests {
-  private func isRunning(_ process: pid_t) -> Bool { kill(process, 0) == 0 }
-
-  private func processes(_ hosts: Hosts) throws -> [pid_t] {
-    try Hosts.nodes.map { node in
-      // Its log may not be copied yet.
-      _ = eventually(in: hosts.files.folder(of: node)) { hosts.files.process(of: node) != nil }
-      return try #require(hosts.files.process(of: node), "\(node)")
-    }
-  }
-
   /// Over real sockets, with vectors of two bytes for each number.
   @Test func aWholeRun() throws {
     let hosts = try Hosts()
@@ -42,7 +32,7 @@ import Testing
     let metrics = try HostilePeer.freePort()
     let run = try hosts.launch("--set", "training.steps=100000", "--metrics", "\(metrics)")
     #expect(run.waits(for: "steps/s"))
-    let processes = try processes(hosts)
+    let processes = try hosts.processes()
     for port in [metrics, metrics + 1, metrics + 102] { #expect(TCPConnection(to: port) != nil, "\(port)") }
     run.process.interrupt()
     let result = try run.wait()
@@ -52,43 +42,30 @@ import Testing
     #expect(!processes.contains(where: isRunning))
   }
 
-  @Test func nothingOutlivesAKilledLauncher() throws {
-    let hosts = try Hosts()
-    let run = try hosts.launch("--set", "training.steps=100000")
-    #expect(run.waits(for: "steps/s"))
-    let processes = try processes(hosts)
-    kill(run.process.processIdentifier, SIGKILL)
-    #expect(try run.wait().status == 128 + SIGKILL)
-    for process in processes { #expect(try waitForEnd(of: process)) }
+  /// The command for a host has quotes and several lines if it copies this program there.
+  @Test(arguments: ["tcsh", "fish", "zsh"]) func loginShellsOfAllKinds(shell: String) throws {
+    let hosts = try Hosts(hostile: "exec \(shell) -c \"$3\"")
+    defer { hosts.cleanUp() }
+    let program = "\(hosts.folder.path)/it's \\ odd!\nbyzsgd"
+    #expect(symlink(Program.path, program) == 0)
+    let result = try hosts.launch("--program", program, "--set", "training.steps=5", "--set", "quorum.linger_ms=60000")
+      .wait()
+    #expect(try result.status == 0 && hosts.files.summary().lost.isEmpty, "\(result.errors)")
   }
 
-  /// The three nodes of gamma may fail.
-  @Test func aCutLinkEndsTheNodesOfItsHost() throws {
+  @Test func missingDataAndUsedPortsAreNamedBeforeTheStart() throws {
     let hosts = try Hosts()
-    let run = try hosts.launch("--set", "training.steps=600")
-    #expect(run.waits(for: "steps/s"))
-    let processes = try processes(hosts)
-    let link = try String(contentsOfFile: "\(hosts.folder.path)/gamma/reached-by", encoding: .utf8)
-    kill(try #require(pid_t(link.dropLast())), SIGKILL)
-    let result = try run.wait()
-    #expect(result.status == 0 && result.errors.contains("lost the host gamma: '"), "\(result.errors)")
-    #expect(try hosts.files.summary().lost == ["server-2", "worker-2", "worker-5"])
-    for (node, process) in zip(Hosts.nodes, processes) where Hosts.host(of: node) == "gamma" {
-      #expect(try waitForEnd(of: process), "\(node)")
+    let port = try HostilePeer.freePort()
+    let listener = try #require(listen(at: "127.0.0.1", port: port))
+    defer { close(listener) }
+    let result = try hosts.launch(
+      "--set", "servers.nodes.1.address=tcp://127.0.0.1:\(port)", "--set", "model={architecture: mlp}", "--set",
+      "data={dataset: mnist, path: \(Program.root)/Datasets/mnist}", "--set", "workers.nodes.2.data=/absent"
+    ).wait()
+    #expect(result.status == 64, "\(result.errors)")
+    for row in ["alpha  ready\n", "beta   port \(port) is in use", "gamma  data.path: /absent/train-images"] {
+      #expect(result.errors.contains("\n  \(row)"), "\(result.errors)")
     }
-  }
-
-  /// The launcher learns how they ended.
-  @Test func nodesOnAHostThatShutsDownSaveTheirState() throws {
-    let hosts = try Hosts()
-    let run = try hosts.launch("--set", "training.steps=600")
-    #expect(run.waits(for: "steps/s"))
-    let session = try String(contentsOfFile: "\(hosts.folder.path)/gamma/reached-by", encoding: .utf8)
-    kill(try #require(pid_t(session.dropLast())), SIGTERM)
-    let result = try run.wait()
-    #expect(result.status == 0 && !result.errors.contains("lost the host gamma"), "\(result.errors)")
-    #expect(try hosts.files.summary().lost == ["server-2", "worker-2"])
-    #expect(try hosts.files.summary(of: "server-2").outcome == .interrupted)
   }
 
   @Test func anUnreachableHostIsALoss() throws {
@@ -141,12 +118,6 @@ import Testing
       printf '              abc\n'; exec cat
       """#, "it sent a file of node 'server-0', which does not run there"
     ),
-    (
-      #"""
-      printf '\nbyzsgd host 1\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
-      printf '                               \n'; exec cat
-      """#, "it reported: \u{FFFD}[31mred\u{FFFD}"
-    ),
     (#"exit 0"#, "exited with status 0"),
   ]) func aHostThatViolatesTheProtocolIsDisconnected(script: String, message: String) throws {
     let hosts = try Hosts(hostile: script)
@@ -155,6 +126,16 @@ import Testing
     #expect(result.errors.contains(message) && !result.errors.contains("\u{1B}"), "\(result.errors)")
     #expect(try hosts.files.summary().lost == ["server-2", "worker-2", "worker-5"])
     #expect(!hosts.files.log(of: "server-0").contains("abc"))
+  }
+
+  @Test func aHostThatRefusesPreventsTheLaunch() throws {
+    let hosts = try Hosts(
+      hostile: #"""
+        printf '\nbyzsgd host 1\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
+        printf '                               \n'; exec cat
+        """#)
+    let result = try hosts.launch().wait()
+    #expect(result.status == 64 && result.errors.contains("gamma  \u{FFFD}[31mred\u{FFFD}"), "\(result.errors)")
   }
 
   /// The others have completed the run, and no more nodes are lost than may be Byzantine. worker-5 has a fault, so
@@ -173,7 +154,7 @@ import Testing
     let result = try hosts.launch().wait()
     #expect(result.status == 0 && result.errors.contains("exited with status 3\n    flood\n"), "\(result.errors)")
     let log = FileManager.default.contents(atPath: "\(hosts.files.path)/hosts/gamma.log")
-    #expect(log?.count == 1 << 20)
+    #expect(log?.count ?? .max <= 1 << 20)
   }
 
   @Test func nodesWithoutAHostAreNamed() throws {

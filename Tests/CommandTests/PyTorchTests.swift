@@ -10,7 +10,9 @@ import Testing
   }
 
   /// The Python package: with a node that is part of the test, or starting this program.
-  @Test(arguments: ["modules", "data", "evaluation", "program", "state", "join", "rules", "launch", "notebook"])
+  @Test(arguments: [
+    "modules", "data", "evaluation", "program", "state", "join", "rules", "launch", "notebook", "needs",
+  ])
   func thePackage(part: String) throws {
     let result = try python("-W", "ignore", "-m", "unittest", "discover", "-s", Self.folder, "-p", "test_\(part).py")
     #expect(result.status == 0 && result.errors.contains("\nOK\n"), "\(result.errors)")

@@ -4,12 +4,12 @@ import Testing
 /// Runs in an allocation, with scripts in place of the programs of Slurm. scripts/test-hosts uses real ones.
 @Suite struct SlurmTests {
   private let folder: TemporaryFolder
+  /// Addresses of this host that are not in use.
+  private let network = "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255))"
   private let quadratic = "\(Program.root)/topologies/quadratic.yaml"
 
   init() throws {
     folder = try TemporaryFolder()
-    // Addresses of this host that are not in use.
-    let network = "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255))"
     try addProgram(
       "scontrol",
       """
@@ -22,6 +22,7 @@ import Testing
     try addProgram(
       "srun",
       """
+      echo "$*" >>'\(folder.path)/srun.txt'
       while case "$1" in --*) true ;; *) false ;; esac; do
         case "$1" in --nodelist=*) HOME='\(folder.path)/'"${1#--nodelist=}"; export HOME; mkdir -p "$HOME" ;; esac
         shift
@@ -40,12 +41,55 @@ import Testing
   }
 
   private func run(inAllocation: Bool, _ arguments: [String]) throws -> Program.Result {
+    try start(arguments, job: inAllocation ? 7 : nil).wait()
+  }
+
+  private func start(_ arguments: [String], job: Int?, restarts: Int = 0) throws -> Running {
     let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin"
-    let variables =
-      ["PATH=\(folder.path):\(path)"] + (inAllocation ? ["SLURM_JOB_ID=7", "SLURM_JOB_NODELIST=n[1-3]"] : [])
+    let variables = job.map { ["SLURM_JOB_ID=\($0)", "SLURM_JOB_NODELIST=n[1-3]", "SLURM_RESTART_COUNT=\(restarts)"] }
     return try Running(
-      ["-u", "SLURM_JOB_ID"] + variables + [Program.path] + arguments, program: "/usr/bin/env"
-    ).wait()
+      ["-C", folder.path, "-u", "SLURM_JOB_ID", "PATH=\(folder.path):\(path)"] + (variables ?? []) + [Program.path]
+        + arguments,
+      program: "/usr/bin/env")
+  }
+
+  /// Another program has a port of the third job.
+  @Test func jobsOnTheSameHostsUseDifferentPorts() throws {
+    let listener = try #require(listen(at: "\(network).1", port: 10_000 + 16 * 12))
+    defer { close(listener) }
+    let small = ["--set", "servers={count: 1}", "--set", "workers={count: 1}", "--set", "faults={}"]
+    let command =
+      ["launch", quadratic, "--over", "slurm", "--hosts", "1", "--srun", "--gres=gpu:1 '--comment=a b'"] + small
+    let first = try start(command + ["--set", "training.steps=100000000", "--set", "model.dimension=1000000"], job: 10)
+    #expect(first.waits(for: "steps/s"))
+    for job in [11, 12] {
+      let result = try start(command, job: job).wait()
+      #expect(result.status == 0 && result.output.contains("run directory: runs/quadratic-job-\(job)-"), "\(result)")
+    }
+    let fixed = try start(command + ["--port", "\(10_000 + 16 * 10)"], job: 13).wait()
+    #expect(fixed.status == 64 && fixed.errors.contains("n1    port 10160 is in use"), "\(fixed)")
+    first.process.interrupt()
+    #expect(try first.wait().status == 130)
+    #expect(
+      try String(contentsOfFile: "\(folder.path)/srun.txt", encoding: .utf8).contains("n1 --gres=gpu:1 --comment=a b /")
+    )
+  }
+
+  /// Slurm ends a job with SIGTERM, and runs the same command again.
+  @Test func aRequeuedJobResumes() throws {
+    let command = [
+      "launch", quadratic, "--over", "slurm", "--set", "training.steps=1000000", "--set", "model.dimension=100000",
+    ]
+    for restarts in 0...1 {
+      let job = try start(command, job: 20, restarts: restarts)
+      #expect(job.waits(for: "steps/s"))
+      job.process.terminate()
+      let result = try job.wait()
+      #expect(result.status == 130 && result.errors.contains("the job was requeued") == (restarts > 0), "\(result)")
+      let runs = try FileManager.default.contentsOfDirectory(atPath: "\(folder.path)/runs")
+      let files = RunFiles(path: "\(folder.path)/runs/\(runs[0])")
+      #expect(runs.count == 1 && files.log(of: "server-0").contains("resumed from") == (restarts > 0))
+    }
   }
 
   @Test func aWholeRun() throws {
@@ -54,7 +98,7 @@ import Testing
     #expect(result.status == 0, "\(result.errors)")
     #expect(try files.summary().steps == 200)
     let topology = try String(contentsOfFile: "\(files.path)/topology.yaml", encoding: .utf8)
-    #expect(topology.contains("security: curve") && topology.contains(":7004") && topology.contains("host: n3"))
+    #expect(topology.contains("security: curve") && topology.contains(":10116") && topology.contains("host: n3"))
     // All nodes have keys, and sign.
     #expect(topology.contains("signatures: \"run-") || topology.contains("signatures: run-"), "\(topology)")
     // Hosts share the directory in which Slurm starts them, and each has a part of its own.
@@ -80,12 +124,14 @@ import Testing
   @Test func launchRequestsAnAllocation() throws {
     let missing = try launch(inAllocation: false)
     #expect(missing.status == 64 && missing.errors.contains("pass the number of hosts with --hosts"))
-    let result = try launch(inAllocation: false, "--hosts", "3", "--set", "training.steps=5")
+    let options = "--partition=gpu '--comment=a b'"
+    let result = try launch(inAllocation: false, "--hosts", "3", "--slurm", options)
     let words = result.output.split(separator: "\n").map(String.init)
-    #expect(words.prefix(2) == ["--nodes=3", "--job-name=quadratic"] && words.count > 3, "\(result.errors)")
     #expect(
-      Array(words.dropFirst(3)) == [
-        "launch", quadratic, "--over", "slurm", "--hosts", "3", "--set", "training.steps=5",
+      words.prefix(4) == ["--nodes=3", "--job-name=quadratic", "--partition=gpu", "--comment=a b"], "\(result.errors)")
+    #expect(
+      Array(words.dropFirst(5)) == [
+        "launch", quadratic, "--over", "slurm", "--hosts", "3", "--slurm", options,
       ])
   }
 
@@ -96,13 +142,15 @@ import Testing
     #expect(result.status == 64)
     let good = try launch(
       inAllocation: false, "--script", "--hosts", "2", "--set", "training={steps: 3}", "--fault", "worker-1=none",
-      "--metrics", "0.0.0.0:9000", "--page", "--tensorboard", "/boards", "--json")
+      "--metrics", "0.0.0.0:9000", "--page", "--tensorboard", "/boards", "--json", "--slurm", "-p gpu -t 5", "--port",
+      "9")
     let lines = good.output.split(separator: "\n", omittingEmptySubsequences: false)
     #expect(lines.prefix(3) == ["#!/bin/sh", "#SBATCH --job-name=quadratic", "#SBATCH --nodes=2"], "\(good.errors)")
     let words = [
       "launch \(quadratic) --over slurm --set 'training={steps: 3}' --fault worker-1=none",
-      "--metrics 0.0.0.0:9000 --page --tensorboard /boards --json",
+      "--slurm '-p gpu -t 5' --port 9 --metrics 0.0.0.0:9000 --page --tensorboard /boards --json",
     ]
-    #expect(lines[3].hasSuffix(" " + words.joined(separator: " ")), "\(lines[3])")
+    #expect(lines[3...5] == ["#SBATCH --requeue", "#SBATCH --open-mode=append", "#SBATCH -p gpu -t 5"])
+    #expect(lines[6].hasSuffix(" " + words.joined(separator: " ")), "\(lines[6])")
   }
 }

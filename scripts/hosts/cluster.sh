@@ -38,7 +38,8 @@ SlurmctldHost=$laptop($(address "$laptop"))
 SlurmUser=root
 SlurmdUser=root
 AuthType=auth/munge
-AuthInfo=socket=$cluster/munge
+# A requeued job waits until its credentials have expired.
+AuthInfo=socket=$cluster/munge,cred_expire=10
 CredType=cred/munge
 StateSaveLocation=$cluster/state
 SlurmdSpoolDir=$cluster/spool-%n
@@ -54,7 +55,8 @@ ReturnToService=2
 SchedulerParameters=sched_interval=1
 SlurmdParameters=config_overrides
 $(for host in "${hosts[@]}"; do echo "NodeName=$host NodeAddr=$(address "$host") CPUs=4 State=UNKNOWN"; done)
-PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP
+# No default partition: jobs must name it.
+PartitionName=all Nodes=ALL MaxTime=INFINITE State=UP
 END
   # slurmd fails if it cannot detect the version of control groups, even if it does not use them.
   echo "CgroupPlugin=cgroup/v1" >"$cluster/cgroup.conf"

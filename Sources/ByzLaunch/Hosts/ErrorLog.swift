@@ -1,7 +1,8 @@
 import ByzProcess
 import Foundation
 
-/// Copies standard error of ssh or srun, which a host can write to, into a file of at most 1 MiB.
+/// Copies standard error of ssh or srun, which a host can write to, into a file of at most 1 MiB. It replaces that of the
+/// last connection.
 final class ErrorLog {
   let path: String
   let reading: Int32
@@ -13,6 +14,7 @@ final class ErrorLog {
 
   init(path: String) throws {
     self.path = path
+    unlink(path)
     file = try FileHandle.appending(to: path)
     let pipe = try PrivatePipe()
     (reading, writing) = (pipe.reading, pipe.writing)

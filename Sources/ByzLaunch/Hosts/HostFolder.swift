@@ -1,3 +1,4 @@
+import ByzFields
 import ByzKeys
 import ByzProcess
 import ByzProtocol
@@ -6,6 +7,13 @@ import ByzTopology
 import Foundation
 
 /// A run's directory on a host.
+///
+/// | `order` | `lock` | the nodes |
+/// | --- | --- | --- |
+/// | exists | held | run |
+/// | exists | free | have died with their supervisor, and the next launcher starts them again |
+/// | missing | held | are being stopped |
+/// | missing | free | have ended for good |
 struct HostFolder {
   /// An absolute path.
   let path: String
@@ -13,28 +21,76 @@ struct HostFolder {
   var directory: RunDirectory { RunDirectory(path: path) }
   var keys: KeyFolder { KeyFolder(path: "\(path)/keys") }
   var lock: FileLock { FileLock(path: "\(path)/supervisor.lock") }
-  /// A file that exists once all nodes were started.
+  /// The `HostOrder` of the nodes, for as long as they should run.
+  var order: String { "\(path)/order.json" }
+  /// The time that identifies the last launch.
+  var launchMark: String { "\(path)/launched" }
+  /// A file that exists once all nodes of the last launch were started.
   var startedMark: String { "\(path)/started" }
   var log: String { "\(path)/supervisor.log" }
+  /// The copies of the files of the user's program.
+  var files: String { "\(path)/\(Self.filesName)" }
+  static let filesName = "files"
+  /// A trial has its own files, so that it changes nothing of a stopped run.
+  var trialOrder: String { "\(path)/trial-order.json" }
+  var trialTopology: String { "\(path)/trial.yaml" }
+  var trialReport: String { "\(path)/trial.json" }
+  var trialLog: String { "\(path)/trial.log" }
+
+  var hasOrder: Bool { access(order, F_OK) == 0 }
+  var wasStarted: Bool { access(startedMark, F_OK) == 0 }
+  var launchedAt: Double? { (try? String(contentsOfFile: launchMark, encoding: .utf8)).flatMap { Double($0) } }
+
+  func readTrialReport() -> TrialReport? {
+    FileManager.default.contents(atPath: trialReport).flatMap { try? JSON.value(TrialReport.self, in: $0) }
+  }
+
+  /// The keys of `HostOrder.environment` must stay as they are, so this is not the snake case of `JSON`.
+  func write(_ order: HostOrder, to file: String) throws {
+    try replaceFile(at: file, with: JSONEncoder().encode(order))
+  }
+
+  func readOrder(at file: String) throws -> HostOrder {
+    try JSONDecoder().decode(HostOrder.self, from: Data(contentsOf: URL(filePath: file)))
+  }
+
+  /// Reads an order, and gives this process its environment variables and its working directory.
+  func enter(orderAt file: String) throws -> HostOrder {
+    let order = try readOrder(at: file)
+    for (name, value) in order.environment { setenv(name, value, 1) }
+    let directory = absolutePath(order.workingDirectory, in: path)
+    if directory.hasPrefix(files) { _ = makeFolders(directory) }
+    guard chdir(directory) == 0 else {
+      throw Failure(description: "cannot enter the working directory \(directory): \(String(cString: strerror(errno)))")
+    }
+    return order
+  }
+
+  /// Writes a part of a file of the user's program, whose path on the launcher's host is `name`.
+  func write(_ bytes: [UInt8], of name: String, at offset: Int, isExecutable: Bool) throws {
+    let target = files + absolutePath(name, in: "/")
+    if offset == 0 {
+      if let reason = makeFolders(parentFolder(of: target)) { throw WriteFailure(path: target, reason: reason) }
+      unlink(target)
+    }
+    try FileHandle.appending(to: target).write(contentsOf: bytes)
+    if isExecutable { chmod(target, 0o700) }
+  }
 
   /// The process that runs the nodes; nil until it has started all of them, and after it has ended.
-  var supervisor: pid_t? { access(startedMark, F_OK) == 0 ? lock.holder : nil }
+  var supervisor: pid_t? { wasStarted ? lock.holder : nil }
 
-  /// - Throws: if the directory exists or cannot be created.
+  /// Creates the directory unless it exists. Only this user can open it.
   func make() throws(RunDirectory.Failure) {
-    let parent = path.split(separator: "/").dropLast().joined(separator: "/")
-    var reason = makeFolders("/\(parent)")
-    if reason == nil && mkdir(path, 0o700) != 0 { reason = String(cString: strerror(errno)) }
+    var reason = makeFolders(parentFolder(of: path))
+    if reason == nil && mkdir(path, 0o700) != 0 && errno != EEXIST { reason = String(cString: strerror(errno)) }
     if let reason { throw RunDirectory.Failure(description: "cannot make the directory \(path): \(reason)") }
   }
 
   /// Prepares the directory of a stopped run to resume `nodes`. On a shared file system their files may be in the
   /// directory of another host, and are moved here.
   func reopen(for nodes: [NodeID]) throws(RunDirectory.Failure) {
-    if access(path, F_OK) != 0 { try make() }
     try directory.reopen()
-    // Only a power failure leaves secret keys here. The launcher sends new copies.
-    removeKeys()
     unlink(startedMark)
     let parent = URL(filePath: path).deletingLastPathComponent().path
     let others = (try? FileManager.default.contentsOfDirectory(atPath: parent)) ?? []
@@ -43,6 +99,8 @@ struct HostFolder {
       guard let found else { continue }
       // Throws if the node still runs there.
       try found.reopen(for: node)
+      // A job that was killed leaves them.
+      if HostFolder(path: found.path).lock.holder == nil { HostFolder(path: found.path).removeSecrets() }
       if let reason = makeFolders("\(path)/nodes") {
         throw RunDirectory.Failure(description: "cannot make the directory \(path)/nodes: \(reason)")
       }
@@ -76,5 +134,16 @@ struct HostFolder {
     rmdir(URL(filePath: path).deletingLastPathComponent().path)
   }
 
-  func removeKeys() { try? FileManager.default.removeItem(atPath: keys.path) }
+  /// Removes the order and the secret keys. The nodes cannot be started again without a new launch.
+  func removeSecrets() {
+    unlink(order)
+    try? FileManager.default.removeItem(atPath: keys.path)
+  }
+}
+
+extension HostOrder {
+  var nodes: [NodeID] { nodeNames.compactMap { NodeID($0) } }
+
+  /// Whether nodes that have died with their supervisor are started again.
+  var mayRestart: Bool { isDetached && policy.restarts }
 }

@@ -14,7 +14,12 @@ final class HostLink {
     case running
     /// All nodes have ended. Their files were received.
     case finished
+    /// The connection has failed for this reason. Another one may succeed.
     case lost(String)
+    /// The host has reported that it cannot do what it was told.
+    case refused(String)
+    /// The host has violated the protocol.
+    case failed(String)
   }
 
   let host: RemoteHost
@@ -26,43 +31,56 @@ final class HostLink {
   private let input: Int32
   private let output: Int32
   private var events = FrameReader<HostEvent>(awaitsGreeting: true)
-  /// Frames that are not sent yet; the first ones wait for the greeting.
-  private var outbox: [UInt8]
   /// The program, until the host requests it. Nil if it must be installed on the host.
   private var archive: Data?
-  private var archiveRest = Data()
+  /// What is not sent yet of the program, and of the first commands, which wait for the greeting.
+  private var (archiveRest, firstCommands) = (Data(), ArraySlice<Data>())
+  /// Later commands that are not sent yet.
+  private var outbox = Data()
   private var isInputClosed = false
+  private let waitsForever: Bool
+  /// The result of the host's trial; nil until it has arrived.
+  private(set) var trial: TrialReport?
+  /// Whether the host has started nodes again that had died.
+  private(set) var hasRestarted = false
+  private var isRestartTaken = false
   /// When the current timeout began: first for the greeting, then for running nodes.
   private var requestedAt = MonotonicTime.now
   private var lastSent = MonotonicTime.now
   private var lastReceived = MonotonicTime.now
+  /// `lastReceived` in seconds since 1970, a clock that also runs while this host is suspended.
+  private(set) var heardAt = Date().timeIntervalSince1970
 
   /// - Parameters:
   ///   - command: connects to the host. `shown` is its form for messages.
   ///   - commands: the first frames.
   ///   - archive: the program, for a host that lacks it.
   ///   - log: the file for standard error.
+  ///   - waitsForever: whether the connection stays open if a host with running nodes is silent.
   init(
-    _ host: RemoteHost, command: (words: [String], shown: String), sending commands: [UInt8],
-    archive: Data?, files: HostFiles, log: String
+    _ host: RemoteHost, command: (words: [String], shown: String), sending commands: [Data],
+    archive: Data?, files: HostFiles, log: String, waitsForever: Bool = false
   ) throws {
+    self.waitsForever = waitsForever
     self.archive = archive
     self.host = host
     shownCommand = command.shown
     self.files = files
     self.log = try ErrorLog(path: log)
-    outbox = commands
+    firstCommands = commands[...]
     let (toHost, fromHost) = (try PrivatePipe(), try PrivatePipe())
     (input, output) = (toHost.writing, fromHost.reading)
     for descriptor in [input, output] { _ = fcntl(descriptor, F_SETFL, O_NONBLOCK) }
-    defer {
-      close(toHost.reading)
-      close(fromHost.writing)
+    let errors = (reading: self.log.reading, writing: self.log.writing)
+    defer { for descriptor in [toHost.reading, fromHost.writing, errors.writing] { close(descriptor) } }
+    do {
+      process = try ChildProcess(
+        "what reaches \(host.name)", command.words, input: toHost.reading, output: fromHost.writing,
+        errorOutput: errors.writing)
+    } catch {
+      for descriptor in [toHost.writing, fromHost.reading, errors.reading] { close(descriptor) }
+      throw error
     }
-    process = try ChildProcess(
-      "what reaches \(host.name)", command.words, input: toHost.reading, output: fromHost.writing,
-      errorOutput: self.log.writing)
-    close(self.log.writing)
   }
 
   var hasAnswered: Bool { !events.awaitsGreeting }
@@ -70,26 +88,30 @@ final class HostLink {
   var isOpen: Bool {
     switch state {
     case .connecting, .working, .running: true
-    case .finished, .lost: false
+    case .finished, .lost, .refused, .failed: false
     }
+  }
+
+  /// Why the connection has ended; nil while it is open, and if the host has finished.
+  var failure: String? {
+    switch state {
+    case .lost(let reason), .failed(let reason): reason
+    case .refused(let reason): "it reported: \(reason)"
+    case .connecting, .working, .running, .finished: nil
+    }
+  }
+
+  func isSilent(at now: MonotonicTime) -> Bool { now.milliseconds - lastReceived.milliseconds >= Heartbeat.silence }
+
+  /// Returns true once if `hasRestarted`.
+  func takeRestart() -> Bool {
+    defer { isRestartTaken = hasRestarted }
+    return hasRestarted && !isRestartTaken
   }
 
   /// Whether a piece of a checkpoint arrived recently. Checkpoints delay all other files over a slow link.
   var isSendingCheckpoints: Bool {
     isOpen && (files.checkpointPieceAt.map { MonotonicTime.now.milliseconds - $0.milliseconds < 20_000 } ?? false)
-  }
-
-  /// How `node` ended; nil while it runs, `.unknown` if its host was lost meanwhile.
-  ///
-  /// - Parameter ignoringLoss: whether nodes of a lost host count as running.
-  func ending(of node: NodeID, ignoringLoss: Bool) -> NodeEnding? {
-    let said = files.endings[node]
-    if let said, said.isFinal { return said }
-    switch state {
-    case .finished: return .unknown("its host \(host.name) did not report how it ended")
-    case .lost where !ignoringLoss: return .unknown("its host \(host.name) is lost")
-    case .connecting, .working, .running, .lost: return said == .restarted ? nil : said
-    }
   }
 
   var pollDescriptors: [pollfd] {
@@ -101,36 +123,36 @@ final class HostLink {
   }
 
   /// Before the greeting, only the program can be sent.
-  private var hasOutput: Bool { !archiveRest.isEmpty || (!events.awaitsGreeting && !outbox.isEmpty) }
-
-  func stop() { send(.stop) }
+  private var hasOutput: Bool { !archiveRest.isEmpty || hasAnswered && !(firstCommands.isEmpty && outbox.isEmpty) }
 
   /// Whether nodes that were told to end at `start` may still be saving their state. The host sends heartbeats
   /// meanwhile.
   func isEnding(since start: MonotonicTime, now: MonotonicTime = .now) -> Bool {
-    isOpen && now.milliseconds - max(start, lastReceived).milliseconds < 2 * Heartbeat.milliseconds
-      && now.milliseconds - start.milliseconds < ChildProcess.saveTimeout + 2 * Heartbeat.milliseconds
+    isOpen && now.milliseconds - max(start, lastReceived).milliseconds < Heartbeat.silence
+      && now.milliseconds - start.milliseconds < ChildProcess.saveTimeout + Heartbeat.silence
   }
 
-  private func send(_ command: HostCommand) {
+  func send(_ command: HostCommand) {
     // Encoding a command cannot fail.
     if isOpen && !isInputClosed { outbox += (try? Frame.encode(command)) ?? [] }
   }
 
   /// Closes the connection. Detached nodes continue.
   func disconnect() {
-    if isOpen { fail("the connection was closed") }
+    if isOpen { end(as: .lost("the connection was closed")) }
   }
 
-  private func fail(_ reason: String) {
-    closePipes()
-    state = .lost(reason)
+  /// Ends the process of a closed connection.
+  func reap() {
+    process.reap()
+    if process.isRunning { process.kill() }
   }
 
-  private func closePipes() {
+  private func end(as last: State) {
     close(input)
     close(output)
     log.end()
+    state = last
   }
 }
 
@@ -140,20 +162,25 @@ extension HostLink {
   func work(at now: MonotonicTime = .now) {
     guard isOpen else { return }
     log.work()
-    checkHeartbeat(at: now)
-    guard isOpen else { return }
     do {
-      if try !read() { return fail(ending) }
+      if try !read() { return end(as: .lost(ending)) }
     } catch {
-      return fail("\(error); the connection was closed")
+      return end(as: .failed("\(error); the connection was closed"))
     }
+    if isOpen { checkHeartbeat(at: now) }
     if isOpen && hasOutput { write() }
   }
 
   private func checkHeartbeat(at now: MonotonicTime) {
-    if state == .connecting || state == .working, now.milliseconds - requestedAt.milliseconds > Heartbeat.timeout {
-      let missing = state == .connecting ? "answer" : "start its nodes"
-      return fail("it did not \(missing) within \(Heartbeat.timeout / 1000) s (\(shownCommand))")
+    let waited = now.milliseconds - requestedAt.milliseconds
+    if state == .connecting {
+      if waited > Heartbeat.timeout {
+        return end(as: .lost("it did not answer within \(Heartbeat.timeout / 1000) s (\(shownCommand))"))
+      }
+    } else if now.milliseconds - lastReceived.milliseconds > Heartbeat.timeout && !(waitsForever && state == .running) {
+      return end(as: .lost("it has been silent for \(Heartbeat.timeout / 1000) s"))
+    } else if state == .working, case let limit = Trial.milliseconds + 2 * Heartbeat.timeout, waited > limit {
+      return end(as: .lost("it did not start its nodes within \(limit / 1000) s (\(shownCommand))"))
     }
     if now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds {
       lastSent = now
@@ -166,7 +193,7 @@ extension HostLink {
     var bytes = [UInt8](repeating: 0, count: 1 << 18)
     let count = Glibc.read(output, &bytes, bytes.count)
     guard count > 0 else { return count < 0 && (errno == EAGAIN || errno == EINTR) }
-    lastReceived = .now
+    (lastReceived, heardAt) = (.now, Date().timeIntervalSince1970)
     events.append(bytes.prefix(count))
     if let archive, events.takeRequest(ProgramBundle.request) { (archiveRest, self.archive) = (archive, nil) }
     while isOpen, let (event, bytes) = try events.next() { try note(event, bytes) }
@@ -183,36 +210,40 @@ extension HostLink {
       try files.write(bytes, node: node, file: file, offset: offset)
       // A host that is sending files has not timed out.
       requestedAt = .now
+    case .tried(let report): trial = report
+    case .restarted: hasRestarted = true
     case .running: state = .running
     case .refused(let reason):
-      fail(
-        "it reported: \(reason.split(separator: "\n").prefix(10).map { String($0).harmless }.joined(separator: "\n"))")
-    case .over:
-      closePipes()
-      state = .finished
+      let lines = reason.split(separator: "\n").prefix(10).map { String($0).harmless }
+      end(as: .refused(lines.joined(separator: "\n")))
+    case .over: end(as: .finished)
+    case .alive: break
     }
   }
 
   private func write() {
-    let isArchive = !archiveRest.isEmpty
-    let count =
-      isArchive
-      ? archiveRest.withUnsafeBytes { Glibc.write(input, $0.baseAddress, min($0.count, 1 << 16)) }
-      : outbox.withUnsafeBytes { Glibc.write(input, $0.baseAddress, $0.count) }
-    if count > 0 {
-      if isArchive {
-        archiveRest = archiveRest.dropFirst(count)
-        // Sending the program over a slow link may take longer than the timeout.
-        requestedAt = .now
-      } else {
-        outbox.removeFirst(count)
-      }
-    } else if count < 0 && errno != EAGAIN && errno != EINTR {
-      // The host has closed its input. Its output is still read.
-      isInputClosed = true
-      outbox = []
-      archiveRest = Data()
+    guard !archiveRest.isEmpty || !firstCommands.isEmpty else { return outbox = unwritten(of: outbox) }
+    // Sending the program or its files over a slow link may take longer than the timeout.
+    let pending = archiveRest.isEmpty ? firstCommands[firstCommands.startIndex] : archiveRest
+    let rest = unwritten(of: pending)
+    if rest.count < pending.count { requestedAt = .now }
+    if isInputClosed {
+      (archiveRest, firstCommands, outbox) = (Data(), [], Data())
+    } else if !archiveRest.isEmpty {
+      archiveRest = rest
+    } else if rest.isEmpty {
+      firstCommands.removeFirst()
+    } else {
+      firstCommands[firstCommands.startIndex] = rest
     }
+  }
+
+  /// Writes as much of `data` as the pipe takes, and returns the rest; nothing if the host has closed its input. Its
+  /// output is still read then.
+  private func unwritten(of data: Data) -> Data {
+    let count = data.withUnsafeBytes { Glibc.write(input, $0.baseAddress, min($0.count, 1 << 16)) }
+    if count < 0 && errno != EAGAIN && errno != EINTR { isInputClosed = true }
+    return isInputClosed || count == data.count ? Data() : data.dropFirst(max(0, count))
   }
 
   private var ending: String {

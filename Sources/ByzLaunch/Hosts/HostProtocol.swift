@@ -1,15 +1,39 @@
+/// What a host is to run. It may contain secrets.
+struct HostOrder: Codable {
+  /// Identifies the launch, so that an order that is sent twice starts the nodes once.
+  let launchedAt: Double
+  /// The launch that this one resumes.
+  let formerLaunch: Double?
+  let nodeNames: [String]
+  let policy: StartPolicy
+  /// Whether the nodes continue without a launcher.
+  let isDetached: Bool
+  /// Absolute, or relative to the run's directory on the host.
+  let workingDirectory: String
+  let environment: [String: String]
+  /// Nil if the nodes run no Python files.
+  let python: PythonSearch?
+}
+
 /// Commands to a host. The names of cases and labels are part of the wire format.
+///
+/// | connection | commands |
+/// | --- | --- |
+/// | before a launch | `order`, `file`..., `trial` |
+/// | a launch | `order`, `start`; with `file` and `trial` between them if the host was unreachable before |
+/// | all later ones | `follow` |
 enum HostCommand: Codable {
-  /// Payload: the topology. The named nodes are resumed.
-  case topology(resuming: [String])
-  /// Payload: a Python file, which is saved beside the topology.
-  case source(name: String)
-  /// Payload: the file of a secret key.
-  case key(of: String)
-  /// Start these nodes, and send their files from these lengths on.
-  case start(nodes: [String], isDetached: Bool, policy: StartPolicy, lengths: [String: Int])
-  /// Send the files of nodes that already run, from these lengths on.
-  case follow(nodes: [String], lengths: [String: Int])
+  /// Payload: the topology.
+  case order(HostOrder)
+  /// Payload: the next bytes of a file of the user's program. `path` is its absolute path on the launcher's host.
+  case file(path: String, offset: Int, isExecutable: Bool)
+  /// Check that the nodes can run.
+  case trial
+  /// Start the nodes with these secret keys, and send their files from these lengths on.
+  case start(keys: [String: String], lengths: [String: Int])
+  /// Send the files of nodes that were started, from these lengths on. If the nodes of the launch at the time
+  /// `restarting` have died with their supervisor, start them again. With `isStopping`, stop them first.
+  case follow(nodes: [String], lengths: [String: Int], restarting: Double?, isStopping: Bool)
   case stop
   /// Remove the run's files. No other command follows.
   case remove
@@ -21,14 +45,24 @@ enum HostCommand: Codable {
 enum HostEvent: Codable {
   /// Payload: the next bytes of a node's file.
   case piece(node: String, file: String, offset: Int)
-  /// All nodes run, and their files so far were sent. Repeated while nodes end.
+  case tried(TrialReport)
+  /// The nodes had died with their supervisor, and are started again.
+  case restarted
+  /// All nodes run, and their files so far were sent.
   case running
   case refused(String)
+  /// The nodes have ended for good, and their files were sent.
   case over
+  /// A heartbeat.
+  case alive
 }
 
-/// The interval between heartbeats, and the timeout without any, in milliseconds.
+/// Times in milliseconds.
 enum Heartbeat {
-  static let milliseconds = 10_000
+  /// The interval between heartbeats.
+  static let milliseconds = 5_000
+  /// After this time without any, a host counts as unreachable.
+  static let silence = 15_000
+  /// After this time without any, the connection is closed.
   static let timeout = 60_000
 }

@@ -6,18 +6,23 @@ import ByzTopology
 import Foundation
 
 /// A host's side of the connection to a launcher, on standard input and output.
-public final class HostSession {
+package final class HostSession {
   private let folder: HostFolder
   private let executable: String
   private var commands = FrameReader<HostCommand>(awaitsGreeting: false)
+  /// What the launcher has sent; nil if it only follows the nodes.
+  private var order: (order: HostOrder, topology: Data)?
+  private var trial: (process: ChildProcess, start: MonotonicTime)?
+  /// A command `start` that waits for the trial.
+  private var deferred: HostCommand?
   private var stream: FolderStream?
   /// The supervisor of this session. Nodes that are not detached end when `pipe` closes.
   private var supervisor: (process: ChildProcess, pipe: Int32?)?
-  private var sentRunning: MonotonicTime?
+  private var hasSentRunning = false
   private var hasMoreToSend = false
   private var isStopping = false
   private var isRemoved = false
-  private var lastReceived = MonotonicTime.now
+  private var (lastReceived, lastSent) = (MonotonicTime.now, MonotonicTime.now)
 
   private enum SessionEnd: Error {
     case disconnected
@@ -29,18 +34,24 @@ public final class HostSession {
   /// - Parameters:
   ///   - folder: the directory of the run on this host, relative to the home of the user.
   ///   - executable: this program.
-  public init(folder: String, executable: String) {
+  package init(folder: String, executable: String) {
     let home = ProcessInfo.processInfo.environment["HOME"] ?? NSHomeDirectory()
     self.folder = HostFolder(path: RunDirectory.absolute(folder.hasPrefix("/") ? folder : "\(home)/\(folder)"))
     self.executable = executable
   }
 
+  /// Whether nodes end with this session. It then has no timeouts: Slurm decides when a host is gone.
+  private var holdsNodes: Bool { supervisor?.pipe != nil }
+
+  /// Whether an earlier connection has brought the same order, and started the nodes.
+  private var isRepeated: Bool { order != nil && folder.launchedAt == order?.order.launchedAt }
+
   /// Returns true once all nodes have ended, and false if the connection is lost or nodes cannot be started.
-  public func run() -> Bool {
-    // All processes are signalled when the host shuts down or its time in Slurm is over. The nodes need this one
-    // until they have ended.
+  package func run() -> Bool {
+    // All processes are signalled when the time in Slurm is over. The nodes need this one until they have ended.
     let interruption = Interruption()
     defer {
+      endTrial()
       endAttached()
       interruption.cancel()
     }
@@ -49,10 +60,12 @@ public final class HostSession {
       while true {
         try receiveCommands()
         if interruption.isRaised && !isStopping {
-          guard supervisor?.pipe != nil else { return false }
+          guard holdsNodes else { return false }
           stop()
         }
+        try watchTrial()
         if try sendChanges() { return true }
+        if MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds { try send(.alive) }
       }
     } catch SessionEnd.rejected(let reason) {
       try? send(.refused(reason))
@@ -66,7 +79,7 @@ public final class HostSession {
     ChildProcess.end(
       [supervisor.process], signal: SIGTERM, timeout: ChildProcess.saveTimeout + 10_000,
       wake: DispatchSemaphore(value: 0))
-    folder.removeKeys()
+    folder.removeSecrets()
   }
 }
 
@@ -79,45 +92,42 @@ extension HostSession {
       var bytes = [UInt8](repeating: 0, count: 1 << 16)
       let count = read(STDIN_FILENO, &bytes, bytes.count)
       guard count > 0 else { throw SessionEnd.disconnected }
-      lastReceived = .now
       commands.append(bytes.prefix(count))
       while let (command, bytes) = try commands.next() { try execute(command, bytes) }
+      lastReceived = .now
     }
     // The system may not report a broken connection.
-    if MonotonicTime.now.milliseconds - lastReceived.milliseconds > Heartbeat.timeout { throw SessionEnd.disconnected }
+    if !holdsNodes && MonotonicTime.now.milliseconds - lastReceived.milliseconds > Heartbeat.timeout {
+      throw SessionEnd.disconnected
+    }
   }
 
-  private func execute(_ command: HostCommand, _ bytes: [UInt8]) throws {
+  private func execute(_ command: HostCommand, _ bytes: [UInt8] = []) throws {
     do {
       switch command {
-      case .topology(let stopped):
-        if stopped.isEmpty { try folder.make() } else { try folder.reopen(for: stopped.compactMap { NodeID($0) }) }
-        try Data(bytes).write(to: URL(filePath: folder.directory.topology))
-      case .source(let name):
-        guard name.hasSuffix(".py"), !name.contains("/"), !name.unicodeScalars.contains("\0") else {
-          throw SessionEnd.rejected("the launcher sent a Python file with the invalid name '\(name.harmless)'")
-        }
-        try Data(bytes).write(to: URL(filePath: "\(folder.path)/\(name)"))
-      case .key(let name):
-        guard let node = NodeID(name), let key = SecretKey(String(decoding: bytes, as: UTF8.self)) else {
-          throw SessionEnd.rejected("the launcher sent an invalid secret key")
-        }
-        try folder.keys.write(key, of: "\(node)")
-      case .start(let names, let isDetached, let policy, let lengths):
-        if policy.isResuming {
-          let topology = try folder.directory.readTopology()
-          try folder.extendFiles(of: names.compactMap { NodeID($0) }, to: lengths, in: topology)
-        }
-        try follow(names, lengths: lengths)
-        try start(names, isDetached: isDetached, policy)
-      case .follow(let names, let lengths):
-        guard FileManager.default.fileExists(atPath: folder.path) else {
-          throw SessionEnd.rejected("there is no directory \(folder.path): the nodes have not been started")
-        }
-        try follow(names, lengths: lengths)
+      case .order(let received):
+        order = (received, Data(bytes))
+        try folder.make()
+        if !isRepeated { try endEarlierLaunch(before: received) }
+      case .file(let path, let offset, let isExecutable):
+        if !isRepeated { try folder.write(bytes, of: path, at: offset, isExecutable: isExecutable) }
+      case .trial:
+        if !isRepeated { try startTrial() }
+      case .start where trial != nil:
+        deferred = command
+      case .start(let keys, let lengths):
+        guard let (order, topology) = order else { throw SessionEnd.rejected("the launcher sent no order") }
+        if !isRepeated { try prepare(order, topology, keys: keys, lengths: lengths) }
+        try follow(order.nodeNames, lengths: lengths, restarting: order.launchedAt)
+      case .follow(let names, let lengths, let launchedAt, let isStopping):
+        if isStopping { stop() }
+        try follow(names, lengths: lengths, restarting: launchedAt)
       case .stop:
+        endTrial()
         stop()
+        if stream == nil { throw SessionEnd.rejected("it was stopped before it had started its nodes") }
       case .remove:
+        endTrial()
         try folder.remove()
         isRemoved = true
       case .alive:
@@ -130,30 +140,104 @@ extension HostSession {
     }
   }
 
-  private func follow(_ names: [String], lengths: [String: Int]) throws {
+  /// Stops nodes that were unreachable when their run was stopped. The run is resumed now.
+  private func endEarlierLaunch(before order: HostOrder) throws {
+    if folder.lock.holder != nil && folder.launchedAt ?? 0 > order.formerLaunch ?? 0 {
+      throw SessionEnd.rejected("the run was resumed from another copy of its directory, and its nodes are running")
+    }
+    let deadline = MonotonicTime.now.milliseconds + ChildProcess.saveTimeout + 10_000
+    stop()
+    isStopping = false
+    while folder.lock.holder != nil && MonotonicTime.now.milliseconds < deadline {
+      try send(.alive)
+      usleep(200_000)
+    }
+  }
+
+  private func prepare(_ order: HostOrder, _ topology: Data, keys: [String: String], lengths: [String: Int]) throws {
+    if order.policy.isResuming { try folder.reopen(for: order.nodes) }
+    folder.removeSecrets()
+    try replaceFile(at: folder.directory.topology, with: topology)
+    if order.policy.isResuming {
+      try folder.extendFiles(of: order.nodes, to: lengths, in: folder.directory.readTopology())
+    }
+    for (name, text) in keys {
+      guard let node = NodeID(name), let key = SecretKey(text) else {
+        throw SessionEnd.rejected("the launcher sent an invalid secret key")
+      }
+      try folder.keys.write(key, of: "\(node)")
+    }
+    try folder.write(order, to: folder.order)
+    try replaceFile(at: folder.launchMark, with: Data("\(order.launchedAt)".utf8))
+  }
+
+  /// - Parameter launchedAt: the launch whose nodes are started if they should run and do not; nil for none.
+  private func follow(_ names: [String], lengths: [String: Int], restarting launchedAt: Double?) throws {
+    guard let own = folder.launchedAt, own >= launchedAt ?? own else {
+      // It was unreachable during the launch. Nodes of an earlier launch must not take part.
+      if launchedAt != nil && folder.launchedAt != nil { stop() }
+      throw SessionEnd.rejected("the nodes have not been started in \(folder.path); stop the run and resume it")
+    }
     let topology = try folder.directory.readTopology()
     let nodes = names.compactMap { NodeID($0) }.filter(topology.quorums.contains)
     stream = FolderStream(of: nodes, in: folder.directory, topology, lengths: lengths)
-  }
-
-  private func start(_ names: [String], isDetached: Bool, _ policy: StartPolicy) throws {
-    let policy = String(decoding: try JSONEncoder().encode(policy), as: UTF8.self)
-    let arguments =
-      [executable, "host", folder.path, "--supervise", policy] + (isDetached ? ["--detached"] : []) + names
-    let pipe = isDetached ? nil : try PrivatePipe()
+    guard own == launchedAt, folder.hasOrder, folder.lock.holder == nil else { return }
+    let order = try folder.readOrder(at: folder.order)
+    guard order.mayRestart || !folder.wasStarted else { return folder.removeSecrets() }
+    if folder.wasStarted { try send(.restarted) }
+    let pipe = order.isDetached ? nil : try PrivatePipe()
     defer { if let pipe { close(pipe.reading) } }
     let process = try ChildProcess(
-      "the supervisor", arguments, input: pipe?.reading, errors: folder.log, hasOwnSession: isDetached)
+      "the supervisor", [executable, "host", folder.path, "--supervise"], input: pipe?.reading, errors: folder.log,
+      hasOwnSession: order.isDetached)
     supervisor = (process, pipe?.writing)
   }
 
   private func stop() {
     isStopping = true
-    if let supervisor {
-      supervisor.process.send(signal: SIGTERM)
-    } else if let process = folder.lock.holder, process > 0 {
-      kill(process, SIGTERM)
+    unlink(folder.order)
+    supervisor?.process.send(signal: SIGTERM)
+    if let process = folder.lock.holder, process > 0 { kill(process, SIGTERM) }
+  }
+}
+
+// MARK: - The trial
+
+extension HostSession {
+  private func startTrial() throws {
+    guard let (order, topology) = order else { throw SessionEnd.rejected("the launcher sent no order") }
+    for file in [folder.trialReport, folder.trialLog] { unlink(file) }
+    try folder.write(order, to: folder.trialOrder)
+    try replaceFile(at: folder.trialTopology, with: topology)
+    let words = [executable, "host", folder.path, "--try", "--launched-by", "\(getpid())"]
+    trial = (try ChildProcess("the trial", words, errors: folder.trialLog), .now)
+  }
+
+  private func watchTrial() throws {
+    guard let (process, start) = trial else { return }
+    process.reap()
+    guard !process.isRunning || MonotonicTime.now.milliseconds - start.milliseconds > Trial.milliseconds else { return }
+    var report = folder.readTrialReport() ?? TrialReport(problems: process.isRunning ? ["Python does not answer"] : [])
+    if !process.isRunning && !report.isComplete {
+      report.problems.append(
+        "the trial \(process): \(lastLines(ofLog: folder.trialLog).split(separator: "\n").last ?? "")")
     }
+    endTrial()
+    try send(.tried(report))
+    guard let deferred else { return }
+    guard report.allProblems.isEmpty else { throw SessionEnd.rejected(report.allProblems.joined(separator: "\n")) }
+    try execute(deferred)
+  }
+
+  private func endTrial() {
+    guard let process = trial?.process else { return }
+    if process.isRunning {
+      // Python may be busy loading data, and not notice that its node has gone.
+      for descendant in Descendants.identifiers(of: process.pid) { kill(descendant, SIGKILL) }
+      process.kill()
+    }
+    trial = nil
+    for file in [folder.trialOrder, folder.trialTopology] { unlink(file) }
   }
 }
 
@@ -169,24 +253,24 @@ extension HostSession {
     guard stream != nil else { return false }
     supervisor?.process.reap()
     // Checked before files are sent: once the supervisor has ended, the files of the nodes are complete.
-    let isOver = supervisor.map { !$0.process.isRunning } ?? (folder.lock.holder == nil)
+    let isOver = supervisor?.process.isRunning != true && folder.lock.holder == nil
     let isRunning = folder.supervisor != nil
     hasMoreToSend = try stream?.sendChanges { event, bytes in try send(event, bytes) } == false
-    if isOver { folder.removeKeys() }
     if hasMoreToSend { return false }
     if isOver {
-      guard isStopping || access(folder.startedMark, F_OK) == 0 else {
+      let hasFailed = !isStopping && !folder.wasStarted && supervisor != nil
+      // The launcher connects again after a pause, and has the nodes started then.
+      if !hasFailed && !holdsNodes && folder.hasOrder { throw SessionEnd.disconnected }
+      folder.removeSecrets()
+      if hasFailed {
         throw SessionEnd.rejected("the supervisor did not start the nodes:\(lastLines(ofLog: folder.log))")
       }
       try send(.over)
       return true
     }
-    let isDue = sentRunning.map {
-      isStopping && MonotonicTime.now.milliseconds - $0.milliseconds >= Heartbeat.milliseconds
-    }
-    if isRunning && isDue ?? true {
+    if isRunning && !hasSentRunning {
       try send(.running)
-      sentRunning = .now
+      hasSentRunning = true
     }
     return false
   }
@@ -195,11 +279,12 @@ extension HostSession {
 
   private func write(_ bytes: [UInt8]) throws {
     var rest = bytes[...]
+    lastSent = .now
     while !rest.isEmpty {
       // A launcher that does not read times out, too. Writing up to PIPE_BUF bytes to a ready pipe does not block.
       var descriptor = pollfd(fd: STDOUT_FILENO, events: Int16(POLLOUT), revents: 0)
       let isReady = poll(&descriptor, 1, Int32(Heartbeat.timeout))
-      if isReady < 0 && errno == EINTR { continue }
+      if isReady < 0 && errno == EINTR || isReady == 0 && holdsNodes { continue }
       guard isReady > 0, rest.prefix(Int(PIPE_BUF)).withUnsafeBytes({ writeAll($0, to: STDOUT_FILENO) }) else {
         throw SessionEnd.disconnected
       }

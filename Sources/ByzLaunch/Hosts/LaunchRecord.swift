@@ -10,27 +10,30 @@ package struct LaunchRecord: Codable {
   package let shell: RemoteShell.Kind
   /// The run's directory on the hosts, relative to the home directory. Contains a directory for each host.
   package let folder: String
-  package let isDetached: Bool
   /// In seconds since 1970.
   package let launchedAt: Double
   package let hosts: [RemoteHost]
+  /// `launchedAt` of the launch that this one resumes. It is not saved.
+  private(set) var formerLaunch: Double?
 
   private enum CodingKeys: String, CodingKey {
     case shell = "means"
-    case folder, isDetached, launchedAt, hosts
+    case folder, launchedAt, hosts
   }
 
   /// - Parameter former: the record of the last launch if the run is resumed.
-  package init(
-    name: String, shell: RemoteShell.Kind, isDetached: Bool, hosts: [RemoteHost], resuming former: LaunchRecord? = nil
-  ) {
+  package init(name: String, shell: RemoteShell.Kind, hosts: [RemoteHost], resuming former: LaunchRecord? = nil) {
     self.shell = shell
     let mark = String(UInt32.random(in: 0...UInt32.max), radix: 36)
     folder = former?.folder ?? "\(Self.parent)/\(name)-\(RunDirectory.timestamp())-\(mark)"
-    self.isDetached = isDetached
-    launchedAt = Date().timeIntervalSince1970
+    // Hosts tell by this time which launch is the later one, and another launcher's clock may be ahead.
+    launchedAt = max(Date().timeIntervalSince1970, (former?.launchedAt ?? 0) + 1)
     self.hosts = hosts
+    formerLaunch = former?.launchedAt
   }
+
+  /// Whether the nodes continue without a launcher. In Slurm they end with their job.
+  package var isDetached: Bool { shell == .ssh }
 
   private static let parent = "byzsgd-runs"
 
@@ -90,9 +93,12 @@ extension RunDirectory {
   func log(of host: RemoteHost) -> String { "\(path)/hosts/\(host.label).log" }
   /// A file that exists once all files of the nodes were fetched.
   var completeMark: String { "\(path)/hosts/complete" }
+  /// A file that exists once the hosts were asked to stop the nodes of the last launch.
+  var stoppedMark: String { "\(path)/hosts/stopped" }
   /// A file that exists once the hosts were asked to remove the run.
   var removedMark: String { "\(path)/hosts/removed" }
-  var isFetched: Bool { access(completeMark, F_OK) == 0 || isRemovedFromHosts }
+  /// Whether all nodes have ended, and their files are here.
+  package var isFetched: Bool { access(completeMark, F_OK) == 0 || isRemovedFromHosts }
   /// Whether the hosts were asked to remove the run, which then cannot be resumed.
   package var isRemovedFromHosts: Bool { access(removedMark, F_OK) == 0 }
 
@@ -126,7 +132,7 @@ extension RunDirectory {
       throw Failure(
         description:
           "\(Self.shown(path)) is not the directory of a run on other hosts: it has no valid hosts.json; "
-          + "pass the run directory of byzsgd launch --over ssh --detach")
+          + "pass the run directory of byzsgd launch --over ssh")
     }
     return record
   }

@@ -4,44 +4,37 @@ import ByzTopology
 import Foundation
 
 extension Launcher {
-  /// Starts detached nodes.
+  /// Starts nodes on other hosts, and watches them until the run ends. Ctrl-C stops them.
   ///
-  /// - Returns: nil once they run; the summary if the run has already ended.
-  package func detach(_ nodeGroup: RemoteNodes) throws -> RunSummary? {
+  /// - Parameter detaches: whether to return as soon as the nodes run.
+  /// - Returns: the summary; nil if the nodes continue.
+  package func launch(_ nodeGroup: RemoteNodes, detaches: Bool) throws -> RunSummary? {
     let interruption = Interruption()
     defer { interruption.cancel() }
-    try nodeGroup.start()
-    while !nodeGroup.isSettled {
-      if interruption.isRaised || update() { return try conclude() }
-      nodeGroup.wait(milliseconds: Display.refreshMilliseconds)
-    }
-    if update() { return try conclude() }
+    try start()
+    let hasEnded = watch(interruption) { detaches && nodeGroup.isSettled }
+    // A terminal that closes, or a laptop that shuts down, does not end the run.
+    if hasEnded || interruption.isByUser || !nodeGroup.areDetached { return try conclude() }
     display.finish()
-    nodeGroup.disconnect()
+    nodeGroup.disconnect(isOnPurpose: !interruption.isRaised)
     return nil
   }
 
+  /// Watches nodes that an earlier launcher has started.
+  ///
   /// - Parameter isStopping: whether to end the nodes.
-  /// - Returns: nil after an interruption, or if too many hosts are unreachable. The nodes continue.
+  /// - Returns: nil after an interruption. The nodes continue.
   package func follow(_ nodeGroup: RemoteNodes, isStopping: Bool) throws -> RunSummary? {
     let interruption = Interruption()
     defer { interruption.cancel() }
     try nodeGroup.start()
-    while !nodeGroup.isSettled && !interruption.isRaised { nodeGroup.wait(milliseconds: Display.refreshMilliseconds) }
-    if isStopping && !interruption.isRaised {
-      _ = update()
-      return try conclude()
-    }
-    let hasEnded = watch(interruption)
-    // If this host was offline, nodes that seem lost may still run.
-    let isUndecided = hasEnded && nodes.isUndecided(without: nodeGroup.lostHosts.flatMap(\.host.nodes))
-    guard hasEnded && !isUndecided else {
-      display.finish()
-      if isUndecided { display.show("cannot tell how the run ends: too many hosts are unreachable") }
-      nodeGroup.disconnect()
-      return nil
-    }
-    return try conclude()
+    let isStopping = isStopping || nodeGroup.isStopping
+    // The files of hosts that answer later may change the verdict.
+    while !isStopping && !nodeGroup.isSettled && !interruption.isRaised { nodeGroup.wait() }
+    if isStopping || watch(interruption) { return try conclude() }
+    display.finish()
+    nodeGroup.disconnect(isOnPurpose: interruption.isByUser)
+    return nil
   }
 }
 
@@ -53,9 +46,7 @@ extension RunDirectory {
       || access(completeMark, F_OK) == 0 && topology.quorums.nodeIDs.allSatisfy { readEnding(of: $0)?.isFinal == true }
       ? readSummary() : nil
   }
-}
 
-extension RunDirectory {
   package func prepare(for topology: Topology, _ record: LaunchRecord) throws {
     try makeFolders(for: topology)
     try write(topology)

@@ -5,7 +5,7 @@ import Foundation
 
 /// This program with its libraries, for hosts on which it is not installed.
 ///
-/// Such a host needs only an account, a shell, tar, gzip, and a C library that is not older than the one here.
+/// Such a host needs only an account, /bin/sh, tar, gzip, base64, and a C library that is not older than the one here.
 package struct ProgramBundle: Sendable {
   /// A digest of the contents.
   let name: String
@@ -79,11 +79,11 @@ package struct ProgramBundle: Sendable {
       ] + files.keys.sorted(), errorOutput: STDERR_FILENO)
     process.wait(atMostMilliseconds: 600_000)
     guard process.ending == .exited(0) else {
-      throw LaunchFailure(description: "cannot pack this program for the hosts: tar \(process)")
+      throw Failure(description: "cannot pack this program for the hosts: tar \(process)")
     }
     // Another launcher may have written the same file.
     guard rename(packed, archive.path) == 0 else {
-      throw LaunchFailure(description: "cannot write \(archive.path): \(String(cString: strerror(errno)))")
+      throw Failure(description: "cannot write \(archive.path): \(String(cString: strerror(errno)))")
     }
     // Other versions of the program may still be in use.
     try removeOldFiles(in: parent, endingIn: "gz", keeping: 3)
@@ -100,10 +100,6 @@ package struct ProgramBundle: Sendable {
     let dated = files.map { (file: $0, date: date($0)) }.sorted { $0.date > $1.date }
     for (file, _) in dated.dropFirst(count) { try? manager.removeItem(at: file) }
   }
-}
-
-struct LaunchFailure: Error, CustomStringConvertible {
-  let description: String
 }
 
 extension ProgramBundle {

@@ -7,9 +7,15 @@ import ByzTopology
 import Foundation
 
 /// Nodes on other hosts. Their files are copied to the local run directory.
+///
+/// Over ssh the nodes do not depend on the connections: a lost one is opened again, and the nodes count as running
+/// meanwhile.
 package final class RemoteNodes: NodeGroup {
   package enum Task {
-    case launch(keys: [NodeID: SecretKey], StartPolicy)
+    /// Checks that the nodes can run.
+    case trial(Shipment)
+    /// Starts the nodes. Hosts without a result in the trial have theirs first.
+    case launch(Shipment, keys: [NodeID: SecretKey], after: TrialResults)
     case follow
     /// Only asks whether nodes run.
     case probe
@@ -22,8 +28,13 @@ package final class RemoteNodes: NodeGroup {
   private let program: HostProgram
   private let task: Task
   private let display: Display
-  private var links: [HostLink] = []
-  private var reported: Set<String> = []
+  private var contacts: [HostContact] = []
+  /// Nil unless the task is to watch the nodes.
+  private var log: OutageLog?
+  /// The labels of unreachable hosts, of those whose failure was shown, and of those that have refused meanwhile.
+  private var (missing, reported, refusing) = (Set<String>(), Set<String>(), Set<String>())
+  /// Whether the nodes are to end, also on hosts that are reached later.
+  private(set) var isStopping = false
 
   package init(
     _ topology: Topology, in directory: RunDirectory, _ record: LaunchRecord, program: HostProgram, task: Task,
@@ -38,136 +49,144 @@ package final class RemoteNodes: NodeGroup {
     try directory.lockForFollowing()
   }
 
+  private var now: Double { Date().timeIntervalSince1970 }
+
   /// Does nothing, since `wait` returns often enough.
   package var waker: @Sendable () -> Void { {} }
+
+  /// Whether the nodes continue when the launcher ends.
+  var areDetached: Bool { record.isDetached }
 
   package func start() throws {
     // A closed connection must not end the launcher.
     signal(SIGPIPE, SIG_IGN)
-    unlink(directory.completeMark)
+    var isStarted = true
+    switch task {
+    case .trial, .probe, .remove: break
+    case .launch:
+      unlink(directory.stoppedMark)
+      isStarted = false
+      fallthrough
+    case .follow:
+      unlink(directory.completeMark)
+      isStopping = access(directory.stoppedMark, F_OK) == 0
+      log = OutageLog(in: directory, now: now)
+    }
+    let again: (HostContact) throws -> HostLink = { [unowned self] in try connect(to: $0.host, isStarted: $0.isStarted)
+    }
     for host in record.hosts {
-      let files = HostFiles(of: host.nodes, in: directory, topology)
-      links.append(
-        try HostLink(
-          host, command: program.command(for: host, of: record), sending: commands(for: host, files),
-          archive: program.archive, files: files,
-          log: directory.log(of: host)))
+      contacts.append(
+        HostContact(
+          try connect(to: host, isStarted: isStarted), isStarted: isStarted,
+          connect: log != nil && record.isDetached ? again : nil))
     }
   }
 
-  private func commands(for host: RemoteHost, _ files: HostFiles) throws -> [UInt8] {
-    if case .remove = task { return try Frame.encode(HostCommand.remove) }
-    let names = host.nodes.map(\.description)
-    guard case .launch(let keys, let policy) = task else {
-      return try Frame.encode(
-        isFollowing ? HostCommand.follow(nodes: names, lengths: files.lengths) : .follow(nodes: [], lengths: [:]))
-    }
-    // Python files are saved beside the topology.
-    let code = try topology.codeForHosts()
-    var commands = try Frame.encode(
-      HostCommand.topology(resuming: policy.isResuming ? names : []),
-      Array(topology.movingCode { CodeFile.name(of: $0) }.yaml.utf8))
-    for (name, source) in code { commands += try Frame.encode(HostCommand.source(name: name), source) }
-    for node in host.nodes {
-      if let key = keys[node] { commands += try Frame.encode(HostCommand.key(of: "\(node)"), Array(key.text.utf8)) }
-    }
-    return try commands
-      + Frame.encode(
-        HostCommand.start(nodes: names, isDetached: record.isDetached, policy: policy, lengths: files.lengths))
+  private func connect(to host: RemoteHost, isStarted: Bool) throws -> HostLink {
+    let files = HostFiles(of: host.nodes, in: directory, topology)
+    return try HostLink(
+      host, command: program.command(for: host, of: record), sending: commands(for: host, files, isStarted: isStarted),
+      archive: program.archive, files: files, log: directory.log(of: host), waitsForever: !record.isDetached)
   }
 
-  private var isFollowing: Bool {
-    if case .follow = task { return true }
-    return false
-  }
-
-  /// Whether every host has started its nodes, has finished or is lost.
-  var isSettled: Bool { links.allSatisfy { $0.state == .running || !$0.isOpen } }
-
-  /// The hosts on which nodes of the run are running, without unreachable hosts.
-  ///
-  /// - Throws: `LaunchFailure` if no host can be reached.
-  package func runningHosts() throws -> [RemoteHost] {
-    reported = Set(record.hosts.map(\.label))
-    defer { disconnect() }
-    try start()
-    while !isSettled { wait(milliseconds: Display.refreshMilliseconds) }
-    guard links.contains(where: \.hasAnswered) else {
-      throw LaunchFailure(
-        description: "none of the run's hosts can be reached, and its nodes may still run there; try again later")
+  private func commands(for host: RemoteHost, _ files: HostFiles, isStarted: Bool) throws -> [Data] {
+    // Small files that are replaced as a whole are sent again: another version may have the same length.
+    let lengths = files.lengths.filter { key, _ in
+      ![NodeFile.summary, .ending].contains { key.hasSuffix("/\($0.name)") }
     }
-    return links.filter { $0.state == .running }.map(\.host)
-  }
-
-  /// Removes the run's files from its hosts, so that it cannot be resumed.
-  ///
-  /// - Precondition: the task is `remove`.
-  /// - Throws: if files were not fetched yet, or a host has not removed its files.
-  package func remove() throws {
-    guard directory.isFetched else {
-      throw LaunchFailure(
-        description: "nothing was removed, because some files of the nodes were not fetched yet")
-    }
-    // From now on, files may be missing on the hosts.
-    try replaceFile(at: directory.removedMark, with: Data())
-    defer { disconnect() }
-    try start()
-    while links.contains(where: \.isOpen) { wait(milliseconds: Display.refreshMilliseconds) }
-    let rest = lostHosts.map(\.host.name).joined(separator: ", ")
-    guard rest.isEmpty else {
-      throw LaunchFailure(description: "some files of the run may be left on \(rest); try again")
+    func frames(_ commands: HostCommand...) throws -> [Data] { try commands.map { Data(try Frame.encode($0)) } }
+    switch task {
+    case .remove: return try frames(.remove)
+    case .probe: return try frames(.follow(nodes: [], lengths: [:], restarting: nil, isStopping: false))
+    case .trial(let shipment): return try shipment.commands(for: host, of: record, withTrial: true)
+    case .launch(let shipment, let keys, let trial) where !isStarted && !isStopping:
+      let own = Dictionary(uniqueKeysWithValues: keys.filter { host.nodes.contains($0.key) }.map { ("\($0)", $1.text) })
+      return try shipment.commands(for: host, of: record, withTrial: trial.unreachable.contains { $0.host == host })
+        + frames(.start(keys: own, lengths: lengths))
+    case .launch, .follow:
+      return try frames(
+        .follow(
+          nodes: host.nodes.map(\.description), lengths: lengths, restarting: isStopping ? nil : record.launchedAt,
+          isStopping: isStopping))
     }
   }
 
-  var lostHosts: [(host: RemoteHost, reason: String)] {
-    links.compactMap { link in
-      if case .lost(let reason) = link.state { return (link.host, reason) }
-      return nil
-    }
-  }
+  /// Whether every host has started its nodes, has finished or has failed to.
+  var isSettled: Bool { contacts.allSatisfy(\.isSettled) }
 
   package var endings: [NodeID: NodeEnding] {
-    // Detached nodes may still run on unreachable hosts. They count as lost once no host is connected.
-    let ignoringLoss = isFollowing && links.contains(where: \.isOpen)
     var endings: [NodeID: NodeEnding] = [:]
-    for link in links {
-      for node in link.host.nodes { endings[node] = link.ending(of: node, ignoringLoss: ignoringLoss) }
-    }
+    for contact in contacts { for node in contact.host.nodes { endings[node] = contact.ending(of: node) } }
     return endings
   }
 
-  package var transferring: Set<NodeID> { Set(links.filter(\.isSendingCheckpoints).flatMap(\.host.nodes)) }
+  package var transferring: Set<NodeID> {
+    nodes { $0.link.isSendingCheckpoints || $0.isStarted && $0.link.state == .working }
+  }
 
-  package func wait(milliseconds: Int) {
+  package var unreachable: Set<NodeID> { nodes { $0.isLaunched && $0.hasFailed && $0.isUnreachable() } }
+
+  package var outages: [Outage] { log?.outages(now: now) ?? [] }
+
+  private func nodes(on isIncluded: (HostContact) -> Bool) -> Set<NodeID> {
+    Set(contacts.filter(isIncluded).flatMap(\.host.nodes))
+  }
+
+  private var links: [HostLink] { contacts.map(\.link) }
+
+  package func wait(milliseconds: Int = Display.refreshMilliseconds) {
     let deadline = MonotonicTime.now.milliseconds + milliseconds
-    let (known, open) = (endings.count, links.count(where: \.isOpen))
+    let (known, states) = (endings.count, links.map(\.state))
     repeat {
       var interests = links.flatMap(\.pollDescriptors)
       let rest = max(0, deadline - MonotonicTime.now.milliseconds)
       _ = poll(&interests, nfds_t(interests.count), Int32(rest))
-      for link in links { link.work() }
-      report()
-    } while MonotonicTime.now.milliseconds < deadline && endings.count == known && links.count(where: \.isOpen) == open
+      for contact in contacts {
+        if isStopping { contact.link.work() } else { contact.work() }
+        if log != nil { report(contact) }
+      }
+      log?.save(now: now)
+    } while MonotonicTime.now.milliseconds < deadline && endings.count == known && links.map(\.state) == states
   }
 
-  private func report() {
-    for (host, reason) in lostHosts where reported.insert(host.label).inserted {
-      display.show("lost the host \(host.name): \(reason)")
+  private func report(_ contact: HostContact) {
+    let (name, label) = (contact.host.name, contact.host.label)
+    let isUnreachable = contact.isUnreachable()
+    if isUnreachable, missing.insert(label).inserted {
+      log?.begin(of: name, at: contact.seenAt)
+      if contact.isLaunched && !isStopping {
+        display.show("\(name) is unreachable; its nodes may continue, and this command tries to reconnect")
+      }
+    } else if !isUnreachable, missing.remove(label) != nil {
+      let seconds = log?.end(of: name, hasRestarted: contact.link.hasRestarted, now: now) ?? 0
+      reported.remove(label)
+      refusing.remove(label)
+      if contact.link.failure == nil { display.show("\(name) is back after \(Int(seconds.rounded())) s") }
+    }
+    if contact.link.takeRestart() { display.show("the nodes on \(name) had died, and are started again") }
+    // Only the first reason of an outage is shown, and the first that the host itself gives.
+    if case .refused = contact.link.state, refusing.insert(label).inserted { reported.remove(label) }
+    if let reason = contact.link.failure, reported.insert(label).inserted {
+      display.show(isUnreachable && contact.isLaunched ? "\(name): \(reason)" : "lost the host \(name): \(reason)")
     }
   }
 
   package func stop(immediately: Bool) {
-    for link in links {
-      // A host that has not answered has not started any nodes.
-      if link.state == .connecting && !isFollowing {
-        reported.insert(link.host.label)
-        link.disconnect()
+    // A later `follow` stops the nodes that cannot be reached now.
+    try? replaceFile(at: directory.stoppedMark, with: Data())
+    isStopping = true
+    for contact in contacts where !contact.isGone {
+      if !contact.isLaunched {
+        reported.insert(contact.host.label)
+        contact.link.disconnect()
+      } else if record.isDetached && !(contact.link.isOpen && contact.link.hasAnswered) {
+        contact.reconnect()
       } else {
-        link.stop()
+        contact.link.send(.stop)
       }
     }
     let start = MonotonicTime.now
-    while links.contains(where: { $0.isEnding(since: start) }) { wait(milliseconds: Display.refreshMilliseconds) }
+    while links.contains(where: { $0.isEnding(since: start) }) { wait() }
     if !immediately {
       fetchCheckpoints()
       checkCompleteness()
@@ -180,12 +199,14 @@ package final class RemoteNodes: NodeGroup {
     if links.allSatisfy({ $0.state == .finished && $0.files.areComplete }) {
       try? replaceFile(at: directory.completeMark, with: Data())
     }
-    // Detached nodes on unreachable hosts continue.
-    let rest = links.filter { $0.isOpen || isFollowing && $0.state != .finished || !$0.files.areComplete }.map(
-      \.host.name)
+    let unfinished = contacts.filter { $0.isLaunched && !$0.isGone && !$0.link.isSendingCheckpoints }
+    let rest = contacts.filter { $0.isLaunched && !$0.isGone || !$0.link.files.areComplete }
     guard !rest.isEmpty else { return }
+    let names = rest.map(\.host.name).joined(separator: ", ")
     display.show(
-      "some files of the nodes on \(rest.joined(separator: ", ")) were not fetched yet; to fetch them: "
+      (unfinished.isEmpty
+        ? "some files of the nodes on \(names) were not fetched yet; to fetch them: "
+        : "nodes on \(names) may still run; to stop them and fetch their files: ")
         + "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)")
   }
 
@@ -197,34 +218,79 @@ package final class RemoteNodes: NodeGroup {
     let deadline = MonotonicTime.now.milliseconds + topology.fetchMilliseconds
     while links.contains(where: \.isSendingCheckpoints) && !interruption.isRaised
       && MonotonicTime.now.milliseconds < deadline
-    { wait(milliseconds: Display.refreshMilliseconds) }
+    { wait() }
   }
 
-  func disconnect() {
+  /// - Parameter isOnPurpose: whether the time until the next `follow` is not an outage.
+  func disconnect(isOnPurpose: Bool = true) {
+    log?.save(now: now, isLeaving: isOnPurpose)
     for link in links { link.disconnect() }
-    ChildProcess.end(
-      links.map(\.process), signal: SIGTERM, timeout: 2_000, wake: DispatchSemaphore(value: 0))
+    ChildProcess.end(links.map(\.process), signal: SIGTERM, timeout: 2_000, wake: DispatchSemaphore(value: 0))
   }
 }
 
-extension Topology {
-  /// Python files that nodes need beside the topology.
+// MARK: - Single questions
+
+extension RemoteNodes {
+  /// Runs the trials, and returns their results; nil after an interruption.
   ///
-  /// - Throws: if two files have the same name, or one cannot be read or is too large.
-  package func codeForHosts() throws -> [(name: String, source: [UInt8])] {
-    let code = code()
-    return try code.map { file in
-      if let other = code.first(where: { $0.name == file.name && $0.path != file.path }) {
-        throw LaunchFailure(
-          description:
-            "\(file.path) and \(other.path) have the same name, but go to the same directory on the hosts; rename one"
-        )
-      }
-      let source = try Data(contentsOf: URL(filePath: file.path))
-      guard source.count <= FrameReader<HostCommand>.maxPart else {
-        throw LaunchFailure(description: "\(file.path) is too large to be sent to hosts: the limit is 16 MiB")
-      }
-      return (file.name, Array(source))
+  /// - Precondition: the task is `trial`.
+  /// - Parameter removesFailed: whether the hosts remove the run's directory unless all trials succeed.
+  package func tryHosts(removesFailed: Bool) throws -> TrialResults? {
+    let interruption = Interruption()
+    defer {
+      interruption.cancel()
+      disconnect()
+    }
+    try start()
+    while case let waiting = links.filter({ $0.isOpen && $0.trial == nil && $0.state != .running }), !waiting.isEmpty,
+      !interruption.isRaised
+    {
+      display.show(progress: "checking the hosts: waiting for \(waiting.map(\.host.name).joined(separator: ", "))")
+      wait()
+    }
+    display.show(progress: "checked the hosts", isMilestone: true)
+    display.finish()
+    let results = TrialResults(of: links)
+    if removesFailed && (results.hasProblems || interruption.isRaised) {
+      for link in links { if link.hasAnswered { link.send(.remove) } else { link.disconnect() } }
+      let deadline = MonotonicTime.now.milliseconds + Heartbeat.silence
+      while links.contains(where: \.isOpen) && MonotonicTime.now.milliseconds < deadline { wait() }
+    }
+    return interruption.isRaised ? nil : results
+  }
+
+  /// The hosts on which nodes of the run are running, without unreachable hosts.
+  ///
+  /// - Precondition: the task is `probe`.
+  /// - Throws: if no host can be reached.
+  package func runningHosts() throws -> [RemoteHost] {
+    defer { disconnect() }
+    try start()
+    while !isSettled { wait() }
+    guard links.contains(where: \.hasAnswered) else {
+      throw Failure(
+        description: "none of the run's hosts can be reached, and its nodes may still run there; try again later")
+    }
+    return links.filter { $0.state == .running }.map(\.host)
+  }
+
+  /// Removes the run's files from its hosts, so that it cannot be resumed.
+  ///
+  /// - Precondition: the task is `remove`.
+  /// - Throws: if files were not fetched yet, or a host has not removed its files.
+  package func remove() throws {
+    guard directory.isFetched else {
+      throw Failure(description: "nothing was removed, because some files of the nodes were not fetched yet")
+    }
+    // From now on, files may be missing on the hosts.
+    try replaceFile(at: directory.removedMark, with: Data())
+    defer { disconnect() }
+    try start()
+    while links.contains(where: \.isOpen) { wait() }
+    let failures = links.compactMap { link in link.failure.map { "\n\(link.host.name): \($0)" } }
+    guard failures.isEmpty else {
+      throw Failure(description: "some files of the run may be left on its hosts; try again" + failures.joined())
     }
   }
 }

@@ -1,4 +1,5 @@
 import ByzFields
+import Foundation
 
 package enum RemoteShell: Equatable {
   package enum Kind: String, Codable, CaseIterable {
@@ -7,8 +8,8 @@ package enum RemoteShell: Equatable {
 
   /// `command` is ssh with options, in shell syntax.
   case ssh(command: String)
-  /// srun, inside a Slurm allocation.
-  case slurm
+  /// srun, inside a Slurm allocation, with further `options` in shell syntax.
+  case slurm(options: String)
 
   /// The local command that runs `words` on `host`, without a terminal.
   func command(_ words: [String], on host: String) -> [String] {
@@ -19,13 +20,22 @@ package enum RemoteShell: Equatable {
         + ["BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=15", "ServerAliveCountMax=3"].flatMap {
           ["-o", $0]
         }
-        + ["--", host, "exec " + words.map(\.shellQuoted).joined(separator: " ")]
-    case .slurm:
-      // All nodes share the host's processors, also with other job steps.
-      [
-        "srun", "--nodes=1", "--ntasks=1", "--overlap", "--cpu-bind=none", "--nodelist=\(host)", "--job-name=byzsgd",
-      ] + words
+        + ["--", host, Self.line(running: words)]
+    case .slurm(let options):
+      // All nodes share the host's processors, also with other job steps. srun uses the last value of an option.
+      ["/bin/sh", "-c", "exec \(Self.srun) --nodelist=\(host.shellQuoted) \(options) \"$@\"", "srun"] + words
     }
+  }
+
+  private static let srun = "srun --nodes=1 --ntasks=1 --overlap --cpu-bind=none --job-name=byzsgd"
+
+  /// A line that runs `words` in any login shell.
+  ///
+  /// csh, fish and others differ in how they quote, but all take one line of plain characters between single quotes.
+  static func line(running words: [String]) -> String {
+    let line = "exec " + words.map(\.shellQuoted).joined(separator: " ")
+    guard words.contains(where: { $0.shellQuoted != $0 }) else { return line }
+    return "exec /bin/sh -c 'eval \"$(echo \(Data(line.utf8).base64EncodedString()) | base64 -d)\"'"
   }
 
   /// Keeps a hostile host from using the local agent, display, ports, sockets, interfaces and Kerberos tickets,
@@ -39,7 +49,9 @@ package enum RemoteShell: Equatable {
     let command = command(words, on: host)
     switch self {
     case .ssh(let ssh): return ([ssh] + command.dropFirst(4).map(\.shellQuoted)).joined(separator: " ").harmless
-    case .slurm: return command.map(\.shellQuoted).joined(separator: " ").harmless
+    case .slurm(let options):
+      let parts = [Self.srun, "--nodelist=\(host)", options].filter { !$0.isEmpty } + words.map(\.shellQuoted)
+      return parts.joined(separator: " ").harmless
     }
   }
 }

@@ -1,16 +1,45 @@
 import ByzProcess
+import ByzTopology
+import ByzWorkload
 import Foundation
 
-/// The ssh command and program that the user has chosen for a run, for later commands.
+/// How the user has chosen to reach the hosts of a run, for later commands.
 ///
 /// Saved in the home directory: a run directory may come from another user, and must not decide what is executed.
 package struct RemoteShellSettings: Codable, Equatable {
   package let ssh: String?
   package let program: String?
+  /// Options for salloc and sbatch, and for srun.
+  package let slurm, srun: String?
+  /// A digest of the section `launch` of the topology, and of all else that decides what leaves this host for where.
+  private var launch: String?
 
-  package init(ssh: String?, program: String?) {
-    self.ssh = ssh
-    self.program = program
+  package init(ssh: String?, program: String?, slurm: String? = nil, srun: String? = nil) {
+    (self.ssh, self.program, self.slurm, self.srun) = (ssh, program, slurm, srun)
+  }
+
+  /// Saves the settings for a launch of `topology`, unless there are none to save or to replace.
+  ///
+  /// - Throws: if the file cannot be written.
+  package func remember(for record: LaunchRecord, of topology: Topology) throws {
+    var all = self
+    all.launch = Self.digest(of: topology, over: record.shell)
+    if all != Self(ssh: nil, program: nil) || Self.saved(for: record) != nil { try all.save(for: record) }
+  }
+
+  /// Whether `topology` sends what the user has sent when they launched the run of `record`, and to the same hosts.
+  package static func permits(_ topology: Topology, of record: LaunchRecord) -> Bool {
+    digest(of: topology, over: record.shell) == saved(for: record)?.launch
+  }
+
+  /// Nil if the hosts get neither variables nor Python files.
+  private static func digest(of topology: Topology, over shell: RemoteShell.Kind) -> String? {
+    guard topology.launch != LaunchSettings() || shell == .ssh && !topology.code().isEmpty else { return nil }
+    let places = topology.quorums.nodeIDs.map { [topology.nodes[$0]?.resolvedHost, topology.nodes[$0]?.dataPath] }
+    let parts: [any Encodable] =
+      [topology.launch] + (shell == .ssh ? [places, [(topology.model as? PythonModel)?.dataPath]] : [])
+    // Encoding texts and integers cannot fail.
+    return Topology.text(ofDigest: sha256(of: parts.flatMap { Array((try? JSON.text(of: $0)) ?? Data()) }))
   }
 
   /// The directory with a file of settings for each run.
@@ -31,7 +60,7 @@ package struct RemoteShellSettings: Codable, Equatable {
   }
 
   /// - Throws: if the file cannot be written.
-  package func save(for record: LaunchRecord, in folder: String = Self.defaultFolder) throws {
+  func save(for record: LaunchRecord, in folder: String = Self.defaultFolder) throws {
     guard let path = Self.path(for: record, in: folder) else { return }
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
     try JSON.write(self, to: path)

@@ -16,6 +16,22 @@ package struct Allocation {
 
   package static var isPresent: Bool { ProcessInfo.processInfo.environment["SLURM_JOB_ID"] != nil }
 
+  /// The number of the job; nil outside of an allocation.
+  package static var job: Int? { ProcessInfo.processInfo.environment["SLURM_JOB_ID"].flatMap { Int($0) } }
+
+  /// Whether Slurm has started this job before, and put it back into the queue.
+  package static var isRequeued: Bool {
+    ProcessInfo.processInfo.environment["SLURM_RESTART_COUNT"].flatMap { Int($0) } ?? 0 > 0
+  }
+
+  /// The port of server-0 in `job`. Jobs with near numbers get different blocks of 16 ports between 10000 and 32400,
+  /// below those that Linux assigns to outgoing connections.
+  ///
+  /// - Parameter attempt: how often ports were in use before.
+  package static func firstPort(of job: Int, attempt: Int = 0) -> Int {
+    10_000 + 16 * Int((job.magnitude + UInt(attempt) * 317) % 1_400)
+  }
+
   package init() throws {
     guard let list = ProcessInfo.processInfo.environment["SLURM_JOB_NODELIST"] else {
       throw Failure(description: "SLURM_JOB_ID is set but SLURM_JOB_NODELIST is not: this is not a Slurm allocation")
@@ -53,18 +69,17 @@ package struct Allocation {
 }
 
 extension Topology {
-  /// The port of server-0.
-  private static let firstPort = 7000
-
   /// The same run with nodes distributed over `hosts` in turn, and protected links.
-  package func placing(on hosts: [Allocation.Host], keys: [NodeID: SecretKey]) -> Topology {
+  ///
+  /// - Parameter firstPort: the port of server-0. Those of the other servers follow.
+  package func placing(on hosts: [Allocation.Host], keys: [NodeID: SecretKey], firstPort: Int) -> Topology {
     var places: [NodeID: NodePlace] = [:]
     for node in quorums.nodeIDs {
       let host = hosts[node.index % hosts.count]
       var place = nodes[node] ?? NodePlace()
       (place.host, place.publicKey, place.bind, place.bus) = (host.name, keys[node]?.publicKey, nil, nil)
       if node.role == .server {
-        let server = ServerAddress(host: host.address, port: Self.firstPort + node.index)
+        let server = ServerAddress(host: host.address, port: firstPort + node.index)
         (place.address, place.bind) = (server.address, server.bind)
       }
       places[node] = place

@@ -5,47 +5,55 @@ import ByzTopology
 import Foundation
 
 /// Runs a host's nodes, and ends after the last one.
-public struct Supervisor {
+package struct Supervisor {
   private let folder: HostFolder
-  private let nodes: [NodeID]
   private let executable: String
-  private let isDetached: Bool
-  private let policy: StartPolicy
 
   /// - Parameters:
-  ///   - folder: the absolute path of the run on this host.
+  ///   - folder: the absolute path of the run on this host, with an order in it.
   ///   - executable: the program whose `node` command runs a node.
-  ///   - isDetached: whether the nodes continue when standard input closes.
-  package init(folder: String, nodes: [NodeID], executable: String, isDetached: Bool, policy: StartPolicy) {
+  package init(folder: String, executable: String) {
     self.folder = HostFolder(path: folder)
-    self.nodes = nodes
     self.executable = executable
-    self.isDetached = isDetached
-    self.policy = policy
   }
 
-  /// Runs the nodes until they end, or until a signal or the end of standard input.
+  /// Runs the nodes until they end, or until a signal or, if they are not detached, the end of standard input.
+  ///
+  /// If an earlier supervisor has died with its nodes, those that had not ended continue from their checkpoints.
   ///
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
-  public func run() throws {
+  package func run() throws {
     guard try folder.lock.take() else {
       throw RunDirectory.Failure(description: "the nodes in \(folder.path) are already running")
     }
+    let order = try folder.enter(orderAt: folder.order)
+    if let python = folder.readTrialReport()?.python { setenv("BYZSGD_PYTHON", python, 1) }
     let keys = FileManager.default.fileExists(atPath: folder.keys.path) ? folder.keys.path : nil
-    let code = try Topology(file: folder.directory.topology).code().map(\.path)
-    let processes = NodeProcesses(in: folder.directory, executable: executable, keys: keys, code: code, policy: policy)
-    let interruption = Interruption(ignoresHangup: isDetached) { [wake = processes.wake] in wake.signal() }
-    let inputWatch = isDetached ? nil : watchInput()
+    let code = try Topology(file: folder.directory.topology).code(of: order.nodes).map(\.path)
+    let processes = NodeProcesses(
+      in: folder.directory, executable: executable, keys: keys, code: code, policy: order.policy)
+    let interruption = Interruption(ignoresHangup: order.isDetached) { [wake = processes.wake] in wake.signal() }
+    let inputWatch = order.isDetached ? nil : watchInput()
     defer {
       interruption.cancel()
       inputWatch?.cancel()
-      folder.removeKeys()
     }
-    for node in nodes { try folder.directory.makeFolder(of: node) }
-    try processes.start(nodes)
-    try Data().write(to: URL(filePath: folder.startedMark))
+    for node in order.nodes { try folder.directory.makeFolder(of: node) }
+    if folder.wasStarted {
+      let unfinished = order.nodes.filter { node in
+        // A host that shuts down signals all processes at once.
+        guard case .ended(let ending) = folder.directory.readEnding(of: node) else { return true }
+        return ending == .exited(ExitStatus.interrupted)
+      }
+      try processes.start(unfinished, again: true)
+    } else {
+      try processes.start(order.nodes)
+      try Data().write(to: URL(filePath: folder.startedMark))
+    }
     while processes.areRunning && !interruption.isRaised { processes.wait(milliseconds: Display.refreshMilliseconds) }
     processes.stop()
+    // After any other signal than that of a launcher, the order stands: the host may be restarting.
+    if !(interruption.isRaised && order.mayRestart && folder.hasOrder) { folder.removeSecrets() }
   }
 
   private func watchInput() -> any DispatchSourceRead {

@@ -1,4 +1,3 @@
-import ByzKeys
 import ByzProcess
 import ByzProtocol
 import ByzRecord
@@ -17,7 +16,9 @@ import Testing
 
   deinit { try? FileManager.default.removeItem(atPath: folder) }
 
-  private func link(_ script: String, sending commands: [UInt8] = [], archive: Data? = nil) throws -> HostLink {
+  private func link(_ script: String, sending commands: [UInt8] = [], archive: Data? = nil, waitsForever: Bool = false)
+    throws -> HostLink
+  {
     signal(SIGPIPE, SIG_IGN)
     let topology = try Topology(
       yaml: """
@@ -29,7 +30,7 @@ import Testing
     let files = HostFiles(of: [.server(0)], in: RunDirectory(path: folder), topology)
     return try HostLink(
       RemoteHost(name: "a", label: "a", nodes: [.server(0)]), command: (["/bin/sh", "-c", script], "ssh a"),
-      sending: commands, archive: archive, files: files, log: "\(folder)/a.log")
+      sending: [Data(commands)], archive: archive, files: files, log: "\(folder)/a.log", waitsForever: waitsForever)
   }
 
   /// Lets the link work until `isEnough`, for ten seconds at most.
@@ -72,7 +73,7 @@ import Testing
     ("exec sleep 60", HostLink.State.connecting, "it did not answer within 60 s (ssh a)"),
     (
       #"printf '\nbyzsgd host 1\n'; exec sleep 60"#, .working,
-      "it did not start its nodes within 60 s (ssh a)"
+      "it has been silent for 60 s"
     ),
   ]) func aSilentHostIsLost(script: String, state: HostLink.State, reason: String) throws {
     let link = try link(script)
@@ -83,24 +84,34 @@ import Testing
     #expect(link.state == .lost(reason))
   }
 
-  /// After a power failure, a host still has the keys of its nodes. The launcher sends them again.
-  @Test func keysOfAStoppedRunAreReplaced() throws {
-    let host = HostFolder(path: "\(folder)/runs/one")
-    try host.make()
-    for _ in 1...2 {
-      try host.keys.write(SecretKey(), of: "server-0")
-      try host.reopen(for: [.server(0)])
-      #expect(!FileManager.default.fileExists(atPath: host.keys.path))
-    }
-  }
-
-  @Test func aHostWhoseNodesRunMayBeSilent() throws {
+  /// Closing a connection of Slurm would end the nodes.
+  @Test(arguments: [true, false]) func aSilentConnectionIsClosed(waitsForever: Bool) throws {
     let frame = try Frame.encode(HostEvent.running).map { "\\" + String($0, radix: 8) }.joined()
-    let link = try link("\(greeting); printf '\(frame)'; exec sleep 60")
+    let link = try link("\(greeting); printf '\(frame)'; exec sleep 60", waitsForever: waitsForever)
     defer { end(link) }
     work(link) { link.state == .running }
+    let contact = HostContact(link, isStarted: true) { $0.link }
+    #expect(!contact.isUnreachable() && contact.isUnreachable(at: muchLater))
     link.work(at: muchLater)
-    #expect(link.state == .running)
+    #expect(link.state == (waitsForever ? .running : .lost("it has been silent for 60 s")))
+  }
+
+  @Test(arguments: [(true, 8_000), (false, 300_000)]) func pausesBetweenAttemptsGrow(isStarted: Bool, longest: Int)
+    throws
+  {
+    var (time, attempts) = (MonotonicTime.now.milliseconds, [Int]())
+    let closed = try link("exit 255")
+    work(closed) { !closed.isOpen }
+    let contact = HostContact(closed, isStarted: isStarted) { contact in
+      attempts.append(time)
+      return contact.link
+    }
+    while attempts.count < 14 {
+      contact.work(at: MonotonicTime(milliseconds: time))
+      time += 250
+    }
+    let pauses = zip(attempts.dropFirst(), attempts).map { $0 - $1 - 250 }
+    #expect(pauses.prefix(3) == [1_000, 2_000, 4_000] && pauses.last == longest)
   }
 
   /// Saving large models may take a minute. A silent host gets less time.
@@ -119,20 +130,23 @@ import Testing
     #expect(!isEnding(since: now, at: now))
   }
 
-  /// An earlier ending does not tell how a restarted node ends.
-  @Test(arguments: ["again", "returns 9", "exit 0"]) func endingsOfNodesOnALostHost(said: String) throws {
+  /// An earlier ending does not tell how a restarted node ends, and a host that shuts down may come back.
+  @Test(arguments: ["again", "returns 9", "exit 0", "stopped"], [true, false])
+  func endingsOfNodesOnALostHost(said: String, reconnects: Bool) throws {
     let directory = RunDirectory(path: folder)
     try FileManager.default.createDirectory(
       atPath: directory.folder(of: .server(0)), withIntermediateDirectories: true)
     try Data("\(said)\n".utf8).write(to: URL(filePath: directory.ending(of: .server(0))))
     let link = try link("\(greeting); exec sleep 60")
     defer { end(link) }
-    let ending = said == "again" ? nil : NodeEnding("\(said)\n")
-    #expect(link.ending(of: .server(0), ignoringLoss: false) == ending)
+    let contact = HostContact(link, isStarted: true, connect: reconnects ? { $0.link } : nil)
+    let ending = NodeEnding("\(said)\n")
+    let meanwhile = ["again", "stopped"].contains(said) ? nil : ending
+    #expect(contact.ending(of: .server(0)) == meanwhile)
     link.disconnect()
-    #expect(link.ending(of: .server(0), ignoringLoss: true) == ending)
-    let last = said == "exit 0" ? ending : .unknown("its host a is lost")
-    #expect(link.ending(of: .server(0), ignoringLoss: false) == last)
+    contact.work()
+    let last = ending?.isFinal == true ? ending : .unknown("its host a is lost")
+    #expect(contact.ending(of: .server(0)) == (reconnects ? meanwhile : last))
   }
 
   /// Nothing more is sent, and the closed pipe is not polled. The output of the host is still read.
@@ -140,7 +154,7 @@ import Testing
     let link = try link("exec <&-; \(greeting); exec sleep 60", sending: [UInt8](repeating: 0, count: 100_000))
     defer { end(link) }
     work(link) { link.state == .working && link.pollDescriptors.count == 2 }
-    link.stop()
+    link.send(.stop)
     var interests = link.pollDescriptors
     #expect(link.state == .working && interests.count == 2 && poll(&interests, 2, 0) == 0)
     link.process.kill()

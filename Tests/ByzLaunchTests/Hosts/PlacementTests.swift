@@ -69,10 +69,10 @@ import Testing
   }
 
   @Test func sshNeverPromptsAndPrefersTheUsersOptions() {
-    let words = RemoteShell.ssh(command: "ssh -F 'my file'").command(["/a b/byzsgd", "host", "x"], on: "ada@h")
+    let words = RemoteShell.ssh(command: "ssh -F 'my file'").command(["/a/byzsgd", "host", "x"], on: "ada@h")
     #expect(words.prefix(4) == ["/bin/sh", "-c", "exec ssh -F 'my file' \"$@\"", "ssh"])
     #expect(words.contains("BatchMode=yes") && words.contains("-T") && words.contains("ConnectTimeout=10"))
-    #expect(words.suffix(3) == ["--", "ada@h", "exec '/a b/byzsgd' host x"])
+    #expect(words.suffix(3) == ["--", "ada@h", "exec /a/byzsgd host x"])
     // A hostile host must not use the agent of the user, or anything else.
     for option in ["-a", "-x", "ClearAllForwardings=yes", "Tunnel=no", "GSSAPIDelegateCredentials=no"] {
       #expect(words.contains(option))
@@ -88,7 +88,7 @@ import Testing
       .init(name: "n1", address: "192.0.2.1"), .init(name: "n2", address: "fe.de"),
       .init(name: "n3", address: "2001:db8::3"),
     ]
-    let placed = topology.placing(on: hosts, keys: keys)
+    let placed = topology.placing(on: hosts, keys: keys, firstPort: 7000)
     #expect(placed.security == .curve && placed.publicKeys.count == 8)
     #expect(
       (0..<5).map { placed.nodes[.server($0)]?.address } == [

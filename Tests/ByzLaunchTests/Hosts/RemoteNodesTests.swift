@@ -29,7 +29,7 @@ import Testing
   /// The nodes of one host, which sends only `events`.
   private func nodeGroup(_ events: [HostEvent], telling output: FileHandle = .nullDevice) throws -> RemoteNodes {
     let host = RemoteHost(name: "a", label: "a", nodes: topology.quorums.nodeIDs)
-    let record = LaunchRecord(name: "test", shell: .ssh, isDetached: true, hosts: [host])
+    let record = LaunchRecord(name: "test", shell: .ssh, hosts: [host])
     try directory.prepare(for: topology, record)
     let said = try Array(Frame.greeting.utf8) + events.flatMap { try Frame.encode($0) }
     try Data(said).write(to: URL(filePath: "\(folder)/said"))
@@ -41,14 +41,14 @@ import Testing
       display: Display(isQuiet: true, output: output))
   }
 
-  /// A laptop that was suspended has lost all connections, but the nodes continue. With `--stop` there is a summary
-  /// without them.
-  @Test(arguments: [true, false]) func anUnreachableRunHasNotFailed(isStopping: Bool) throws {
+  /// A laptop that was suspended has lost all connections, but the nodes continue.
+  @Test func anUnreachableRunHasNotFailed() throws {
     let nodeGroup = try nodeGroup([.running])
-    let launcher = Launcher(
-      topology, directory: directory, nodeGroup: nodeGroup, display: Display(isQuiet: true, output: .nullDevice))
-    let summary = try launcher.follow(nodeGroup, isStopping: isStopping)
-    #expect((summary != nil) == isStopping && (directory.readSummary() != nil) == isStopping)
+    try nodeGroup.start()
+    defer { nodeGroup.disconnect() }
+    let end = ContinuousClock.now + .seconds(10)
+    while nodeGroup.unreachable.count < 2 && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
+    #expect(nodeGroup.unreachable.count == 2 && nodeGroup.endings.isEmpty)
   }
 
   /// A launcher that gives up records endings itself. Checkpoints may still be on the host then.
@@ -58,13 +58,13 @@ import Testing
     let nodeGroup = try nodeGroup(isOver ? [.running, .over] : [.running], telling: output)
     try nodeGroup.start()
     let end = ContinuousClock.now + .seconds(10)
-    while nodeGroup.endings.count < 2 && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
+    while !nodeGroup.isSettled && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
     nodeGroup.stop(immediately: false)
     for node in topology.quorums.nodeIDs { directory.write(.stopped, of: node) }
     _ = try directory.summarize(topology)
     #expect((directory.finalSummary(of: topology) != nil) == isOver)
     try output.seek(toOffset: 0)
     let text = String(decoding: try output.readToEnd() ?? Data(), as: UTF8.self)
-    #expect(text.contains("some files of the nodes on a were not fetched yet; to fetch them: ") == !isOver)
+    #expect(text.contains("nodes on a may still run; to stop them and fetch their files: ") == !isOver)
   }
 }

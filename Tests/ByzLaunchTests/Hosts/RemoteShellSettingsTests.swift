@@ -12,15 +12,15 @@ import Testing
   /// Another run, perhaps of another user, does not get these settings.
   @Test func eachRunHasItsOwnSettings() throws {
     let words = RemoteShellSettings(ssh: "ssh -F 'my file'", program: nil)
-    let record = LaunchRecord(name: "test", shell: .ssh, isDetached: true, hosts: [])
-    let other = LaunchRecord(name: "test", shell: .ssh, isDetached: true, hosts: [])
+    let record = LaunchRecord(name: "test", shell: .ssh, hosts: [])
+    let other = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     #expect(RemoteShellSettings.saved(for: record, in: folder) == nil)
     try words.save(for: record, in: folder)
     #expect(
       RemoteShellSettings.saved(for: record, in: folder) == words
         && RemoteShellSettings.saved(for: other, in: folder) == nil)
     // A resumed run keeps its directory.
-    let resumed = LaunchRecord(name: "test", shell: .ssh, isDetached: false, hosts: [], resuming: record)
+    let resumed = LaunchRecord(name: "test", shell: .ssh, hosts: [], resuming: record)
     #expect(RemoteShellSettings.saved(for: resumed, in: folder) == words)
   }
 

@@ -90,7 +90,7 @@ extension FuzzTarget {
   static let launch = FuzzTarget(
     name: "launch",
     seeds: {
-      let record = LaunchRecord(name: "spread", shell: .ssh, isDetached: true, hosts: try spread.hosts())
+      let record = LaunchRecord(name: "spread", shell: .ssh, hosts: try spread.hosts())
       return [try Array(JSON.text(of: record))]
     }
   ) { input in

@@ -80,6 +80,9 @@ if __name__ == "__main__":
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
         os.environ.setdefault("OMP_NUM_THREADS", "1")
+    if listing := os.environ.pop("BYZSGD_OPENED", None):
+        import _needs
+        _needs.record_opened(listing)
     listener = None
     if (key := os.environ.pop("BYZSGD_SHARED_PROCESS", None)) and program != "--functions":
         # From this directory, and not as a part of the package, which imports NumPy.

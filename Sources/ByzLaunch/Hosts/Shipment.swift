@@ -1,0 +1,127 @@
+import ByzFields
+import ByzProcess
+import ByzProtocol
+import ByzRecord
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+/// What hosts get besides this program and the keys: the topology, the files of the user's program, and environment
+/// variables.
+///
+/// A host keeps each file under its whole path, beneath `HostFolder.filesName`, and runs its nodes in the copy of the
+/// working directory. So relative paths mean the same there as here.
+package struct Shipment {
+  private let topology: Topology
+  private let policy: StartPolicy
+  private let needs: PythonNeeds?
+  private let environment: [String: String]
+  /// Whether files are copied. The hosts of a Slurm cluster share them.
+  private let isCopied: Bool
+  private let files: [(file: PythonNeeds.File, frames: [Data])]
+
+  private static let pieceSize = 1 << 20
+
+  /// Reads all files, so that every host gets the same contents.
+  ///
+  /// - Parameter opened: see `PythonNeeds.Request`.
+  /// - Throws: if a variable is not set, or the files cannot be read or are too large.
+  package init(of topology: Topology, over shell: RemoteShell.Kind, policy: StartPolicy, opened: String?) throws {
+    (self.topology, self.policy, isCopied) = (topology, policy, shell == .ssh)
+    let settings = topology.launch
+    environment = ProcessInfo.processInfo.environment.filter { settings.environment.contains($0.key) }
+    if let unset = settings.environment.first(where: { ProcessInfo.processInfo.environment[$0] == nil }) {
+      throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
+    }
+    let sources = topology.code().map(\.path)
+    let data = [(topology.model as? PythonModel)?.dataPath] + topology.nodes.values.map(\.dataPath)
+    let request = PythonNeeds.Request(
+      sources: sources, patterns: isCopied ? settings.files : [], opened: opened, excluded: data.compactMap(\.self),
+      withData: topology.dataInProgramFolder != nil && topology.nodes.values.contains { $0.dataPath == nil })
+    needs = try sources.isEmpty ? nil : PythonNeeds(request)
+    if let pattern = needs?.unmatched.first {
+      throw Failure(
+        description:
+          "launch.files: '\(pattern)' matches no file in the program's directory; hidden files, secret keys, run "
+          + "directories, Python environments and links that lead out of it are never sent")
+    }
+    let sent = isCopied ? needs?.files ?? [] : []
+    let bytes = sent.reduce(0) { $0 + $1.bytes }
+    guard bytes <= settings.maxMegabytes * 1_000_000 else {
+      throw Failure(
+        description:
+          "the program's files have \(size(bytes)), more than launch.max_megabytes (\(settings.maxMegabytes)); raise that, "
+          + "list the files to send in launch.files, or put data on the hosts and name their directory in data.path. The "
+          + "largest are:\n" + Self.table(of: sent.sorted { $0.bytes > $1.bytes }, atMost: 5))
+    }
+    files = try sent.map { file in
+      let contents = try Data(contentsOf: URL(filePath: file.path))
+      let frames = try stride(from: 0, to: max(1, contents.count), by: Self.pieceSize).map { offset in
+        let command = HostCommand.file(path: file.path, offset: offset, isExecutable: access(file.path, X_OK) == 0)
+        return Data(try Frame.encode(command, Array(contents.dropFirst(offset).prefix(Self.pieceSize))))
+      }
+      return (file, frames)
+    }
+  }
+
+  /// The commands that tell `host` what to run.
+  ///
+  /// - Parameter withTrial: whether they include the files and a trial.
+  func commands(for host: RemoteHost, of record: LaunchRecord, withTrial: Bool) throws -> [Data] {
+    let place = { (path: String) in isCopied ? HostFolder.filesName + path : path }
+    var moved = topology.movingCode(place)
+    if var model = moved.model as? PythonModel, let folder = topology.dataInProgramFolder {
+      model.dataPath = place(folder)
+      moved.model = model
+    }
+    let search = needs.map {
+      PythonSearch(
+        modules: $0.modules, laterModules: $0.laterModules, named: topology.launch.python(on: host.name),
+        ofLauncher: $0.python)
+    }
+    let order = HostOrder(
+      launchedAt: record.launchedAt, formerLaunch: record.formerLaunch, nodeNames: host.nodes.map(\.description),
+      policy: policy,
+      isDetached: record.isDetached, workingDirectory: place(FileManager.default.currentDirectoryPath),
+      environment: environment, python: topology.code(of: host.nodes).isEmpty ? nil : search)
+    let first = Data(try Frame.encode(HostCommand.order(order), Array(moved.yaml.utf8)))
+    guard withTrial else { return [first] }
+    let hasOwnData = host.nodes.allSatisfy { topology.nodes[$0]?.dataPath != nil }
+    return try [first] + files.filter { !$0.file.isData || !hasOwnData }.flatMap(\.frames)
+      + [Data(Frame.encode(HostCommand.trial))]
+  }
+
+  /// What the hosts get, for the user; nil if they get neither files nor variables.
+  ///
+  /// - Parameter most: how many files to list.
+  package func text(listing most: Int) -> String? {
+    let bytes = files.reduce(0) { $0 + $1.file.bytes }
+    let list =
+      "the hosts get \(files.count) file\(files.count == 1 ? "" : "s") (\(size(bytes))):\n"
+      + Self.table(of: files.map(\.file), atMost: most)
+    let variables = "the hosts get the values of \(environment.keys.sorted().joined(separator: ", "))"
+    let parts = (files.isEmpty ? [] : [list]) + (environment.isEmpty ? [] : [variables])
+    return parts.isEmpty ? nil : parts.joined(separator: "\n")
+  }
+
+  private static func table(of files: [PythonNeeds.File], atMost most: Int) -> String {
+    let rows = files.prefix(most).map { file in
+      let text = size(file.bytes)
+      return String(repeating: " ", count: max(0, 10 - text.count))
+        + "\(text)  \(RunDirectory.shown(file.path).harmless)"
+        + (file.isData ? " (data)" : "")
+    }
+    let rest = files.count > most ? ["  and \(files.count - most) more"] : []
+    return (rows + rest).joined(separator: "\n")
+  }
+}
+
+private func size(_ bytes: Int) -> String { TopologyReport.size(Double(bytes)) }
+
+extension Topology {
+  /// The data directory if it is that of the program, as it is by default. Any other is each host's own.
+  fileprivate var dataInProgramFolder: String? {
+    guard let model = model as? PythonModel else { return nil }
+    return model.sources.map(parentFolder).first { $0 == model.dataPath }
+  }
+}

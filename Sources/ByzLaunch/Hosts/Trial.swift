@@ -1,0 +1,176 @@
+import ByzFields
+import ByzProcess
+import ByzProtocol
+import ByzRecord
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+/// What a host has found out before a launch.
+struct TrialReport: Codable, Equatable {
+  /// The Python that its nodes use; nil if they need none.
+  var python: String?
+  /// Why its nodes cannot run, a sentence each.
+  var problems: [String] = []
+  /// Ports of its servers at which another program listens.
+  var busyPorts: [Int] = []
+  /// False if the time was up before.
+  var isComplete = false
+
+  var allProblems: [String] { problems + busyPorts.map { "port \($0) is in use by another program" } }
+}
+
+/// Checks that the nodes of a host can run: ports, data, Python, and one gradient or evaluation of the user's program.
+package struct Trial {
+  /// How long a trial may take. A program that loads its data for longer is assumed to work.
+  static let milliseconds = 120_000
+
+  private let folder: HostFolder
+
+  /// - Parameter folder: the absolute path of the run on this host.
+  package init(folder: String) { self.folder = HostFolder(path: folder) }
+
+  /// Writes a `TrialReport` to the run's directory.
+  package func run() throws {
+    let order = try folder.enter(orderAt: folder.trialOrder)
+    let topology = try Topology(file: folder.trialTopology)
+    var report = TrialReport(problems: topology.missingData(for: order.nodes))
+    report.busyPorts = order.nodes.filter { $0.role == .server }.compactMap { node in
+      topology.nodes[node].flatMap { $0.bind ?? $0.address }.flatMap(busyPort)
+    }
+    do {
+      let choice = try order.python?.choose(in: ProcessInfo.processInfo.environment)
+      if let choice { setenv("BYZSGD_PYTHON", choice.python, 1) }
+      report.python = choice?.python
+      try JSON.write(report, to: folder.trialReport)
+      let errors = topology.problemsOfCode(for: order.nodes) + errors(of: order, in: topology)
+      report.problems += explained(errors, missing: choice?.missing ?? [], order)
+    } catch {
+      report.problems.append("\(error)")
+    }
+    report.isComplete = true
+    try JSON.write(report, to: folder.trialReport)
+  }
+
+  /// The errors of the user's program on the data of each node, and of the initial model.
+  private func errors(of order: HostOrder, in topology: Topology) -> [String] {
+    var (errors, testPaths) = ([String](), Set<String?>())
+    let model = topology.model
+    defer { model.release() }
+    for node in order.nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
+      do {
+        if node.role == .server, topology.initialModel != nil, !order.policy.isResuming {
+          _ = try topology.initialParameters()
+        }
+        guard model is PythonModel else { continue }
+        // A program with its own loop serves one node.
+        if model.hasOwnLoop { model.release() }
+        let (start, run) = (try model.initialParameters(seed: topology.seed), topology.run(of: node))
+        if node.role == .server {
+          _ = try model.evaluator(in: run).evaluate(start)
+        } else {
+          _ = try model.gradientSource(of: node.index, in: run).gradient(at: start, step: 0, draw: 0)
+        }
+      } catch {
+        if !errors.contains("\(error)") { errors.append("\(error)") }
+        // Its process has ended.
+        model.release()
+      }
+    }
+    return errors
+  }
+
+  /// `errors` with the paths of the launcher's host, and with what to do there.
+  ///
+  /// - Parameter missing: modules that Python lacks. Without an error, the program does not need them.
+  private func explained(_ errors: [String], missing: [String], _ order: HostOrder) -> [String] {
+    var modules = errors.isEmpty ? [] : missing
+    let others = errors.compactMap { error -> String? in
+      if let module = error.firstMatch(of: #/lacks the module ([^\s:]+)/#).map({ String($0.1) }) {
+        if !modules.contains(module) { modules.append(module) }
+        return nil
+      }
+      // The error names a file that may be on the launcher's host.
+      let isUnsent =
+        error.contains("FileNotFoundError") && (error.ranges(of: folder.files).count > 1 || !error.contains("'/"))
+      return error.replacing(folder.files, with: "")
+        + (isUnsent && order.isDetached ? "; if it is in the program's directory, add it to launch.files" : "")
+    }
+    guard !modules.isEmpty else { return others }
+    let advice =
+      order.python?.named == nil
+      ? "and no other Python was found that has" : "although launch.python names it; it needs"
+    return [
+      "Python lacks \(modules.count == 1 ? "the module" : "the modules") \(modules.joined(separator: ", ")), "
+        + "\(advice) \(modules.count == 1 ? "it" : "them all")"
+    ] + others
+  }
+
+  /// The port of `address` if another program listens there.
+  private func busyPort(of address: String) -> Int? {
+    guard let host = NodePlace(address: address).resolvedHost, let port = address.split(separator: ":").last else {
+      return nil
+    }
+    var hints = addrinfo()
+    (hints.ai_socktype, hints.ai_flags) = (Int32(SOCK_STREAM.rawValue), AI_NUMERICHOST)
+    var list: UnsafeMutablePointer<addrinfo>?
+    guard getaddrinfo(host == "*" ? "0.0.0.0" : host, String(port), &hints, &list) == 0,
+      let place = list?.pointee
+    else { return nil }
+    defer { freeaddrinfo(list) }
+    let descriptor = socket(place.ai_family, place.ai_socktype, 0)
+    defer { close(descriptor) }
+    // As libzmq does, so that closed connections of an earlier run do not count.
+    var isOn: Int32 = 1
+    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
+    return bind(descriptor, place.ai_addr, place.ai_addrlen) != 0 && errno == EADDRINUSE ? Int(port) : nil
+  }
+}
+
+/// The results of the trials on all hosts that could be reached.
+package struct TrialResults: CustomStringConvertible {
+  private var reports: [(host: RemoteHost, report: TrialReport)] = []
+  /// The hosts without a result, and why.
+  private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
+
+  init(of links: [HostLink]) {
+    for link in links {
+      if let report = link.trial {
+        reports.append((link.host, report))
+      } else if case .refused(let reason) = link.state {
+        reports.append((link.host, TrialReport(problems: reason.components(separatedBy: "\n"))))
+      } else {
+        // The last line is what ssh has said.
+        let line = link.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
+        unreachable.append((link.host, line ?? "it has sent no result"))
+      }
+    }
+  }
+
+  package var hasProblems: Bool { reports.contains { !$0.report.allProblems.isEmpty } }
+
+  /// Whether other ports would solve all problems.
+  package var needsOtherPorts: Bool { hasProblems && reports.allSatisfy(\.report.problems.isEmpty) }
+
+  /// Whether the table says more than that all is well.
+  package var isNotable: Bool { hasProblems || reports.contains { $0.report.python != nil } }
+
+  /// A table with a row for each host, and one for each further problem.
+  package var description: String {
+    let hasPython = reports.contains { $0.report.python != nil }
+    var rows = [["host", hasPython ? "Python" : "", "state"]]
+    for (host, report) in reports {
+      let state = report.isComplete ? "ready" : "no error in \(Trial.milliseconds / 1000) s; the trial was cut short"
+      for (index, text) in (report.allProblems.isEmpty ? [state] : report.allProblems.prefix(10)).enumerated() {
+        rows.append(
+          (index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text.harmless(atMost: 1000)])
+      }
+    }
+    rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
+    let widths = (0..<2).map { column in rows.map { $0[column].count }.max() ?? 0 }
+    return rows.map { row in
+      let cells = zip(row, widths).filter { $1 > 0 }.map { $0 + String(repeating: " ", count: $1 - $0.count) }
+      return "  " + (cells + [row[2]]).joined(separator: "  ")
+    }.joined(separator: "\n")
+  }
+}

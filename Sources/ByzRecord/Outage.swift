@@ -1,0 +1,36 @@
+import Foundation
+
+/// A time in which the launcher of a run did not see hosts. Their nodes may have continued.
+public struct Outage: Codable, Equatable, Sendable {
+  /// The hosts that were unreachable; empty if the launcher itself was not running.
+  public var hosts: [String]
+  /// In seconds since 1970.
+  public var beganAt: Double
+  /// How long it lasted, or has lasted when the run ended.
+  public var seconds: Double
+  /// Whether the launcher saw the hosts again.
+  public var hasEnded: Bool
+  /// Whether the nodes had died with their host, and were started again.
+  public var hasRestarted: Bool
+
+  package init(hosts: [String], beganAt: Double, seconds: Double, hasEnded: Bool = true, hasRestarted: Bool = false) {
+    (self.hosts, self.beganAt, self.seconds) = (hosts, beganAt, seconds)
+    (self.hasEnded, self.hasRestarted) = (hasEnded, hasRestarted)
+  }
+
+  /// For example `2026-03-01 14:02:11  alpha was unreachable for 93 s`, in local time.
+  package var sentence: String {
+    // A summary from another person may have any number.
+    var (time, local) = (time_t(min(max(beganAt, 0), 1e11)), tm())
+    localtime_r(&time, &local)
+    var text = [CChar](repeating: 0, count: 32)
+    let length = strftime(&text, text.count, "%Y-%m-%d %H:%M:%S", &local)
+    let what =
+      hosts.isEmpty
+      ? "the launcher was not running"
+      : "\(hosts.joined(separator: ", ")) \(hosts.count == 1 ? "was" : "were") unreachable"
+    return String(decoding: text.prefix(length).map(UInt8.init(bitPattern:)), as: UTF8.self)
+      + "  \(what) for \(String(format: "%.0f", seconds)) s"
+      + (hasRestarted ? "; the nodes there were started again" : hasEnded ? "" : ", until the end")
+  }
+}

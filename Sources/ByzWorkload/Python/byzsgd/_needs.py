@@ -1,0 +1,251 @@
+"""Finds what a user's Python files need on another host. Runs as a script, with the standard library alone, and prints its answer as JSON.
+
+    python _needs.py files REQUEST     the files and modules that some Python files need; PythonNeeds.swift has the fields
+    python _needs.py missing MODULE... those modules that this Python lacks
+"""
+import os
+import sys
+
+if __name__ == "__main__":
+    # This directory has modules that are called like installed ones.
+    sys.path[:] = [place for place in sys.path if os.path.realpath(place) != os.path.dirname(os.path.realpath(__file__))]
+
+import ast
+import glob
+import importlib.util
+import json
+import re
+
+MAX_FILES = 20000
+JOINING = {"join", "joinpath", "Path", "PurePath"}
+UNCHANGING = {"str", "fspath", "abspath", "realpath", "normpath", "resolve", "absolute", "as_posix"}
+# A word such as "train" names a directory only if a function or variable with such a name gets it.
+TAKES_PATH = re.compile(r"load|open|read|from_|folder|dataset|path|dir|root|glob|walk", re.IGNORECASE)
+
+
+def name_of(node):
+    return getattr(node, "id", None) or getattr(node, "attr", "")
+
+
+def is_writing(node):
+    """Whether a call or a method writes the file that it gets."""
+    if isinstance(node, ast.Attribute):
+        return node.attr.startswith("write")
+    modes = [*node.args[1:2], *(word.value for word in node.keywords if word.arg == "mode")] if name_of(node.func) == "open" else []
+    return name_of(node.func).startswith(("save", "to_")) or any(str(getattr(mode, "value", "r"))[:1] in "wax" for mode in modes)
+
+
+class Source:
+    """The imports and paths in a Python file."""
+
+    def __init__(self, path):
+        with open(path, "rb") as file:
+            self.tree = ast.parse(file.read(), path)
+        self.parents = {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
+        self.values = {
+            target.id: node.value for node in ast.walk(self.tree) if isinstance(node, ast.Assign)
+            for target in node.targets if isinstance(target, ast.Name)}
+
+    def imports(self):
+        """(module, number of leading dots, "at once", "later" or "optional") for each module that may be imported."""
+        for node in self.parents:
+            if isinstance(node, ast.Import):
+                names = [(alias.name, 0) for alias in node.names]
+            elif isinstance(node, ast.ImportFrom):
+                names = [(".".join(filter(None, [node.module, alias.name])), node.level) for alias in node.names]
+            else:
+                continue
+            if any(isinstance(outer, ast.Try) or isinstance(outer, ast.If) and "__main__" not in ast.dump(outer.test) for outer in self.around(node)):
+                need = "optional"
+            else:
+                need = "later" if any(isinstance(outer, ast.FunctionDef) for outer in self.around(node)) else "at once"
+            yield from ((*name, need) for name in names)
+
+    def around(self, node):
+        while node := self.parents.get(node):
+            yield node
+
+    def paths(self):
+        """(pattern, whether it may be a directory) for each expression that may be a path to read. `*` stands for unknown text."""
+        for node, parent in self.parents.items():
+            # Not the parts of a longer path, keys and documentation.
+            if self.parts(node) is None or self.parts(parent) is not None or isinstance(parent, (ast.Expr, ast.Compare)):
+                continue
+            if isinstance(parent, (ast.Call, ast.Attribute)) and is_writing(parent):
+                continue
+            if isinstance(parent, ast.Call):
+                user = "path" if node is parent.func else ast.unparse(parent.func)
+            else:
+                user = name_of(parent.targets[0]) if isinstance(parent, ast.Assign) else getattr(parent, "arg", None) or ""
+            pattern = self.pattern(node)
+            yield pattern, "/" in pattern or bool(TAKES_PATH.search(user))
+
+    def parts(self, node):
+        """The texts and expressions of which a path consists; None if `node` does not make one."""
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            return [glob.escape(node.value.replace("\0", ""))]
+        if isinstance(node, ast.JoinedStr):
+            return node.values
+        if isinstance(node, ast.FormattedValue):
+            return [node.value]
+        if isinstance(node, ast.BinOp) and isinstance(node.op, (ast.Div, ast.Add)):
+            return [node.left, "/" if isinstance(node.op, ast.Div) else "", node.right]
+        if isinstance(node, ast.Call) and name_of(node.func) in JOINING:
+            base = [node.func.value] if name_of(node.func) == "joinpath" and isinstance(node.func, ast.Attribute) else []
+            return [part for argument in base + node.args for part in ("/", argument)][1:]
+        if isinstance(node, ast.Call) and name_of(node.func) in UNCHANGING:
+            return node.args[:1] or [getattr(node.func, "value", "*")]
+        return None
+
+    def pattern(self, node, depth=0):
+        if isinstance(node, str):
+            return node
+        parts = [self.values[node.id]] if isinstance(node, ast.Name) and node.id in self.values else self.parts(node)
+        # A variable may be defined by itself.
+        if parts is None or depth > 8:
+            return "." if self.is_known_folder(node) else "*"
+        return "".join(self.pattern(part, depth + 1) for part in parts)
+
+    def is_known_folder(self, node, depth=0):
+        """Whether an expression follows from the path of the file or from the working directory."""
+        return depth <= 8 and any(
+            name_of(part) in ("__file__", "getcwd", "cwd") or isinstance(part, ast.Name) and part.id in self.values
+            and self.is_known_folder(self.values[part.id], depth + 1) for part in ast.walk(node))
+
+
+class Needs:
+    """The files in a program's directory that it needs, and the installed modules."""
+
+    def __init__(self, program, excluded):
+        self.folder = os.path.dirname(program)
+        self.excluded = [path for path in excluded if path.startswith(self.folder + "/")]
+        # Whether each file is data.
+        self.files, self.modules, self.patterns = {}, {"at once": set(), "later": set(), "optional": set()}, set()
+        self.add(program)
+
+    def may_leave(self, path):
+        """Whether a file or directory may be sent. Hidden files, keys, runs and installed packages never are, nor links to them or out of the directory."""
+        for top, path in (self.folder, path), (os.path.realpath(self.folder), os.path.realpath(path)):
+            if not path.startswith(top.rstrip("/") + "/") or path.endswith((".secret", ".signed")):
+                return False
+            while path != top:
+                is_run = os.path.isdir(f"{path}/nodes") and os.path.exists(f"{path}/topology.yaml")
+                is_environment = os.path.exists(f"{path}/pyvenv.cfg") or os.path.isdir(f"{path}/conda-meta")
+                if os.path.basename(path).startswith((".", "__pycache__")) or path in self.excluded or is_run or is_environment:
+                    return False
+                path = os.path.dirname(path)
+        return True
+
+    def take(self, path, is_data=False):
+        """Adds a file, or all in a directory, if they may be sent. Returns whether there was any."""
+        path = os.path.normpath(path)
+        if path != self.folder and not self.may_leave(path):
+            return False
+        if os.path.isdir(path):
+            # Links to directories may form cycles.
+            return any([self.take(entry.path, is_data) for entry in os.scandir(path) if not (entry.is_symlink() and entry.is_dir())])
+        if os.path.isfile(path):
+            self.add(path, is_data)
+        return os.path.isfile(path)
+
+    def add(self, path, is_data=False):
+        is_new = path not in self.files
+        self.files[path] = is_data and self.files.get(path, True)
+        if len(self.files) > MAX_FILES:
+            raise OSError(f"the program names more than {MAX_FILES} files, such as {path}: list those to send in launch.files, and name data in data.path")
+        if not is_new or not path.endswith(".py"):
+            return
+        try:
+            source = Source(path)
+        except (SyntaxError, ValueError, RecursionError):
+            # The trial on the hosts reports it, if the file is used.
+            return
+        self.patterns.update(source.paths())
+        for name, dots, need in source.imports():
+            base = os.path.normpath(os.path.join(path, *[".."] * dots)) if dots else self.folder
+            if not self.take_module(base, name.split(".")) and not dots:
+                self.modules[need].add(name.partition(".")[0])
+
+    def take_module(self, base, names):
+        """Adds the files of a module and of its packages. Returns whether there are any."""
+        found = False
+        for name in names:
+            base = os.path.join(base, name)
+            for path in [f"{base}.py", f"{base}/__init__.py", *glob.glob(glob.escape(base) + ".*so")]:
+                found |= self.take(path)
+        return found
+
+    def take_named(self, with_data):
+        """Adds the files that the Python files name. A path in an unknown directory counts as data, since that may be a node's."""
+        done = set()
+        while new := self.patterns - done:
+            done |= new
+            for pattern, may_be_folder in new:
+                rest, is_data = re.sub(r"^([*.]/+)+", "", pattern), pattern.startswith("*/")
+                # Such as `*.json` or `*s`.
+                is_vague = "*" in rest and not re.search(r"\w/|\w.*\.\w+$", rest)
+                if is_vague or is_data and not with_data or not re.search(r"\w", rest) or len(rest) > 1000:
+                    continue
+                is_part = any(other.startswith(pattern.rstrip("/") + "/") and other != pattern for other, _ in self.patterns)
+                for base in {self.folder, os.getcwd()}:
+                    for path in glob.glob(os.path.join(glob.escape(base), rest)):
+                        if os.path.isfile(path) or may_be_folder and not is_part and os.path.normpath(path) != self.folder:
+                            self.take(path, is_data)
+
+
+def opened_files(listing):
+    """The files in a list from `record_opened`, with sources in place of compiled modules."""
+    if not listing or not os.path.exists(listing):
+        return []
+    with open(listing, "rb") as file:
+        paths = {os.fsdecode(path) for path in file.read().split(b"\0") if path}
+    return [re.sub(r"__pycache__/([^/.]+)\.[^/]*\.pyc$", r"\1.py", path) for path in paths]
+
+
+def record_opened(listing):
+    """Lists each file that this process reads from now on in the file `listing`."""
+    descriptor = os.open(listing, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
+
+    def note(event, arguments):
+        if event == "open" and isinstance(arguments[0], (str, bytes)) and not arguments[2] & os.O_WRONLY:
+            os.write(descriptor, os.fsencode(os.path.abspath(arguments[0])) + b"\0")
+    sys.addaudithook(note)
+
+
+def files(sources, excluded, withData, patterns=None, opened=None):
+    found, modules, later, matched = {}, {"numpy"}, set(), set()
+    for source in sources:
+        needs = Needs(source, excluded)
+        for path in opened_files(opened):
+            if os.path.isfile(path) and (patterns is None or path.endswith(".py")):
+                needs.take(path)
+        if patterns is None:
+            needs.take_named(withData)
+        needs.excluded = []
+        for pattern in patterns or []:
+            if any([needs.take(path) for path in glob.glob(os.path.join(glob.escape(needs.folder), pattern))]):
+                matched.add(pattern)
+        found.update({path: is_data and found.get(path, True) for path, is_data in needs.files.items()})
+        modules |= needs.modules["at once"]
+        later |= needs.modules["later"]
+    # A program may add directories to `sys.path`.
+    own = {part.partition(".")[0] for path in found if path.endswith(".py") for part in path.split("/")[-2:]}
+    not_installed = {"byzsgd", "__future__", "__main__", *missing((modules | later) & own)}
+    return {
+        "files": [{"path": path, "bytes": os.path.getsize(path), "isData": found[path]} for path in sorted(found)],
+        "modules": sorted(modules - not_installed), "laterModules": sorted(later - modules - not_installed),
+        "unmatched": [pattern for pattern in patterns or [] if pattern not in matched], "python": sys.executable}
+
+
+def missing(modules):
+    return [module for module in modules if not importlib.util.find_spec(module)]
+
+
+if __name__ == "__main__":
+    try:
+        if sys.version_info < (3, 9):
+            raise OSError("it is older than Python 3.9")
+        answer = files(**json.loads(sys.argv[2])) if sys.argv[1] == "files" else missing(sys.argv[2:])
+    except OSError as error:
+        answer = {"error": str(error)}
+    print("\n" + json.dumps(answer))
