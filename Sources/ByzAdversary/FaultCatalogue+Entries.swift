@@ -256,10 +256,14 @@ extension FaultCatalogue {
       }
     },
     FaultDescription(
-      "dawdle", [share(0.9, "the delay, as a share of the time that receivers wait")], colludes: false,
+      "dawdle",
+      [
+        share(0.9, "the delay, as a share of the time that receivers wait"),
+        .integer("victims", 0, in: 0...1e9, "if not 0: delays only messages to nodes whose index is below this number"),
+      ], colludes: false,
       summary:
         "sends every message just before receivers stop waiting for it"
-    ) { Dawdle(share: $0.number("share"), configuration: $0.configuration) },
+    ) { Dawdle(share: $0.number("share"), victims: $0.integer("victims"), configuration: $0.configuration) },
     FaultDescription(
       "drop", [share(0.1, "the probability for each message")], colludes: false, summary: "loses some of its messages"
     ) { setting in

@@ -61,12 +61,15 @@ struct Unreliable: Fault {
 /// run.
 struct Dawdle: Fault {
   let share: Double
+  /// How many nodes of a role get their messages late; 0 for all.
+  let victims: Int
   let configuration: ProtocolConfiguration
   private(set) var held = HeldMessages()
   private var clock = StepClock()
 
-  init(share: Double, configuration: ProtocolConfiguration) {
+  init(share: Double, victims: Int = 0, configuration: ProtocolConfiguration) {
     self.share = share
+    self.victims = victims
     self.configuration = configuration
   }
 
@@ -75,7 +78,11 @@ struct Dawdle: Fault {
   mutating func rewrite(_ action: Action) -> [Action] {
     guard let (message, receivers) = action.transmission else { return [action] }
     if case .vector(_, let step, _) = message { clock.reach(step) }
-    return [held.hold(action.addressed(to: receivers), afterMilliseconds: Int(share * limit(for: message)))]
+    let spared = receivers.filter { victims > 0 && $0.index >= victims }
+    let late = receivers.filter { !spared.contains($0) }
+    let delay = Int(share * limit(for: message))
+    return (spared.isEmpty ? [] : [action.addressed(to: spared)])
+      + (late.isEmpty ? [] : [held.hold(action.addressed(to: late), afterMilliseconds: delay)])
   }
 
   private func limit(for message: Message) -> Double {

@@ -111,7 +111,7 @@ struct Checker {
       guard wait.isActive, wait.senders.count >= wait.quorum else { continue }
       let since = wait.completeSince ?? time
       nodes[number].waits[index].completeSince = since
-      let grace = timeout(at: wait.step)
+      let grace = timeout(of: wait)
       if time > since + VirtualTime(milliseconds: Double(grace + 1)) {
         report(
           .progress, number,
@@ -122,8 +122,11 @@ struct Checker {
     }
   }
 
-  private func timeout(at step: Int) -> Int {
-    let grace = configuration.graceMilliseconds(at: step)
+  private func timeout(of wait: Wait) -> Int {
+    let grace = configuration.graceMilliseconds(at: wait.step)
+    if wait.kind == .momentum, configuration.keepsLockstep {
+      return configuration.lockstepMilliseconds(at: wait.step, grace: grace) + 2 * (grace + 1)
+    }
     // A worker of a synchronous run may try one server after the other.
     return configuration.training.mode.isSynchronous ? (configuration.quorums.servers.count + 2) * (grace + 1) : grace
   }
@@ -163,7 +166,10 @@ extension Checker {
         checkGather(parameters, before: step, by: number)
       } else {
         let (n, f) = (quorums.servers.count, quorums.servers.byzantine)
-        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : max(n - f, 2 * f - 1), .model, step, by: number)
+        // Where safety depends on Delta, servers that are silent for long count as Byzantine.
+        let patience = VirtualTime(milliseconds: Double(4 * configuration.timeouts.delay.milliseconds))
+        let fewest = now >= nodes[number].advancedAt + patience ? 1 : max(n - f, 2 * f - 1)
+        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : fewest, .model, step, by: number)
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)
         } else if holdsDelta {
@@ -314,7 +320,7 @@ extension Checker {
     if step <= former && !(step == 0 && former == 0) {
       report(.monotonicity, number, "went from step \(former) to step \(step)")
     }
-    nodes[number].step = step
+    (nodes[number].step, nodes[number].advancedAt) = (step, now)
   }
 
   /// Includes `model` in the honest servers' range, and its rounded form, which workers receive.
@@ -352,6 +358,7 @@ extension Checker {
 
 struct CheckedNode {
   var step = 0
+  var advancedAt = VirtualTime.start
   var isComputing = false
   var isLost = false
   /// The models at which the node computed gradients since its last step, including rejected ones.

@@ -165,7 +165,7 @@ extension Simulation {
       network.longestDelay(bytes: 4 * configuration.dimension, vectors: vectors) + Double(timeouts.retryMilliseconds)
     // A synchronous run waits for Delta several times in a step.
     let grace =
-      configuration.training.mode.isSynchronous ? 10 * timeouts.delay.milliseconds : timeouts.graceMilliseconds
+      configuration.training.mode.isSynchronous ? 20 * timeouts.delay.milliseconds : timeouts.graceMilliseconds
     return VirtualTime(milliseconds: 40 * round + Double(grace))
   }
 

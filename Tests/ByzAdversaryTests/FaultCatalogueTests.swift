@@ -93,7 +93,7 @@ import Testing
     ("before-gather", .worker(2), [:], "'before-gather' is not for workers; faults for workers: \(names(.worker))"),
     ("unfair", .worker(2), [:], "'unfair' is not for workers; faults for workers: \(names(.worker))"),
     ("drift", .server(0), ["share": 1.5], "'share' of 'drift' must be from 0 to 1, not 1.5"),
-    ("dawdle", .worker(0), ["ms": 5], "'dawdle' has no parameter 'ms'; it has share, from, until"),
+    ("dawdle", .worker(0), ["ms": 5], "'dawdle' has no parameter 'ms'; it has share, victims, from, until"),
     ("unfair", .server(0), ["share": 1], "'unfair' has no parameter 'share'; it has scale, from, until"),
     ("reversed", .worker(0), ["speed": 1], "'reversed' has no parameter 'speed'; it has scale, from, until"),
     ("sign-flip", .worker(0), ["scale": 1], "'sign-flip' has no parameter 'scale'; it has from, until"),

@@ -50,6 +50,8 @@ public enum Message: Hashable, Sendable {
   ///
   /// A server that requests a model may have fallen behind. It gets all models from `step` on, newest first, and the models of gathers from
   /// `step` - 1 on. Where vectors are signed, it also requests models from workers, which keep those of their last median.
+  ///
+  /// A server's request for momentums also shows that it has reached `step`. Servers in `Lockstep` send it to each other for that purpose.
   case request(VectorKind, step: Int)
   /// The digest of the sender's model of `step`, for a worker that pulls this model from another server.
   case digest(step: Int, ModelDigest)
@@ -112,7 +114,7 @@ public enum Message: Hashable, Sendable {
     switch self {
     case .vector(let kind, _, _): kind.receivers
     case .forwarded: [.server]
-    case .request(.model, _): Role.allCases
+    case .request(.model, _), .request(.momentum, _): Role.allCases
     case .request(let kind, _): [kind.sender]
     case .digest, .counts, .arrival: [.worker]
     case .resumption, .stop: [.server]

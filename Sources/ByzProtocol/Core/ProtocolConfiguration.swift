@@ -122,6 +122,7 @@ public struct ProtocolConfiguration: Sendable {
     else { return .unexpected }
     if case .digest = message, training.mode.pull?.isCertified != true { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
+    if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
     if case .stop = message, !canEndEarly { return .unexpected }
     if case .done = message, sender.role == .worker, receiver.role == .worker { return .unexpected }

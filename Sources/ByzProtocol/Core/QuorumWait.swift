@@ -23,6 +23,8 @@ struct QuorumWait {
   var hasRequestedEarly = false
   /// How many times the retry timer caused a request.
   var requestCount = 0
+  /// How many of these requests a server has sent while an honest worker was past its step.
+  var requestsWhileBehind = 0
   private var isPartRunning = false
   /// How many parts of the grace period are over.
   private(set) var passed = 0
@@ -60,14 +62,20 @@ struct QuorumWait {
   var startGrace: Action { .schedule(graceTimer, afterMilliseconds: parts[passed]) }
   var retryTimer: Timer { .retry(kind, step: step) }
 
-  mutating func verdict(present: [NodeID], quorum: Int, failureDetector: FailureDetector, at time: Duration) -> Verdict
-  {
-    guard present.count >= quorum else { return .missing }
+  /// The length of the grace period in milliseconds. The first call, when the quorum is complete, decides it.
+  @discardableResult mutating func fixGrace(at time: Duration) -> Int {
     if let share {
       let rest = share.milliseconds(at: time) - parts.reduce(0, +)
       if rest > 0 { parts.append(rest) }
       self.share = nil
     }
+    return parts.reduce(0, +)
+  }
+
+  mutating func verdict(present: [NodeID], quorum: Int, failureDetector: FailureDetector, at time: Duration) -> Verdict
+  {
+    guard present.count >= quorum else { return .missing }
+    fixGrace(at: time)
     guard failureDetector.expectsMore(than: present, in: round), passed < parts.count else { return .proceed }
     if isPartRunning { return .grace }
     isPartRunning = true

@@ -78,7 +78,7 @@ public struct Quorums: Hashable, Sendable {
     hasServerMajority ? 2 * servers.byzantine + 1 : max(servers.count - servers.byzantine, 2 * servers.byzantine - 1)
   }
 
-  /// Whether a server that fell behind, and so counts as one of the f_ps, can catch up: n_ps >= 3 f_ps - 1.
+  /// Whether a server that fell behind, and so counts as one of the f_ps, can get `adoptionQuorum` models: n_ps >= 3 f_ps - 1.
   public var canCatchUp: Bool { adoptionQuorum <= servers.count - servers.byzantine }
 
   /// Whether n_ps > 3 f_ps, so that a quorum of servers is reliable whatever the delays.
@@ -248,7 +248,7 @@ extension Quorums {
       ? "Delta, measured from \(delay.floorMilliseconds) to \(delay.milliseconds) ms (quorum.delta_floor_ms and delta_ms)"
       : "Delta = \(delay.milliseconds) ms (quorum.delta_ms)"
     let convicted = timeouts.areVectorsSigned ? ", and honest ones that lost their disks can be convicted" : ""
-    let lost = canCatchUp ? "" : "; a server that falls behind cannot catch up while f_ps are silent"
+    let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
     return [
       ("w", "worker", workers, "the aggregate"), ("ps", "server", servers, "the result of a gather" + lost),
     ].compactMap { index, role, group, result in

@@ -49,6 +49,7 @@ public struct ServerMachine: Machine {
   var modelsForWorkers: [Int: Vector] = [:]
   var digests: [Int: ModelDigest] = [:]
   var waitPolicy: WaitPolicy
+  private var lockstep: Lockstep?
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], noise: [Double])?
   var ledger: MomentumLedger
@@ -84,6 +85,7 @@ public struct ServerMachine: Machine {
     workers = configuration.quorums.workerIDs
     others = configuration.quorums.serverIDs.filter { $0.index != index }
     waitPolicy = WaitPolicy(configuration)
+    if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
     wait = waitPolicy.wait(for: .momentum, step: 0)
     momentums = QuorumCollector(by: workers, wanting: 0, in: configuration.training.mode)
     ledger = MomentumLedger(workers: workers.count)
@@ -108,6 +110,8 @@ public struct ServerMachine: Machine {
 
   public var checkpoints: [Checkpoint] {
     if isResuming { return [] }
+    // A restarted server that has joined the last gather has no model yet.
+    if case .gathering = phase, sentModels.newest == nil { return [] }
     let earlier = sentModels.vectors(from: 0).filter { $0.step < step }
     return earlier.map { kept in
       // For a step that the server skipped, only the model exists.
@@ -171,6 +175,7 @@ public struct ServerMachine: Machine {
       return retryResuming()
     case (.collecting, .timer(let timer)), (.gathering, .timer(let timer)):
       wait.end(timer)
+      lockstep?.end(timer)
       return advance()
     case (.lingering, .timer(.linger)):
       return finishIfAllDone(orTimeIsUp: true)
@@ -196,6 +201,7 @@ public struct ServerMachine: Machine {
     unfinished.remove(peer)
     momentums.exclude(peer)
     gatherModels.exclude(peer)
+    lockstep?.exclude(peer)
     return advance() + finishIfAllDone()
   }
 
@@ -216,7 +222,10 @@ public struct ServerMachine: Machine {
       return serve(sender, gatherModelOf: step)
     case .request(.checkpoint, let step):
       return serve(sender, checkpointOf: step)
-    case .request(_, let step):
+    case .request(.momentum, let step):
+      lockstep?.note(sender, reached: step)
+      return advance()
+    case .request(.model, let step):
       return sender.role == .server
         ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step, exactly: true)
     case .digest, .counts, .arrival, .forwarded, .statements:
@@ -282,7 +291,7 @@ extension ServerMachine {
     for worker in models { ledger.modelSent(of: step, to: worker, at: now) }
     return (models.isEmpty ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: models)])
       + (digests.isEmpty ? [] : [.send(.digest(step: step, digest(of: step, model)), to: digests)])
-      + awaitQuorum(of: .momentum) + announceStep() + advance()
+      + awaitQuorum(of: .momentum) + announceStep() + (lockstep?.begin(step) ?? []) + advance()
   }
 
   /// Where steps are slow, workers that get neither this server's model nor its digest learn from a request that it has reached `step`.
@@ -312,6 +321,9 @@ extension ServerMachine {
     guard let awaited else { return [] }
     let (collector, quorum) = awaited
     let present = collector.inbox.senders(of: step)
+    if case .collecting = phase, present.count >= quorum, let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) {
+      return actions
+    }
     switch wait.verdict(present: present, quorum: quorum, failureDetector: collector.failureDetector, at: now) {
     case .proceed:
       let inputs = collector.inbox.vectors(of: step)
@@ -435,48 +447,6 @@ extension ServerMachine {
     let ordered = models.sorted { $0.sender < $1.sender }
     let median = coordinatewiseMedian(of: ordered.map(\.vector), threads: configuration.threads())
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
-  }
-}
-
-// MARK: - Asking
-
-extension ServerMachine {
-  private var missing: [NodeID] { awaited?.collector.missing(step) ?? [] }
-
-  private func ask(_ peers: [NodeID]) -> [Action] {
-    peers.isEmpty ? [] : [.send(.request(wait.kind, step: step), to: peers)]
-  }
-
-  private mutating func retry() -> [Action] {
-    wait.requestCount += 1
-    let again = Action.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
-    // Unless the step is late, the missing vectors may well be in flight.
-    guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }
-    // The requested momentums did not arrive. The models that other servers send for the next Gather round may replace them.
-    if let adopted = adoptGatherModel() { return adopted }
-    // Other servers' models may have arrived before this server counted as late.
-    let adopted = adopt()
-    guard adopted.isEmpty else { return adopted }
-    // The other servers may be ahead without showing it: those that answered are not asked again, and those that no longer keep their
-    // gather models do not reply.
-    return ask(missing) + requestHistory() + [again]
-  }
-
-  /// Whether an honest worker is past `step`: f_w + 1 workers are.
-  private func isHonestWorker(past step: Int) -> Bool {
-    let ahead = workers.count { worker in
-      max(momentums.inbox.newestStep(from: worker) ?? -1, (pendingRequests[worker]?.step ?? 0) - 1) > step
-    }
-    return ahead > configuration.quorums.workers.byzantine
-  }
-
-  /// If an honest worker is past this step, its momentum was lost or overtaken, and is requested before the retry timer. If the worker no
-  /// longer keeps it, only other servers can help.
-  private mutating func askIfBehind() -> [Action] {
-    guard !wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
-    wait.hasRequestedEarly = true
-    let isForgotten = isHonestWorker(past: step + configuration.timeouts.retainedSteps - 1)
-    return ask(missing) + (isForgotten ? requestHistory() : [])
   }
 }
 

@@ -324,11 +324,14 @@ extension WorkerMachine {
   /// 4. With R >= 2, these servers still keep their models of step s - 1, unless they are past step s.
   ///
   /// If q_ps servers have reached step s, it may want step s: at least q_ps - f_ps of them are honest, as in a quorum of step s.
+  ///
+  /// Only this second rule holds in a synchronous run. There, workers use single models, and f_ps + 1 servers can be several steps ahead of all others.
+  /// These are too few to catch up from, so the others need this worker's momentums of the steps between.
   private mutating func catchUp() -> [Action] {
     let newest = servers.compactMap(models.inbox.newestStep).sorted(by: >)
     let (byzantine, quorum) = (configuration.quorums.servers.byzantine, configuration.quorums.servers.quorum)
-    let reached = max(
-      newest.count > byzantine ? newest[byzantine] - 1 : 0, newest.count >= quorum ? newest[quorum - 1] : 0)
+    let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
+    let reached = max(usesFirstRule ? newest[byzantine] - 1 : 0, newest.count >= quorum ? newest[quorum - 1] : 0)
     if reached > models.wanted {
       models.inbox.want(reached)
       waitPolicy.beginStep(at: now)

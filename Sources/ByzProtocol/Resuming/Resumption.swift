@@ -44,8 +44,12 @@ struct Resumption {
   private var requests: [Int: Int] = [:]
   /// How often the checkpoints of the newest step are requested before those of an older one.
   static let requestsForNewest = 20
-  /// Whether new servers have had enough time to fetch a checkpoint.
-  private var hasWaited = false
+  /// The step of the newest checkpoint with which this server was started.
+  let newestOnDisk: Int
+  /// For how many retries new servers may fetch a checkpoint.
+  private let retriesForFetching: Int
+  /// 1 Mbit/s: the slowest link on which they have enough time for the checkpoints of all others.
+  private static let slowestBitsPerMillisecond = 1000
   /// The retries since a quorum of servers has voted. Operators may start their servers hours apart.
   private var retries = 0
 
@@ -56,6 +60,11 @@ struct Resumption {
     byzantine = configuration.quorums.servers.byzantine
     adoptionQuorum = configuration.adoptionQuorum
     own = ResumeVote(saved: Set(self.checkpoints.map(\.step)))
+    newestOnDisk = own.saved.max() ?? 0
+    let timeouts = configuration.timeouts
+    let transfers = 32 * configuration.dimension * configuration.quorums.servers.count / Self.slowestBitsPerMillisecond
+    retriesForFetching = max(
+      Self.requestsForNewest, max(timeouts.startGraceMilliseconds, transfers) / timeouts.retryMilliseconds)
   }
 
   subscript(step: Int) -> Checkpoint? { checkpoints.first { $0.step == step } }
@@ -71,6 +80,12 @@ struct Resumption {
     return steps.filter { step in others.values.count { $0.saved.contains(step) } >= quorum }.sorted(by: >)
   }
 
+  /// The steps whose checkpoints may be enough for a median, newest first: 2 f_ps + 1 others claim them, or f_ps + 1 if the step is later than this
+  /// server's own.
+  var obtainable: [Int] {
+    Set(steps(savedBy: adoptionQuorum) + steps(savedBy: byzantine + 1).filter { $0 > newestOnDisk }).sorted(by: >)
+  }
+
   /// The newest step of which an honest server has a checkpoint, since f_ps + 1 claim it.
   var newest: Int? { claimed.filter { count(of: $0, in: \.saved) > byzantine }.max() }
 
@@ -82,17 +97,18 @@ struct Resumption {
   /// claim checkpoints that they do not have.
   var wanted: Int? {
     guard let newest else { return nil }
-    let complete = steps(savedBy: adoptionQuorum)
+    let complete = obtainable
     if complete.isEmpty || requests[newest, default: 0] < Self.requestsForNewest { return newest }
     func turn(_ step: Int) -> Int { requests[step, default: 0] - (step == newest ? Self.requestsForNewest : 0) }
     return complete.min { (turn($0), -$0) < (turn($1), -$1) }
   }
 
-  /// Counts one of the `needed` retries for which new servers may fetch a checkpoint.
-  mutating func noteRetry(of needed: Int) {
+  mutating func noteRetry() {
     if others.count + 1 >= quorum { retries += 1 }
-    hasWaited = retries >= needed
   }
+
+  /// Whether new servers have had enough time to fetch a checkpoint.
+  private var hasWaited: Bool { retries >= retriesForFetching }
 
   mutating func noteRequest(for step: Int) { requests[step, default: 0] += 1 }
 

@@ -67,11 +67,11 @@ extension ServerMachine {
   }
 
   /// Adopts the median of the newest step of which enough models have arrived.
-  mutating func adopt() -> [Action] {
-    let quorum = configuration.adoptionQuorum
-    guard let newest = peerModels.steps(heldFrom: quorum).first,
-      isResuming || (newest > step + configuration.toleratedLag && mayAdopt)
-    else {
+  mutating func adopt(orFromRemainingServers acceptsFewer: Bool = false) -> [Action] {
+    let complete = peerModels.steps(heldFrom: configuration.adoptionQuorum).first {
+      isResuming || ($0 > step + configuration.toleratedLag && mayAdopt)
+    }
+    guard let newest = complete ?? (acceptsFewer ? stepOfRemainingServers : nil) else {
       if !isResuming { keepMedians() }
       return []
     }
@@ -83,6 +83,21 @@ extension ServerMachine {
     let actions = move(to: newest, with: median)
     keepMedians()
     return [.report(report)] + actions
+  }
+
+  /// With n_ps <= 3 f_ps, the step of which most models have arrived, if this server has requested them for 4 Delta while it was behind.
+  ///
+  /// Safety depends on Delta in such a run. So the honest servers that are ahead have replied by now, and the rest are behind or Byzantine. Byzantine
+  /// servers gain nothing by silence: if they reply, they have a larger share of the median.
+  private var stepOfRemainingServers: Int? {
+    let timeouts = configuration.timeouts
+    let retries = wait.requestsWhileBehind - 1
+    guard !configuration.quorums.hasServerMajority, mayAdopt, retries >= 4,
+      retries * timeouts.retryMilliseconds >= 4 * timeouts.delay.milliseconds
+    else { return nil }
+    // A model of step t exists only after an honest worker's momentum of step t - 1.
+    return peerModels.steps(heldFrom: 1).filter { $0 > step && isHonestWorker(past: $0 - 2) }
+      .max { (peerModels.vectors(of: $0).count, $0) < (peerModels.vectors(of: $1).count, $1) }
   }
 
   mutating func keepQuorum(_ models: [(sender: NodeID, vector: Vector)], of step: Int, as kind: VectorKind = .model) {
@@ -118,9 +133,23 @@ extension ServerMachine {
       // If vectors are signed, the server would never have a model of that step to serve.
       gatherStep == step || !configuration.areVectorsSigned
     else { return nil }
+    return join(gatherAfter: gatherStep, with: models)
+  }
+
+  /// Lets a restarted server join the gather of a run that ends early. The others have skipped to it from different steps, so that too few may have
+  /// models of any one step.
+  mutating func joinLastGather() -> [Action]? {
+    let last = configuration.training.steps - 2
+    let models = gatherModels.inbox.vectors(of: last)
+    guard configuration.canEndEarly, models.count >= configuration.adoptionQuorum else { return nil }
+    return join(gatherAfter: last, with: models)
+  }
+
+  private mutating func join(gatherAfter gatherStep: Int, with models: [(sender: NodeID, vector: Vector)]) -> [Action] {
     step = gatherStep
     aggregated = nil
     momentums.inbox.want(gatherStep)
+    gatherModels.inbox.want(gatherStep)
     return gather(coordinatewiseMedian(of: models.map(\.vector)))
   }
 

@@ -18,11 +18,28 @@ extension ServerMachine {
   }
 
   mutating func retryResuming() -> [Action] {
-    let timeouts = configuration.timeouts
-    resumption.noteRetry(
-      of: max(Resumption.requestsForNewest, timeouts.startGraceMilliseconds / timeouts.retryMilliseconds))
+    if let joined = joinLastGather() { return joined }
+    resumption.noteRetry()
+    if wait.requestCount >= Resumption.requestsForNewest { addConfirmedCheckpoints() }
     _ = resumption.updateReady()
     return negotiateResumption() + resumeFromAgreedStep()
+  }
+
+  /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them are at most the median, and
+  /// f_ps + 1 at least. Then it is between honest values. `Documentation/signatures.md` shows that no weaker condition is safe.
+  ///
+  /// The step must be later than this server's own checkpoints. Otherwise one that had fallen behind and f_ps Byzantine ones could turn the run back.
+  private mutating func addConfirmedCheckpoints() {
+    let needed = configuration.quorums.servers.byzantine + 1
+    for step in peerCheckpoints.steps(heldFrom: needed) where step > resumption.newestOnDisk && resumption[step] == nil
+    {
+      let models = peerCheckpoints.vectors(of: step).map(\.vector)
+      let median = coordinatewiseMedian(of: models)
+      let isConfirmed = (0..<median.count).allSatisfy { index in
+        models.count { $0[index] <= median[index] } >= needed && models.count { $0[index] >= median[index] } >= needed
+      }
+      if isConfirmed { resumption.add(Checkpoint(step: step, model: median)) }
+    }
   }
 
   /// Sends this server's vote, and requests the votes, models and checkpoints of others.
@@ -64,10 +81,11 @@ extension ServerMachine {
     if resumesFromSignedCheckpoints { return resumption.wanted }
     // Usually all servers have a step in common.
     guard wait.requestCount > 0 else { return nil }
-    let missing = resumption.steps(savedBy: configuration.adoptionQuorum).filter { resumption[$0] == nil }
+    let isEarly = wait.requestCount < Resumption.requestsForNewest
+    let steps = isEarly ? resumption.steps(savedBy: configuration.adoptionQuorum) : resumption.obtainable
+    let missing = steps.filter { resumption[$0] == nil }
     // Later in turns, since Byzantine servers may claim a checkpoint that they do not serve.
-    return wait.requestCount < Resumption.requestsForNewest || missing.isEmpty
-      ? missing.first : missing[wait.requestCount % missing.count]
+    return isEarly || missing.isEmpty ? missing.first : missing[wait.requestCount % missing.count]
   }
 
   mutating func receive(_ vote: ResumeVote, from server: NodeID) -> [Action] {

@@ -1,0 +1,41 @@
+/// Requests for the vectors that a server lacks.
+extension ServerMachine {
+  var missing: [NodeID] { awaited?.collector.missing(step) ?? [] }
+
+  func ask(_ peers: [NodeID]) -> [Action] {
+    peers.isEmpty ? [] : [.send(.request(wait.kind, step: step), to: peers)]
+  }
+
+  mutating func retry() -> [Action] {
+    wait.requestCount += 1
+    let again = Action.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
+    // Unless the step is late, the missing vectors may well be in flight.
+    guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }
+    if isHonestWorker(past: step) { wait.requestsWhileBehind += 1 }
+    // The requested momentums did not arrive. The models that other servers send for the next Gather round may replace them.
+    if let adopted = adoptGatherModel() { return adopted }
+    // Other servers' models may have arrived before this server counted as late.
+    let adopted = adopt(orFromRemainingServers: true)
+    guard adopted.isEmpty else { return adopted }
+    // The other servers may be ahead without showing it: those that answered are not asked again, and those that no longer keep their
+    // gather models do not reply.
+    return ask(missing) + requestHistory() + [again]
+  }
+
+  /// Whether an honest worker is past `step`: f_w + 1 workers are.
+  func isHonestWorker(past step: Int) -> Bool {
+    let ahead = workers.count { worker in
+      max(momentums.inbox.newestStep(from: worker) ?? -1, (pendingRequests[worker]?.step ?? 0) - 1) > step
+    }
+    return ahead > configuration.quorums.workers.byzantine
+  }
+
+  /// If an honest worker is past this step, its momentum was lost or overtaken, and is requested before the retry timer. If the worker no
+  /// longer keeps it, only other servers can help.
+  mutating func askIfBehind() -> [Action] {
+    guard !wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
+    wait.hasRequestedEarly = true
+    let isForgotten = isHonestWorker(past: step + configuration.timeouts.retainedSteps - 1)
+    return ask(missing) + (isForgotten ? requestHistory() : [])
+  }
+}
