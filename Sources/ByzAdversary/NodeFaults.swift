@@ -123,7 +123,7 @@ struct Scheduled: Fault {
     case .timer(.fault): return fault.intercept(event)
     case .gradient(let step, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
-    case .start, .received, .convicted, .reconnected, .stopped, .timer, .overheard:
+    case .start, .received, .convicted, .reconnected, .stopped, .ignoresWork, .timer, .overheard:
       return steps.contains(now) ? fault.intercept(event) : Interception(events: [event])
     }
   }

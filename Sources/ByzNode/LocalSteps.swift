@@ -22,13 +22,14 @@ struct LocalSteps: GradientSource {
     let rate = Float(training.localRate(at: step))
     let trained = 0..<parameters.count - statistics
     var (position, sum, statistic, loss, skippedExamples) = (parameters, nil as Vector?, nil as Vector?, 0.0, 0)
-    var validation: Evaluation?
+    var (validation, ignoresWork) = (nil as Evaluation?, false)
     for local in 0..<count {
       // Reduced work omits the first gradients of a step, because programs save their state with the last one.
       let sample = try source.gradient(
         at: position, step: (step + 1) * training.localSteps - count + local, draw: draw,
         flippingLabels: flippingLabels, work: work.map { Work(batch: $0.batch) })
       validation = validation ?? sample.validation
+      ignoresWork = ignoresWork || sample.ignoresWork
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)
@@ -50,7 +51,7 @@ struct LocalSteps: GradientSource {
     let mean = sum ?? parameters
     return GradientSample(
       gradient: statistics > 0 ? statistic.map(mean.joined) ?? mean : mean, loss: loss,
-      skippedExamples: skippedExamples, validation: validation
+      skippedExamples: skippedExamples, validation: validation, ignoresWork: ignoresWork
     )
   }
 }

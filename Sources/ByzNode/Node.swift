@@ -39,6 +39,7 @@ public final class Node {
   private var influence = InfluenceWatch()
   private var meter = ProcessorMeter()
   private var hasCompletedStep = false
+  private var logTrimmedAt = MonotonicTime.now
   private var gradients: WorkThread<any GradientSource>?
   private var evaluations: Evaluations?
   private let checkpoints: CheckpointWriter
@@ -139,6 +140,7 @@ public final class Node {
     if hasCompleted { awaitProgram() }
     while hasCompleted, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }
     let ending = ending ?? Ending(outcome: .failed, reason: "the node stopped without a reason")
+    directory.trimLog(of: id)
     if let conclusion = influence.conclusion { logger.notice("\(conclusion)") }
     logger.info("\(id) ended: \(ending.outcome.rawValue)\(ending.reason.map { ", \($0)" } ?? "")")
     return try record.finish(
@@ -186,6 +188,10 @@ extension Node {
     }
     for event in mailbox.takeAll() { try handle(event) }
     for timer in timers.takeDue() where ending == nil { try pass(.timer(timer)) }
+    if MonotonicTime.now.milliseconds - logTrimmedAt.milliseconds >= 100 {
+      directory.trimLog(of: id)
+      logTrimmedAt = .now
+    }
     guard ending == nil else { return }
     if let time = stall.duration(at: record.step, now: .now) { try logStall(of: time) }
     if let time = peers.silence(at: record.step, now: .now) {
@@ -272,7 +278,7 @@ extension Node {
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
       // A run that ends early skips to its last step.
-      logger.info("step \(min(step, record.step)): \(evaluation)")
+      if topology.training.keepsEvaluation(of: step) { logger.info("step \(min(step, record.step)): \(evaluation)") }
       evaluations?.startNext()
     case .validated(let step, let result):
       record.note(validation: result, step: step)
@@ -281,6 +287,12 @@ extension Node {
       hasLoopEnded = true
       logger.info("the program's training loop has ended")
       try pass(.stopped)
+    case .ignoresWork:
+      guard ending == nil else { return }
+      if let line = logThrottle.note("\(GradientSample.ignoredWorkText); this worker does the full work from now on") {
+        logger.warning("\(line)")
+      }
+      try pass(.ignoresWork)
     case .programEnded:
       isProgramRunning = false
     case .failed(let reason):
@@ -377,6 +389,7 @@ extension Node {
           at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
         if sample.skippedExamples > 0 { mailbox.post(.unusableExamples(sample.skippedExamples)) }
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
+        if sample.ignoresWork { mailbox.post(.ignoresWork) }
         if sample.isLast, draw == 0 { mailbox.post(.stopped) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss))
       } catch {

@@ -86,6 +86,8 @@ enum NodeEvent: Sendable {
   case unusableExamples(Int)
   /// The worker's own training loop has ended.
   case stopped
+  /// The worker's program has not reduced its work, as it was asked to.
+  case ignoresWork
   /// The worker's program has ended after the last step.
   case programEnded
   case evaluated(step: Int, Evaluation)

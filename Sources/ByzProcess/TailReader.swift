@@ -1,13 +1,14 @@
 import CProcess
 import Foundation
 
-/// Reads the lines that another process appends to a file.
+/// Reads the lines that another process appends to a file. Starts again when `trimFile` has changed the file.
 package struct TailReader: Sendable {
   private let path: String
   private let root: String?
   private let limit: Int
   private let last: Int
   private var offset = 0
+  private var head = Data()
   /// Why the file, or the rest of it, cannot be read; nil while it is missing.
   package private(set) var problem: UntrustedFile.Failure?
 
@@ -33,11 +34,14 @@ package struct TailReader: Sendable {
       problem = error.isMissing ? nil : error
       return
     }
+    let former = head
+    head = file.head
+    if file.size < offset || !head.starts(with: former) { offset = 0 }
     guard file.size > offset else { return }
     if offset == 0 { offset = max(0, file.size - last) }
     let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Self.pieceSize, alignment: 1)
     defer { buffer.deallocate() }
-    while case let room = min(buffer.count, limit - offset),
+    while case let room = min(buffer.count, limit - offset), room > 0,
       case let count = pread(file.descriptor, buffer.baseAddress, room, off_t(offset)), count > 0
     {
       var rest = UnsafeRawBufferPointer(rebasing: buffer[..<count])

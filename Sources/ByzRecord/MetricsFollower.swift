@@ -5,24 +5,28 @@ import Foundation
 /// Reads a node's `metrics.jsonl`, also while it is being written. Skips impossible times and steps, since the file may be untrusted.
 struct MetricsFollower: Sendable {
   private var lines: TailReader
+  private var recent: TailReader?
   /// The valid numbers of completed steps.
   let steps: ClosedRange<Int>
   private(set) var processes = ProcessHistory()
-  private(set) var step = 0
+  /// The node's last step according to each file.
+  private var (keptStep, recentStep) = (0, 0)
+  var step: Int { max(keptStep, recentStep) }
   var problem: UntrustedFile.Failure? { lines.problem }
 
   /// - Parameters:
   ///   - lines: the file's reader.
+  ///   - recent: the reader of the node's `recent.jsonl`, which has the last step of a long run.
   ///   - steps: the number of steps of the run.
-  init(_ lines: TailReader, steps: Int = .max) {
-    self.lines = lines
+  init(_ lines: TailReader, recent: TailReader? = nil, steps: Int = .max) {
+    (self.lines, self.recent) = (lines, recent)
     self.steps = 0...steps
   }
 
   /// Reads new complete lines.
   ///
   /// - Parameters:
-  ///   - isWanted: whether to parse the rest of a line about this step, since long runs have millions of lines. Lines about the last step are
+  ///   - isWanted: whether to parse the rest of a line about this step, since that is slow. Lines about the last step are
   ///     always parsed.
   ///   - note: gets the event of each parsed line, and its time in seconds since the run's start.
   mutating func update(
@@ -34,17 +38,26 @@ struct MetricsFollower: Sendable {
     lines.read { text in
       if let (step, topic) = MetricsLine.step(of: text) {
         guard steps ~= step else { return }
-        if topic == .step { self.step = step }
+        if topic == .step { keptStep = step }
         guard step == steps.upperBound || isWanted(step, topic) else { return }
       }
       guard let line = MetricsLine(Data(text)), NodeSummary.isTime(line.seconds) else { return }
       if case .resumed(let step) = line.event {
         guard steps ~= step else { return }
-        self.step = step
+        keptStep = step
       }
       processes.note(line.event)
       note(line.event, processes.time(of: line))
     }
     self.lines = lines
+    var recent = recent
+    recent?.read { text in
+      if let (step, topic) = MetricsLine.step(of: text) {
+        if topic == .step, steps ~= step { recentStep = step }
+      } else if case .resumed(let step)? = MetricsLine(Data(text))?.event, steps ~= step {
+        recentStep = step
+      }
+    }
+    self.recent = recent
   }
 }

@@ -1,14 +1,12 @@
 import ByzProtocol
 import Foundation
 
-/// A parser for the frequent lines about completed steps, a hundred times as fast as `JSONDecoder`.
+/// A parser for the frequent lines, a hundred times as fast as `JSONDecoder`.
 extension MetricsLine {
   /// Parses a line exactly as nodes write it; nil for other lines, which may still be valid.
   init?(quickly text: UnsafeRawBufferPointer) {
     var reader = Reader(rest: text[...])
-    guard reader.skip(#"{"seconds":"#), let seconds = reader.number(),
-      reader.skip(#","step":"#), let step = reader.number().flatMap({ Int(exactly: $0) }),
-      let event = reader.skip(#","loss":"#) ? reader.estimated(step) : reader.updated(step),
+    guard reader.skip(#"{"seconds":"#), let seconds = reader.number(), let event = reader.event(),
       reader.skip("}"), reader.isAtEnd
     else { return nil }
     self.init(seconds: seconds, event: event)
@@ -18,6 +16,34 @@ extension MetricsLine {
     var rest: UnsafeRawBufferPointer.SubSequence
 
     var isAtEnd: Bool { rest.allSatisfy { $0 == UInt8(ascii: "\n") } }
+
+    mutating func event() -> Event? {
+      if skip(#","omitted":"#) { return omitted() }
+      if skip(#","sent":{"#) { return sent() }
+      guard skip(#","step":"#), let step = integer() else { return nil }
+      return skip(#","loss":"#) ? estimated(step) : updated(step)
+    }
+
+    mutating func omitted() -> Event? {
+      guard let step = integer(), skip(#","steps":"#), let steps = integer(),
+        skip(#","arrived":["#), let arrived = list({ $0.integer() }),
+        let used = skip(#","used":["#) ? list({ $0.integer() }) : []
+      else { return nil }
+      let tally = Tally(steps: steps, arrived: arrived, used: used)
+      guard skip(#","best_accuracy":"#) else { return .omitted(step: step, tally, bestAccuracy: nil) }
+      return number().map { .omitted(step: step, tally, bestAccuracy: $0) }
+    }
+
+    mutating func sent() -> Event? {
+      var kinds: [String: NodeSummary.Sent] = [:]
+      while !skip("}") {
+        guard kinds.isEmpty || skip(","), let kind = word(), skip(#":{"messages":"#), let messages = integer(),
+          skip(#","bytes":"#), let bytes = integer(), skip("}")
+        else { return nil }
+        kinds[kind] = NodeSummary.Sent(messages: messages, bytes: bytes)
+      }
+      return .sent(kinds)
+    }
 
     mutating func updated(_ step: Int) -> Event? {
       guard skip(#","workers":["#), let workers = list({ $0.node() }),
@@ -30,9 +56,10 @@ extension MetricsLine {
 
     mutating func estimated(_ step: Int) -> Event? {
       guard let loss = number(), skip(#","servers":["#), let servers = list({ $0.node() }),
+        let source = skip(#","source":"#) ? word().flatMap(ModelSource.init(rawValue:)) : .median,
         let distances = numbers(after: #","distances":["#)
       else { return nil }
-      return .estimated(step: step, loss: loss, servers: servers, source: .median, distances: distances)
+      return .estimated(step: step, loss: loss, servers: servers, source: source, distances: distances)
     }
 
     private mutating func numbers(after key: StaticString) -> [Double]? { skip(key) ? list { $0.number() } : [] }
@@ -55,14 +82,25 @@ extension MetricsLine {
       return Double(String(decoding: text, as: UTF8.self)).flatMap { $0.isFinite ? $0 : nil }
     }
 
+    mutating func integer() -> Int? {
+      let digits = rest.prefix { 48...57 ~= $0 }
+      guard 1...18 ~= digits.count, digits.count == 1 || digits.first != 48 else { return nil }
+      rest.removeFirst(digits.count)
+      return digits.reduce(0) { 10 * $0 + Int($1 - 48) }
+    }
+
+    /// A string of letters.
+    mutating func word() -> String? {
+      guard skip("\"") else { return nil }
+      let letters = rest.prefix { 97...122 ~= $0 | 32 }
+      rest.removeFirst(letters.count)
+      return skip("\"") ? String(decoding: letters, as: UTF8.self) : nil
+    }
+
     mutating func node() -> NodeID? {
       let isWorker = skip(#""worker-"#)
-      guard isWorker || skip(#""server-"#) else { return nil }
-      let digits = rest.prefix { 48...57 ~= $0 }
-      guard 1...6 ~= digits.count, digits.count == 1 || digits.first != 48 else { return nil }
-      let index = digits.reduce(0) { 10 * $0 + Int($1 - 48) }
-      rest.removeFirst(digits.count)
-      return skip("\"") ? NodeID(isWorker ? .worker : .server, index) : nil
+      guard isWorker || skip(#""server-"#), let index = integer(), index < 1_000_000, skip("\"") else { return nil }
+      return NodeID(isWorker ? .worker : .server, index)
     }
 
     mutating func list<Item>(_ item: (inout Reader) -> Item?) -> [Item]? {

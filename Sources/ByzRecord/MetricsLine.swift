@@ -44,6 +44,8 @@ public struct MetricsLine: Equatable, Sendable {
     case evaluated(step: Int, accuracy: Double?, loss: Double?, metrics: [String: Double] = [:])
     /// Messages that the process has sent, by kind. Written in steps with an evaluation.
     case sent([String: NodeSummary.Sent])
+    /// The counts of the steps up to `step` that have no line, since the last such event. The process's highest accuracy follows if it has risen.
+    case omitted(step: Int, Tally, bestAccuracy: Double?)
   }
 }
 
@@ -129,6 +131,13 @@ extension MetricsLine {
       if !finite.isEmpty, let object = try? JSONEncoder().encode(finite) {
         add("metrics", String(decoding: object, as: UTF8.self))
       }
+    case .omitted(let step, let tally, let bestAccuracy):
+      add("omitted", step.description)
+      add("steps", tally.steps.description)
+      for (key, counts) in [("arrived", tally.arrived), ("used", tally.used)] where !counts.isEmpty {
+        add(key, "[\(counts.map(\.description).joined(separator: ","))]")
+      }
+      if let bestAccuracy { add("best_accuracy", bestAccuracy) }
     case .sent(let kinds):
       let objects = kinds.sorted { $0.key < $1.key }.map {
         "\(JSONValue.text($0.key)):{\"messages\":\($0.value.messages),\"bytes\":\($0.value.bytes)}"
@@ -170,7 +179,9 @@ extension MetricsLine.Event {
 
 extension MetricsLine {
   private struct Fields: Decodable {
-    let seconds, started, continued, loss, value, bound, accuracy, work: Double?
+    let seconds, started, continued, loss, value, bound, accuracy, work, bestAccuracy: Double?
+    let omitted, steps: Int?
+    let arrived, used: [Int]?
     let step, resumed, ended, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
     let workers, selected, adopted, servers: [String]?
     let source, server, reason: String?
@@ -184,16 +195,16 @@ extension MetricsLine {
 
   /// What a line reports about a step.
   package enum Topic {
-    case step, counted, evaluated, rejected, forged, nonFinite
+    case step, omitted, counted, evaluated, rejected, forged, nonFinite
   }
 
   /// The text after the time in a line on each topic.
   private static let topics: [(topic: Topic, key: StaticString)] = [
     (.step, #","step":"#), (.counted, #","counted":"#), (.evaluated, #","evaluated":"#), (.rejected, #","rejected":"#),
-    (.forged, #","forged":"#), (.nonFinite, #","nonfinite":"#),
+    (.forged, #","forged":"#), (.nonFinite, #","nonfinite":"#), (.omitted, #","omitted":"#),
   ]
 
-  /// The step and the topic of a line; nil if it has none. Parses nothing else, since long runs have millions of lines.
+  /// The step and the topic of a line; nil if it has none. Parses nothing else, which would be slow.
   package static func step(of line: UnsafeRawBufferPointer) -> (step: Int, topic: Topic)? {
     // A line begins with the time.
     guard let start = line.baseAddress, let comma = memchr(start, Int32(UInt8(ascii: ",")), line.count) else {
@@ -259,6 +270,10 @@ extension MetricsLine {
     if let step = fields.counted, let momentums = fields.momentums {
       let counts = momentums.compactMap { name, counts in NodeID(name).map { ($0, counts) } }
       return .counted(step: step, Dictionary(counts) { first, _ in first })
+    }
+    if let step = fields.omitted, let steps = fields.steps {
+      let tally = Tally(steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [])
+      return .omitted(step: step, tally, bestAccuracy: fields.bestAccuracy)
     }
     if let sent = fields.sent { return .sent(sent) }
     if fields.ready == true { return .ready }

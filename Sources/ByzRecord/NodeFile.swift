@@ -7,6 +7,8 @@ package struct NodeFile: Sendable {
   package let name: String
   /// Whether lines are only appended. Other files are replaced as a whole.
   package private(set) var grows = false
+  /// Whether the node removes the oldest lines of the growing file when it exceeds `trimmedSize`.
+  package private(set) var isTrimmed = false
   package private(set) var most = 1
   /// Whether the file never leaves the node's host.
   package private(set) var isPrivate = false
@@ -15,17 +17,20 @@ package struct NodeFile: Sendable {
   /// The largest size in a run of `topology`, in bytes.
   package func limit(in topology: Topology) -> Int { mostBytes(topology) }
 
-  /// Lines of `MetricsLine`. A step's lines name up to all nodes.
+  /// In bytes. The limits of trimmed files are higher, since nodes check their sizes only now and then.
+  package static let trimmedSize = 8 << 20
+
+  /// The lines of `MetricsLine` that `Thinning` keeps. A step's lines name up to all nodes.
   package static let metrics = NodeFile(name: "metrics.jsonl", grows: true) { topology in
-    topology.training.steps * (4096 + 256 * topology.quorums.nodeIDs.count) + 1 << 20
+    Thinning.count(upTo: topology.training.steps) * (4096 + 256 * topology.quorums.nodeIDs.count) + 1 << 20
   }
-  /// The node's log. A server adds a line with each evaluation.
-  package static let log = NodeFile(name: "log.txt", grows: true) { topology in
-    topology.training.steps / topology.training.evaluateEvery * 4096 + 64 << 20
-  }
+  /// All lines of the last steps, once `metrics` omits some.
+  package static let recent = NodeFile(name: "recent.jsonl", grows: true, isTrimmed: true) { _ in 2 * trimmedSize }
+  /// The node's log, with the output of the user's program.
+  package static let log = NodeFile(name: "log.txt", grows: true, isTrimmed: true) { _ in 8 * trimmedSize }
   /// A worker's measurements on its own data, as lines of `MetricsLine`. They are in no other file, so that a site can withhold them.
   package static let validation = NodeFile(name: "validation.jsonl", grows: true) { topology in
-    topology.training.steps / topology.training.evaluateEvery * 8192 + 1 << 20
+    Thinning.count(upTo: topology.training.steps / topology.training.evaluateEvery) * 8192 + 1 << 20
   }
   /// The node's state at a step, with a server's model.
   package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", most: Checkpoint.maxCount) { topology in
@@ -41,7 +46,9 @@ package struct NodeFile: Sendable {
   package static let lock = NodeFile(name: "lock") { _ in 0 }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
-  package static let all = [metrics, log, validation, checkpoint, programState, evidence, summary, lock, ending]
+  package static let all = [
+    metrics, recent, log, validation, checkpoint, programState, evidence, summary, lock, ending,
+  ]
 }
 
 extension NodeFile {

@@ -10,8 +10,10 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  private let metrics: MetricsLog
+  private let metrics: NodeMetrics
   private var validations: MetricsLog?
+  /// The last validation, if it has no line yet.
+  private var omittedValidation: MetricsLine.Event?
   private let clock: NodeClock
   private let logger: Logger?
   /// The summary without the values that are computed at the end.
@@ -46,13 +48,12 @@ package final class NodeRecord {
     milestones = ResourceUsage.milestones(of: topology.training.steps)[...]
     let startedAt = clock.time()
     try directory.makeFolder(of: id)
-    metrics = try MetricsLog(
-      path: directory.metrics(of: id), isContinued: isContinued, clock: clock, logger: logger,
-      sparing: 2 * NodeFile.checkpoint.limit(in: topology))
+    metrics = try NodeMetrics(
+      of: id, in: topology, directory: directory, isContinued: isContinued, clock: clock, logger: logger)
     let isPulling = id.role == .worker && topology.training.mode.isSynchronous
     known = NodeSummary(
       id: "\(id)", fault: topology.faults[id]?.description, outcome: .interrupted, step: 0,
-      restarts: metrics.formerStarts, startedAt: startedAt,
+      restarts: metrics.permanent.formerStarts, startedAt: startedAt,
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
       rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
@@ -80,6 +81,7 @@ package final class NodeRecord {
     _ report: Report, processor: (() -> ProcessorTime)? = nil, traffic: () -> TrafficCounters? = { nil }
   ) {
     let isLast = if case .updated(topology.training.steps, _, _, _, _) = report { true } else { false }
+    let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
     let report = topology.canEndEarly ? renumbered(report) : report
     switch report {
     case .updated(let step, _, let contributors, let selected, _):
@@ -120,13 +122,13 @@ package final class NodeRecord {
     if known.firstStepAt == nil {
       (known.firstStep, known.firstStepAt) = (step, now)
       // The resource usage of earlier processes is unknown here.
-      if metrics.formerStarts > 0 { milestones = milestones.drop { $0 < step } }
+      if metrics.permanent.formerStarts > 0 { milestones = milestones.drop { $0 < step } }
     }
     known.lastStepAt = now
     if let processor { measure(processor, isLast: isLast) }
-    write(report)
+    write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
-      metrics.write(.sent(traffic.sent))
+      metrics.write(.sent(traffic.sent), isKept: topology.training.keepsEvaluation(of: step))
     }
   }
 
@@ -148,20 +150,8 @@ package final class NodeRecord {
     }
   }
 
-  /// Writes a line about a step: from step 2^16 on only every second step, from 2^17 on every fourth, and so on, since a day's lines would fill
-  /// gigabytes. For lines with distances of models, gathers are counted instead.
-  private func write(_ report: Report) {
-    func isKept(_ count: Int) -> Bool { count % (1 << max(0, Int.bitWidth - count.leadingZeroBitCount - 16)) == 0 }
-    switch report {
-    case .estimated(let model, _, _, _, let distances)
-    where !distances.isEmpty && isKept(model / topology.training.gatherEvery):
-      break
-    case .updated, .estimated, .rejected, .forged:
-      let isNeeded = step == topology.training.steps || topology.training.evaluates(after: step)
-      guard isNeeded || isKept(step) else { return }
-    case .adopted, .resumed, .skipped, .nonFinite, .counted, .adapted: break
-    }
-    metrics.write(MetricsLine.Event(report, seed: topology.seed))
+  private func write(_ report: Report, isKept: Bool? = nil) {
+    metrics.write(MetricsLine.Event(report, seed: topology.seed), isKept: isKept)
   }
 
   /// Whether `what` was not counted yet at `step` or later. If so, it counts now.
@@ -177,19 +167,32 @@ package final class NodeRecord {
   }
 
   package func note(_ result: Evaluation, step: Int) {
+    let isKept = topology.training.keepsEvaluation(of: step)
     let step = topology.canEndEarly ? min(step, known.step) : step
     known.take(result, step: step)
-    metrics.write(.evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics))
+    metrics.write(
+      .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics), isKept: isKept)
   }
 
   /// Records how good the model of `step` is on a worker's own data.
   package func note(validation result: Evaluation, step: Int) {
     let step = topology.canEndEarly ? min(step, known.step) : step
+    omittedValidation = .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)
+    if topology.training.keepsEvaluation(of: step) { writeValidation() }
+  }
+
+  private func writeValidation() {
+    guard let event = omittedValidation else { return }
+    omittedValidation = nil
     do {
-      validations = try validations ?? MetricsLog(path: directory.validation(of: id), clock: clock, logger: logger)
-      validations?.write(.evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics))
+      validations =
+        try validations
+        ?? MetricsLog(
+          path: directory.validation(of: id), clock: clock, logger: logger,
+          bound: .limit(NodeFile.validation.limit(in: topology)))
+      validations?.write(event)
     } catch {
-      logger?.warning("\(error); the validation of step \(step) is not recorded")
+      logger?.warning("\(error); a validation is not recorded")
     }
   }
 
@@ -204,6 +207,8 @@ package final class NodeRecord {
     _ outcome: Outcome, reason: String?, traffic: TrafficCounters, checkpoints: [Checkpoint] = []
   ) throws -> NodeSummary {
     try keep(checkpoints, hasCompleted: outcome == .completed, traffic: traffic)
+    writeValidation()
+    metrics.writeOmitted()
     // If the run is resumed, the counts of this process are read from here.
     metrics.write(.sent(traffic.sent))
     let summary = summary(outcome, reason: reason, traffic)
@@ -238,7 +243,7 @@ package final class NodeRecord {
       if id.role == .server { summary.selected = shares(selections) }
     }
     (summary.sent, summary.dropped) = (traffic.sent, traffic.dropped)
-    if metrics.missingLines > 0 { summary.missingLines = metrics.missingLines }
+    if metrics.permanent.missingLines > 0 { summary.missingLines = metrics.permanent.missingLines }
     return summary
   }
 

@@ -105,7 +105,7 @@ public struct NodeSummary: Codable, Sendable {
   public var sent: [String: Sent]
   /// Numbers of dropped messages, by peer and reason.
   public var dropped: [String: [String: Int]]
-  /// The number of lines missing in `metrics.jsonl` because the disk was full; nil for none.
+  /// The number of lines missing in `metrics.jsonl` because the disk or the file was full; nil for none.
   public var missingLines: Int?
   /// At the first step, halfway, and at the last step; empty in a simulated run.
   public var usage: [ResourceUsage]

@@ -22,6 +22,7 @@ public struct RunDirectory: Sendable {
   public func folder(of node: NodeID) -> String { "\(path)/nodes/\(node)" }
   public func summary(of node: NodeID) -> String { path(of: .summary, node) }
   public func metrics(of node: NodeID) -> String { path(of: .metrics, node) }
+  package func recent(of node: NodeID) -> String { path(of: .recent, node) }
   public func log(of node: NodeID) -> String { path(of: .log, node) }
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func ending(of node: NodeID) -> String { path(of: .ending, node) }
@@ -159,7 +160,9 @@ extension RunDirectory {
 
   func metricsFollower(of node: NodeID, in topology: Topology) -> MetricsFollower {
     let lines = TailReader(path: metrics(of: node), beneath: root, atMost: NodeFile.metrics.limit(in: topology))
-    return MetricsFollower(lines, steps: topology.training.steps)
+    let recent = TailReader(
+      path: recent(of: node), beneath: root, atMost: NodeFile.recent.limit(in: topology), last: 1 << 18)
+    return MetricsFollower(lines, recent: recent, steps: topology.training.steps)
   }
 
   /// Whether the last process of `node` has completed a step, according to the end of its metrics.
@@ -176,6 +179,14 @@ extension RunDirectory {
       }
     }
     return hasCompleted
+  }
+
+  /// Removes the oldest lines of the log of `node` if it is too large.
+  package func trimLog(of node: NodeID) {
+    trimFile(
+      at: log(of: node), above: NodeFile.trimmedSize,
+      firstLine: "\(Date().formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))) notice "
+        + "older lines were removed: this file keeps at most \(NodeFile.trimmedSize >> 20) MiB")
   }
 
   package func lastLines(ofLogOf node: NodeID) -> String {

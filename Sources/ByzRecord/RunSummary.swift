@@ -252,12 +252,12 @@ struct SummaryBuilder {
         continue
       }
       summary.sent = known.processes.totalSent(withLast: summary.sent)
-      let accuracies = known.evaluations.values.values.map(\.accuracy) + [summary.bestAccuracy]
+      let accuracies = known.evaluations.values.values.map(\.accuracy) + [summary.bestAccuracy, known.bestAccuracy]
       summary.bestAccuracy = accuracies.compactMap(\.self).max()
-      // The node's own count is exact. It covers the whole run if its last process made the first step.
-      if summary.firstStep != 1, let arrived = known.arrived {
-        summary.arrived = Dictionary(
-          uniqueKeysWithValues: zip(topology.quorums.serverIDs.map(\.description), arrived))
+      // The node's own count covers the whole run if its last process made the first step.
+      if node.role == .worker, summary.firstStep != 1, case let shares = history.modelShares(of: node), !shares.isEmpty
+      {
+        summary.arrived = shares
       }
       found[node] = summary
     }

@@ -18,11 +18,6 @@ public struct Validation: Codable, Sendable {
 }
 
 extension RunDirectory {
-  /// Renames the measurements of `worker`, so that they are not taken for those of the site that runs it from now on.
-  package func archiveValidation(of worker: NodeID) {
-    rename(validation(of: worker), "\(folder(of: worker))/validation-until-\(Self.timestamp()).jsonl")
-  }
-
   /// The last measurement of `worker`; nil if it has shared none. Skips impossible numbers, since the file may be untrusted.
   func lastValidation(of worker: NodeID, in topology: Topology) -> Validation? {
     var last: Validation?

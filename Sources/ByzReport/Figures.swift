@@ -67,9 +67,13 @@ struct Figures {
     let isWide = lines.ys.allSatisfy { $0 > 0 } && (lines.ys.max() ?? 0) > 1000 * (lines.ys.min() ?? 0)
     let scale = isWide ? Axis.Scale.logarithmic(hasZero: false) : .linear
     let whose = isOne ? "A line for each honest server" : "The median of each run's honest servers"
+    let end = lines.xs.max() ?? 0
+    let marks = isOne && !byTime ? runs[0].memberRecords.map { Double($0.step) }.filter { $0 <= end } : []
     return figure(
-      id, title, "\(whose), \(what)." + (lasts.isEmpty ? "" : " Last: \(lasts.joined(separator: ", "))."), lines,
-      x: byTime ? "\(second)s" : "step", y: Axis("", scale, for: lines.ys, within: bounds))
+      id, title,
+      "\(whose), \(what)." + (lasts.isEmpty ? "" : " Last: \(lasts.joined(separator: ", ")).")
+        + (marks.isEmpty ? "" : " Strokes mark changes of the members."), lines,
+      x: byTime ? "\(second)s" : "step", y: Axis("", scale, for: lines.ys, within: bounds), marks: marks)
   }
 
   /// Omits values far outside the range of most servers, since false values must not flatten the other lines.
@@ -141,13 +145,16 @@ struct Figures {
     guard let first = runs.first, !lines.isEmpty else { return nil }
     let equal = Double(lines.ys.count { $0 == 0 }) / Double(lines.ys.count)
     let gather = first.topology.training.gatherEvery
+    let sampled = runs.flatMap(\.honestServers).map(\.history.steps.stride).max() ?? 1
+    // Sampled steps may all follow a gather.
+    let steps = sampled > 1 ? "the steps shown, which are multiples of \(sampled)" : "the steps"
     // More marks would look like a line.
     let areFew = isOne && first.step / gather <= 100
     let marks = areFew ? stride(from: gather, through: first.step, by: gather).map(Double.init) : []
     return figure(
       "spread", "Spread of the honest servers' models",
       "Largest distance between two honest servers' models, divided by their norm; estimated from random projections. "
-        + "After \(percent(equal)) of the steps, the models were equal."
+        + "After \(percent(equal)) of \(steps), the models were equal."
         + (marks.isEmpty ? "" : " Strokes mark gathers."),
       lines, y: Axis("", .logarithmic(hasZero: equal > 0), for: lines.ys), marks: marks)
   }

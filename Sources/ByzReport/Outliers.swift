@@ -18,9 +18,11 @@ struct Outliers {
       share?.arrived == 0 && !findings.contains { $0.worker == worker }
     }.map { "\($0.0)" }
     servers = run.topology.quorums.serverIDs.map { server in
+      let joinedAt = run.nodes[server]?.joinedAt ?? 0
       let distances = run.honestWorkers.compactMap { worker in
+        let own = worker.history.distances.values.filter { $0.key >= joinedAt }
         // Untrusted numbers may be infinite or NaN.
-        median(of: worker.history.distances.values.values.map { Double($0[server.index]) }.filter(\.isFinite))
+        return median(of: own.values.map { Double($0[server.index]) }.filter(\.isFinite))
       }
       return ("\(server)", median(of: distances))
     }

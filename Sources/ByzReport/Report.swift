@@ -79,6 +79,10 @@ public struct Report {
       if !convictions.isEmpty {
         parts.append(Part(id: "convicted", content: "<h2>Nodes that equivocated</h2>\(convictions)"))
       }
+      let changes = runs[0].memberRecords.map { record -> Markup in
+        "<p>After step \(record.step): \(record.changes.joined(separator: "; ")).</p>"
+      }
+      if !changes.isEmpty { parts.append(Part(id: "members", content: "<h2>Changes of the members</h2>\(changes)")) }
       let sentences = Outliers(runs[0]).sentences.map { sentence -> Markup in "<p>\(sentence)</p>" }
       if !sentences.isEmpty { parts.append(Part(id: "outliers", content: "<h2>Nodes that stand out</h2>\(sentences)")) }
     }

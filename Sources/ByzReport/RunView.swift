@@ -75,7 +75,7 @@ enum RunView {
     }
     let states = quorums.workerIDs.compactMap { state($0)?.count }
     let room = max(1, width - 22 - (width > 50 ? (states.max() ?? -1) + 1 : 0))
-    let distance = run.honestServers.map(\.history.steps.stride).max() ?? 1
+    let distance = run.honestServers.map(\.history.tallies.stride).max() ?? 1
     let last = run.step / distance * distance
     let parts = max(1, min(room, last / distance))
     let recent = run.momentumShares(

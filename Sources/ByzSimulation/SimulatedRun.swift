@@ -32,6 +32,8 @@ public final class SimulatedRun {
   private var lastEvaluated: [String?: (parameters: Vector, result: Evaluation)] = [:]
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
+  /// The workers whose programs have not reduced their work.
+  private var ignoringWork: Set<NodeID> = []
   private let interruption = Interruption()
   private var sources: [(node: NodeID, source: any GradientSource)] = []
 
@@ -71,6 +73,10 @@ public final class SimulatedRun {
         sources.append((node, source))
         return ObservedSource(source: source) { step, sample in
           if sample.skippedExamples > 0 { self.records[node]?.unusableExamples = sample.skippedExamples }
+          if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
+            self.display.show(
+              "warning: \(node): \(GradientSample.ignoredWorkText); the simulation treats it as reduced")
+          }
           if let result = sample.validation { self.records[node]?.note(validation: result, step: step) }
         }
       })

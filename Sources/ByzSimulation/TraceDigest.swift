@@ -78,7 +78,7 @@ extension TraceDigest {
       add(6)
       add(peer)
     // The trace event `convicted` covers this.
-    case .event(.convicted): break
+    case .event(.convicted), .event(.ignoresWork): break
     case .event(.overheard(let message, let sender)): add(12, message, sender)
     case .sent(let message, let receivers):
       for receiver in receivers { add(7, message, receiver) }

@@ -32,6 +32,7 @@ extension TraceEvent.What: CustomStringConvertible {
     case .reported(.updated(let step, let parameters, let contributors, let selected, _)):
       "reaches step \(step) with \(contributors.text), selected \(selected.text): \(parameters)"
     case .reported(.resumed(let step, let parameters)): "resumes from step \(step): \(parameters)"
+    case .event(.ignoresWork): "cannot reduce its work"
     case .event(.stopped): "has ended its training loop"
     case .reported(.skipped(let step, let parameters, let former)):
       "skips from step \(former) to the last, \(step): \(parameters)"

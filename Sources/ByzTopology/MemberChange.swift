@@ -34,28 +34,34 @@ package struct MemberChange {
   /// Why the new servers may be unable to get the model; nil if they can.
   package var problem: String? {
     let (servers, needed) = (next.quorums.servers, next.quorums.fewestRemainingServers)
-    let remaining = servers.count - (joining + moving).count { $0.role == .server }
+    let remaining = servers.count - Set(newcomers + moving).count { $0.role == .server }
     if remaining >= min(needed, servers.count) { return nil }
     return
-      "with servers.byzantine: \(servers.byzantine), at least 3 f_ps + 1 = \(needed) servers must keep their id and host, "
+      "with servers.byzantine: \(servers.byzantine), at least 3 f_ps + 1 = \(needed) servers must keep their id, host and site, "
       + "so that new ones can get the model, and only \(remaining) do"
   }
 
-  /// What changes, and the guarantees after that.
-  package var text: String {
+  /// What changes, for example `joining: worker-7`.
+  package var changes: [String] {
     let lists = [
       ("joining", joining), ("leaving", leaving), ("on another host", moving), ("with another key", rekeyed),
       ("of another site", transferred),
     ]
-    let changes = lists.filter { !$1.isEmpty }.map { "  \($0): \($1.map(\.description).joined(separator: ", "))" }
+    let nodes = lists.filter { !$1.isEmpty }.map { "\($0): \($1.map(\.description).joined(separator: ", "))" }
     let groups = [("servers", \Quorums.servers), ("workers", \Quorums.workers)].compactMap { name, path -> String? in
       let (old, new) = (former.quorums[keyPath: path], next.quorums[keyPath: path])
-      return old == new ? nil : "  \(name): from \(old.text) to \(new.text)"
+      return old == new ? nil : "\(name): from \(old.text) to \(new.text)"
     }
+    return nodes + groups
+  }
+
+  /// What changes, and the guarantees after that.
+  package var text: String {
     let chosen = next.chosenQuorums.map {
       "  warning: quorum.\($0.role.rawValue)s is set to \($0.quorum); without that field it would be \($0.default)"
     }
-    return (["the members change:"] + changes + groups + chosen + ["", TopologyReport(next, file: "").promises, ""])
+    return
+      (["the members change:"] + changes.map { "  \($0)" } + chosen + ["", TopologyReport(next, file: "").promises, ""])
       .joined(separator: "\n")
   }
 }

@@ -156,8 +156,14 @@ public struct TopologyReport {
   /// For each site, whether the run tolerates it as Byzantine, and continues without it; nil unless there are several.
   private var sites: String? {
     let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
-    let nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedSite }
-    guard nodes[nil] == nil, nodes.count > 1 else { return nil }
+    var nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedSite }
+    let unknown = nodes.removeValue(forKey: nil) ?? []
+    guard nodes.count > 1 || !unknown.isEmpty && topology.nodes.values.contains(where: { $0.site != nil }) else {
+      return nil
+    }
+    let names = unknown.prefix(5).map(\.description).joined(separator: ", ")
+    let more = unknown.count > 5 ? " and \(unknown.count - 5) more" : ""
+    let rest = unknown.isEmpty ? [] : ["  not counted, since they have no site or host: \(names)\(more)"]
     let lines = nodes.map { site, nodes in
       let (ownServers, ownWorkers) = (nodes.count { $0.role == .server }, nodes.count { $0.role == .worker })
       let isTolerated =
@@ -167,7 +173,7 @@ public struct TopologyReport {
         "  \((site ?? "").shown()): \(ownServers) server\(ownServers == 1 ? "" : "s") and \(ownWorkers) worker\(ownWorkers == 1 ? "" : "s"); "
         + "\(isTolerated ? "tolerated" : "NOT tolerated") if Byzantine; the run \(isNeeded ? "STALLS" : "continues") without it"
     }
-    return (["sites, each if all others are honest and running:"] + lines.sorted()).joined(separator: "\n")
+    return (["sites, each if all others are honest and running:"] + lines.sorted() + rest).joined(separator: "\n")
   }
 
   /// The workers' shares of the examples; nil if they are equal, or unknown, as on a host without the data. May start the user's program.

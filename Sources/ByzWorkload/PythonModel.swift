@@ -269,9 +269,11 @@ private final class PythonGradientSource: GradientSource {
     /// Whether the program's own loop has ended.
     let hasEnded: Bool?
     let validation: PythonEvaluator.Answer?
+    /// Those of `batch` and `local_steps` that were reduced, and that the program has not read.
+    let unread: [String]?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, skippedExamples = "left_out", hasEnded = "ended"
+      case loss, examples, validation, unread, skippedExamples = "left_out", hasEnded = "ended"
     }
   }
 
@@ -279,7 +281,7 @@ private final class PythonGradientSource: GradientSource {
   {
     var (answer, gradient) = try compute(
       at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
-    if let work, work.localSteps < run.localSteps {
+    if let work, work.localSteps < run.localSteps, answer.unread?.contains("local_steps") != true {
       // Extrapolates the optimiser's steps, so that the vector is as long as other workers'.
       let trained = 0..<gradient.count - model.statistics
       gradient = gradient.part(trained).scaled(by: Float(run.localSteps) / Float(work.localSteps))
@@ -288,7 +290,8 @@ private final class PythonGradientSource: GradientSource {
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
     return GradientSample(
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
-      isLast: answer.hasEnded ?? false, validation: try answer.validation?.evaluation(by: model.program.path))
+      isLast: answer.hasEnded ?? false, validation: try answer.validation?.evaluation(by: model.program.path),
+      ignoresWork: answer.unread?.isEmpty == false)
   }
 
   func compute(

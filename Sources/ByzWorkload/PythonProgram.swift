@@ -68,7 +68,10 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   /// Runs `body`. Repeats it in a new process if the program was killed, or died at a task that succeeded before.
   private func retrying<Result>(hasSucceeded: Bool, _ body: () throws -> Result) throws -> Result {
     for _ in 1..<Self.maxAttempts {
-      do { return try body() } catch let error as PythonError where hasSucceeded && error.hasDied || error.wasKilled {
+      do { return try body() } catch let error as PythonError where error.hasLostSharedProcess {
+        // The node that had started that process has ended, or logs the reason.
+        running = nil
+      } catch let error as PythonError where hasSucceeded && error.hasDied || error.wasKilled {
         running = nil
         let notice = "\(error); restarting it"
         PythonModel.restartListener.withLock { listener in
@@ -213,6 +216,8 @@ struct PythonError: Error, CustomStringConvertible {
   var hasDied = false
   /// Whether the process got SIGKILL, which comes from a user or from a system without free memory.
   var wasKilled = false
+  /// Whether the process has ended because of another worker of the host, with which it was shared.
+  var hasLostSharedProcess = false
 
   var description: String { "\(program): \(problem)" }
 }

@@ -221,12 +221,18 @@ public struct GradientSample: Sendable {
   public let isLast: Bool
   /// The quality of the common model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?
+  /// Whether the user's program was asked for reduced work, and has not read how much.
+  public var ignoresWork = false
+
+  package static let ignoredWorkText =
+    "the program does not read task.batch and task.local_steps in each task, so its work cannot be reduced"
 
   /// A gradient with its loss.
   public init(
-    gradient: Vector, loss: Double, skippedExamples: Int = 0, isLast: Bool = false, validation: Evaluation? = nil
+    gradient: Vector, loss: Double, skippedExamples: Int = 0, isLast: Bool = false, validation: Evaluation? = nil,
+    ignoresWork: Bool = false
   ) {
-    self.validation = validation
+    (self.validation, self.ignoresWork) = (validation, ignoresWork)
     (self.gradient, self.loss, self.skippedExamples, self.isLast) = (gradient, loss, skippedExamples, isLast)
   }
 }

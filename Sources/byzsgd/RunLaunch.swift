@@ -89,8 +89,10 @@ struct RunLaunch {
     case .new(let option): directory = try option.directory(for: topology)
     case .stopped(let stopped, _):
       try stopped.reopen()
-      let change = MemberChange(from: try stopped.readTopology(), to: topology, usesHosts: shell == .ssh)
-      for node in change?.newcomers ?? [] { stopped.archiveValidation(of: node) }
+      let former = try stopped.readTopology()
+      if let change = MemberChange(from: former, to: topology, usesHosts: shell == .ssh) {
+        try stopped.apply(change, to: former)
+      }
       directory = stopped
     }
     return (directory, options.terminal.display(for: topology))

@@ -21,36 +21,6 @@ import Testing
     #expect(log.missingLines == 3)
   }
 
-  /// A day's lines would fill gigabytes.
-  @Test func veryLongRunsHaveLinesOfSomeSteps() throws {
-    let topology = try Topology(
-      yaml: """
-        model: {analytic: quadratic, dimension: 1}
-        training: {steps: 200001, evaluate_every: 100000}
-        servers: {count: 5, byzantine: 1}
-        workers: {count: 4, byzantine: 1}
-        """, file: "test.yaml")
-    let directory = RunDirectory(path: folder)
-    let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
-    for step in [1, 65_535, 65_536, 65_537, 65_538, 100_000, 131_074, 131_076, 200_001] {
-      record.note(.updated(step: step, parameters: Vector([1]), contributors: [], selected: []))
-    }
-    let text = try String(contentsOfFile: directory.metrics(of: .server(0)), encoding: .utf8)
-    let steps = text.split(separator: "\n").compactMap { line -> Int? in
-      guard case .updated(let step, _, _, _, _) = MetricsLine(Data(line.utf8))?.event else { return nil }
-      return step
-    }
-    #expect(steps == [1, 65_535, 65_536, 65_538, 100_000, 131_076, 200_001])
-    // Only lines after gathers have distances, and these lines have odd numbers.
-    let worker = try NodeRecord(of: .worker(0), in: topology, directory: directory)
-    for step in [100_010, 100_011, 100_012] {
-      let distances = step % 10 == 0 ? [0.5] : []
-      worker.note(.estimated(step: step, loss: 1, contributors: [.server(0)], distances: distances))
-    }
-    let lines = try String(contentsOfFile: directory.metrics(of: .worker(0)), encoding: .utf8)
-    #expect(lines.contains(#""step":100011,"#) && lines.contains(#""step":100012,"#) && !lines.contains("100013"))
-  }
-
   /// Metrics must not fill the space that a node frees for its checkpoints.
   @Test(arguments: [(0, 1), (Int.max, 2)]) func linesLeaveRoomForCheckpoints(spared: Int, missing: Int) throws {
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)

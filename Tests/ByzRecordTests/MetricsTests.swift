@@ -123,6 +123,9 @@ import Testing
         .forged(step: step, samples: step % 7, areOverheard: step % 2 == 0), .nonFinite(step: step), .ready,
         .evaluated(step: step, accuracy: some, loss: number()), .continued(at: number()), .resumed(step: step),
         .sent(["model": .init(messages: step, bytes: step * 64)]),
+        .sent(["model": .init(messages: 0, bytes: 1), "modelRequest": .init(messages: 2, bytes: step)]), .sent([:]),
+        .omitted(
+          step: step, Tally(steps: 7, arrived: [0, step], used: step % 2 == 0 ? [] : [3, 4]), bestAccuracy: some),
         .counted(step: step, [.worker(0): counts(step), .worker(12): MomentumCounts()]),
       ]
       for event in events {
@@ -135,6 +138,7 @@ import Testing
         case .updated, .adopted, .estimated: #expect(found?.step == step && found?.topic == .step, "\(text)")
         case .evaluated: #expect(found?.step == step && found?.topic == .evaluated, "\(text)")
         case .counted: #expect(found?.step == step && found?.topic == .counted, "\(text)")
+        case .omitted: #expect(found?.step == step && found?.topic == .omitted, "\(text)")
         case .rejected: #expect(found?.step == step && found?.topic == .rejected, "\(text)")
         case .forged: #expect(found?.step == step && found?.topic == .forged, "\(text)")
         case .nonFinite: #expect(found?.step == step && found?.topic == .nonFinite, "\(text)")

@@ -40,6 +40,14 @@ import Testing
     #expect(try !report(hosts: 1).contains("if Byzantine"))
   }
 
+  @Test func nodesWithoutASiteAreNamed() throws {
+    let topology = try Examples.read(
+      "{model: {analytic: quadratic}, servers: {count: 1}, workers: {nodes: [{id: worker-0, site: north}, {id: worker-1}]}}"
+    )
+    let report = TopologyReport(topology, file: "t.yaml").text
+    #expect(report.contains("north: 0 servers and 1 worker;") && report.contains("no site or host: server-0, worker-1"))
+  }
+
   @Test func theCostOfWaiting() throws {
     let topology = try Examples.read(
       "{model: {analytic: quadratic}, servers: {count: 2}, workers: {count: 4, byzantine: 1}, quorum: {grace_share: 1}}"

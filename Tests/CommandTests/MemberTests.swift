@@ -48,6 +48,82 @@ import Testing
     #expect(try files.summary().steps == 50 && files.summary().workers.count == 4)
   }
 
+  @Test func aSiteThatTakesOverANodeStartsAnew() throws {
+    let path = try folder.write(
+      """
+      model: {analytic: quadratic, dimension: 5}
+      training: {steps: 20}
+      servers: {byzantine: 1, nodes: [\((0..<5).map { "{id: server-\($0), site: a, address: \"ipc://s\($0)\"}" }.joined(separator: ", "))]}
+      workers: {byzantine: 1, nodes: [\((0..<4).map { "{id: worker-\($0), site: a}" }.joined(separator: ", "))]}
+      quorum: {linger_ms: 60000}
+      """, to: "sites.yaml")
+    try succeed("launch", path, "--run-directory", files.path)
+    let tooMany = try Program.run(
+      "resume", files.path, "--set", "training.steps=40", "--set", "servers.nodes.3.site=b", "--set",
+      "servers.nodes.4.site=b")
+    #expect(tooMany.status == 64 && tooMany.errors.contains("and only 3 do"), "\(tooMany)")
+    // Every quorum needs worker-3 from now on.
+    try succeed(
+      "resume", files.path, "--set", "training.steps=40", "--set", "servers.nodes.4.site=b", "--set",
+      "workers.nodes.3.site=b",
+      "--set", "workers.byzantine=0")
+    for node in ["server-4", "worker-3"] {
+      #expect(
+        files.log(of: node).contains("no checkpoint found") && !files.log(of: node).contains("checkpoints of steps"))
+      #expect(access("\(files.path)/former-members/\(node)-1/checkpoint-20.safetensors", F_OK) == 0)
+    }
+    let history = try RunHistory(in: RunDirectory(path: files.path)).updated()
+    #expect(history.momentumShares[3]?.steps ?? 99 <= 20 && history.momentumShares[0]?.steps ?? 0 > 20)
+    try succeed("report", files.path)
+    let page = try String(contentsOfFile: "\(files.path)/report.html", encoding: .utf8)
+    #expect(
+      page.contains("After step 20: of another site: server-4, worker-3;") && page.contains("Strokes mark changes"))
+  }
+
+  /// The program always takes four local steps, and moves by 4.
+  @Test func aProgramThatIgnoresReducedWorkDoesAll() throws {
+    let program = try folder.write(
+      """
+      import byzsgd, numpy as np
+      for task in byzsgd.tasks({"x": np.zeros(1)}, moves=True):
+          if task.worker:
+              task.gradient["x"][...] = -4
+          task.answer(loss=task.parameters["x"][0])
+      """, to: "fixed.py")
+    let topology = try folder.write(
+      """
+      model: {python: \(program)}
+      training: {steps: 10, batch: 8, local_steps: 4, aggregation: average}
+      servers: {count: 1}
+      workers: {nodes: [{id: worker-0, work: 0.07}]}
+      """, to: "fixed.yaml")
+    try succeed("launch", topology, "--run-directory", files.path)
+    #expect(try files.summary().loss == 40 && files.summary().workers[0].work ?? 1 > 0.9)
+    #expect(files.log(of: "worker-0").ranges(of: "does not read task.batch and task.local_steps").count == 1)
+    let simulated = try succeed("simulate", topology, "--run-directory", "\(folder.path)/simulated")
+    #expect(simulated.errors.contains("worker-0: the program does not read task.batch"), "\(simulated)")
+  }
+
+  /// The worker that has started the process is stopped first, while the other one waits for a gradient.
+  @Test func theEndOfASharedProcessIsNoFailure() throws {
+    let program = try folder.write(
+      """
+      import byzsgd, numpy as np, os, signal
+      for task in byzsgd.tasks({"x": np.zeros(1)}):
+          if task.worker:
+              if task.step == 2 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}":
+                  os.kill(os.getppid(), signal.SIGINT)
+                  signal.pause()
+              task.gradient["x"][...] = 1
+          task.answer(loss=1)
+      """, to: "stops.py")
+    let topology = try folder.write(
+      "{model: {python: \(program), process: host}, servers: {count: 1}, workers: {count: 2}}", to: "stops.yaml")
+    _ = try Program.run("launch", topology, "--run-directory", files.path)
+    let logs = files.log(of: "worker-0") + files.log(of: "worker-1")
+    #expect(logs.contains("stopped by a signal") && !logs.contains("signal 9"), "\(logs)")
+  }
+
   @Test func nodesGetOtherHostsAndKeys() throws {
     let hosts = try Hosts()
     defer { hosts.cleanUp() }

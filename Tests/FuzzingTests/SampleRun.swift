@@ -38,6 +38,7 @@ enum SampleRun {
       .rejected(step: 3, server: .server(2), reason: "late", value: 2, bound: 1),
       .nonFinite(step: 2), .ready, .forged(step: 1, samples: 4, areOverheard: true),
       .counted(step: 3, [.worker(0): momentums]),
+      .omitted(step: 2, Tally(steps: 2, arrived: [2, 1], used: [1, 1]), bestAccuracy: 0.5),
       .evaluated(step: 3, accuracy: 0.5, loss: nil, metrics: ["top-5": 0.75]),
     ]
     return events.reduce(into: "") { MetricsLine(seconds: 1.5, event: $1).write(to: &$0) }

@@ -166,6 +166,13 @@ class Runs(Directory):
 
 
 class Results(Directory):
+    def test_a_long_run_has_a_sample_and_all_recent_steps(self):
+        os.makedirs("run/nodes/server-0")
+        for name, steps in ("metrics", [2, 4, 6, 8]), ("recent", [5, 6, 7, 8, 9]):
+            with open(f"run/nodes/server-0/{name}.jsonl", "w") as file:
+                file.writelines(json.dumps(line) + "\n" for line in [*({"step": step} for step in steps), {"resumed": 7}])
+        self.assertEqual([line["step"] for line in byzsgd.Run("run").steps()], [2, 4, 5, 6, 7])
+
     def test_a_run(self):
         run, _ = self.quietly(byzsgd.simulate, SMALL)
         frame = run.evaluations(frame=True)

@@ -58,6 +58,16 @@ class Sites(unittest.TestCase):
             np.testing.assert_array_equal(node.vectors[1], expected)
             self.assertEqual(loss, node.evaluate(model)["loss"])
 
+    def test_a_site_may_have_no_validation_set(self):
+        def program():
+            byzsgd.train(lambda: nn.Linear(4, 1), functional.mse_loss, lambda _: rows(), validate=lambda _: None)
+
+        with Node(program) as node:
+            model = node.train(1)
+            node.gradient_facts["validates"] = True
+            node.begin_gradient(model, 1)
+            self.assertNotIn("validation", node.answer())
+
     def test_reduced_work_has_smaller_batches_and_keeps_the_schedule(self):
         def program():
             # The gradient of the bias is the size of the batch, and the learning rate is the number of the step.

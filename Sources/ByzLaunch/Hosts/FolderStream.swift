@@ -9,7 +9,7 @@ struct FolderStream {
   private let directory: RunDirectory
   private let topology: Topology
   private let nodes: [NodeID]
-  /// Bytes sent of each file, by node and name: `server-0/log.txt`.
+  /// Bytes sent of each file, by node and name: `server-0/log.txt`. See also `FileHead`.
   private var lengths: [String: Int]
   /// The last sent version of files that are replaced as a whole.
   private var versions: [String: UntrustedFile.Version] = [:]
@@ -70,6 +70,8 @@ struct FolderStream {
       versions[key] = source.version
       lengths[key] = offset
     }
+    let head = file.isTrimmed ? FileHead(of: source) : nil
+    if let head, offset > source.size || !head.matches(key, in: lengths) { (offset, lengths[key]) = (0, 0) }
     // `offset` comes from the launcher, and may have any value.
     guard offset >= 0 else { return true }
     while offset < end {
@@ -80,6 +82,7 @@ struct FolderStream {
       try send(.piece(node: "\(node)", file: name, offset: offset), Array(data))
       offset += data.count
       lengths[key] = offset
+      lengths[FileHead.key(of: key)] = head?.hash(upTo: offset)
     }
     return true
   }

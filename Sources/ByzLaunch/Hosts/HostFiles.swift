@@ -15,7 +15,7 @@ struct HostFiles {
   private let topology: Topology
   private let nodes: [NodeID]
   /// The bytes received of each file, by node and name.
-  private(set) var lengths: [String: Int] = [:]
+  private var received: [String: Int] = [:]
   private(set) var endings: [NodeID: NodeEnding] = [:]
   private(set) var checkpointPieceAt: MonotonicTime?
   /// Bytes that the local disk had no room for, by node and name. A full disk here must not end nodes on the host.
@@ -28,6 +28,20 @@ struct HostFiles {
   /// Whether all received bytes were written. If not, the next `byzsgd follow` fetches the rest.
   var areComplete: Bool { buffered.isEmpty && abandoned.isEmpty }
 
+  /// What a host needs to continue the files: the bytes received of each, and the hashes of `FileHead`.
+  var lengths: [String: Int] {
+    var lengths = received
+    for node in nodes {
+      for name in NodeFile.all.filter(\.isTrimmed).map(\.name) {
+        guard let length = received["\(node)/\(name)"],
+          let file = try? directory.open("\(directory.folder(of: node))/\(name)")
+        else { continue }
+        lengths[FileHead.key(of: "\(node)/\(name)")] = FileHead(of: file).hash(upTo: length)
+      }
+    }
+    return lengths
+  }
+
   /// - Parameter nodes: the nodes of the host. Their files in `directory` are continued.
   init(of nodes: [NodeID], in directory: RunDirectory, _ topology: Topology) {
     self.directory = directory
@@ -37,7 +51,7 @@ struct HostFiles {
       let folder = directory.folder(of: node)
       for file in directory.names(of: node) where NodeFile.called(file, in: topology) != nil {
         var status = stat()
-        if lstat("\(folder)/\(file)", &status) == 0 { lengths["\(node)/\(file)"] = Int(status.st_size) }
+        if lstat("\(folder)/\(file)", &status) == 0 { received["\(node)/\(file)"] = Int(status.st_size) }
       }
       if let text = directory.read(directory.ending(of: node), atMost: NodeEnding.mostBytes) {
         endings[node] = NodeEnding(String(decoding: text, as: UTF8.self))
@@ -58,9 +72,9 @@ struct HostFiles {
       throw Violation(description: "it sent \(file) of \(node), which must stay on its host")
     }
     let (key, limit) = ("\(node)/\(file)", kind.limit(in: topology))
-    // Files that do not grow may be replaced, starting at offset 0.
-    guard offset == lengths[key] ?? 0 || offset == 0 && !kind.grows else {
-      throw Violation(description: "it sent \(key) from offset \(offset) instead of \(lengths[key] ?? 0)")
+    // Files that do not grow, or are trimmed, may be replaced, starting at offset 0.
+    guard offset == received[key] ?? 0 || offset == 0 && (!kind.grows || kind.isTrimmed) else {
+      throw Violation(description: "it sent \(key) from offset \(offset) instead of \(received[key] ?? 0)")
     }
     guard bytes.count <= limit - offset else {
       throw Violation(description: "it sent more than the \(limit) bytes allowed for \(key)")
@@ -73,7 +87,7 @@ struct HostFiles {
     }
     let path = "\(directory.folder(of: node))/\(file)"
     if offset == 0 {
-      if lengths[key] ?? 0 > 0 { unlink(path) }
+      if received[key] ?? 0 > 0 { unlink(path) }
       abandoned.remove(key)
       buffered[key] = nil
     }
@@ -89,7 +103,7 @@ struct HostFiles {
         abandoned.insert(key)
       }
     }
-    lengths[key] = offset + bytes.count
+    received[key] = offset + bytes.count
     if kind.most > 1 {
       checkpointPieceAt = .now
       removeOldFiles(of: node)
@@ -97,11 +111,11 @@ struct HostFiles {
   }
 
   private mutating func removeOldFiles(of node: NodeID) {
-    let names = lengths.keys.filter { $0.hasPrefix("\(node)/") }.map { String($0.dropFirst("\(node)/".count)) }
+    let names = received.keys.filter { $0.hasPrefix("\(node)/") }.map { String($0.dropFirst("\(node)/".count)) }
     let kept = Set(NodeFile.kept(of: names, in: topology).map(\.name))
     for name in names where !kept.contains(name) {
       unlink("\(directory.folder(of: node))/\(name)")
-      (lengths["\(node)/\(name)"], buffered["\(node)/\(name)"]) = (nil, nil)
+      (received["\(node)/\(name)"], buffered["\(node)/\(name)"]) = (nil, nil)
       abandoned.remove("\(node)/\(name)")
     }
   }

@@ -116,7 +116,12 @@ struct HostFolder {
         let length = min(lengths["\(node)/\(file.name)"] ?? 0, file.limit(in: topology))
         guard length > 0 else { continue }
         try directory.makeFolder(of: node)
-        let handle = try FileHandle.appending(to: "\(directory.folder(of: node))/\(file.name)")
+        let path = "\(directory.folder(of: node))/\(file.name)"
+        let handle = try FileHandle.appending(to: path)
+        // A file that was trimmed since replaces the copy.
+        if file.isTrimmed, try !FileHead(of: directory.open(path)).matches("\(node)/\(file.name)", in: lengths) {
+          continue
+        }
         // Adds a hole that ends with a line feed.
         guard try handle.seekToEnd() < length else { continue }
         try handle.truncate(atOffset: UInt64(length - 1))

@@ -56,6 +56,8 @@ public enum Event: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double)
   /// The worker's own training loop has ended. This event precedes the gradient of the same step.
   case stopped
+  /// The worker's program cannot reduce its work. This event precedes the gradient that has shown it.
+  case ignoresWork
   /// The time of a `schedule` action is over.
   case timer(Timer)
   /// An accomplice of a faulty node leaked this message of a node. Honest machines never receive this event.

@@ -190,7 +190,7 @@ public struct ServerMachine: Machine {
     case (_, .convicted(let peer)):
       return exclude(peer)
     // Timers whose wait is over, and events for workers or faulty nodes.
-    case (_, .timer), (_, .gradient), (_, .stopped), (_, .start), (_, .overheard):
+    case (_, .timer), (_, .gradient), (_, .stopped), (_, .ignoresWork), (_, .start), (_, .overheard):
       return []
     }
   }

@@ -25,7 +25,8 @@ struct WorkPolicy {
 
   private let configuration: ProtocolConfiguration
   /// The share that the worker's operator has set.
-  private let limit: Double
+  private var limit: Double
+  private var adapts = true
   /// - Invariant: 0 < `share` <= `limit`.
   private var share: Double
   /// The work of the current step.
@@ -49,6 +50,9 @@ struct WorkPolicy {
 
   /// The share of the full work in the current step, after rounding to whole examples.
   var currentShare: Double { work.share(of: configuration.work) }
+
+  /// Sets the full work for the current step and all later ones.
+  mutating func keepFullWork() { (adapts, limit, share, work) = (false, 1, 1, configuration.work) }
 
   mutating func note(_ arrival: Arrival, from server: NodeID) {
     arrivals[server] = arrivals[server, default: []].suffix(Self.window - 1) + [arrival]
@@ -78,7 +82,7 @@ struct WorkPolicy {
       return
     }
     // Short computations are late because of the scheduler or the network.
-    guard configuration.adaptsWork(taking: full) else { return restart(with: limit) }
+    guard adapts, configuration.adaptsWork(taking: full) else { return restart(with: limit) }
     func median(_ figure: ([Arrival]) -> Int) -> Int { reports.map(figure).sorted()[reports.count / 2] }
     func isUsual(_ timing: Arrival.Timing) -> Bool {
       4 * median { $0.count { $0.timing == timing } } >= 3 * Self.window

@@ -128,6 +128,9 @@ public struct WorkerMachine: Machine {
     switch (phase, event) {
     case (.ended, _):
       return []
+    case (_, .ignoresWork):
+      workPolicy.keepFullWork()
+      return []
     case (_, .stopped):
       hasStopped = true
       return [.send(.stop, to: servers)]

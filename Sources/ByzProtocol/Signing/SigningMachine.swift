@@ -68,7 +68,7 @@ public struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .stopped, .timer, .overheard, .convicted:
+    case .gradient, .stopped, .ignoresWork, .timer, .overheard, .convicted:
       return process(event, at: time)
     }
   }

@@ -33,6 +33,24 @@ package struct Downsampled<Value: Sendable>: Sendable {
   package var sorted: [(step: Int, value: Value)] { values.sorted { $0.key < $1.key }.map { ($0.key, $0.value) } }
 }
 
+extension Downsampled<Tally> {
+  /// Adds `tally` to that of the `stride` steps around `step`, whose key is the first of them. No step is left out.
+  mutating func add(_ tally: Tally, at step: Int) {
+    // A repeated step replaces the earlier one, as long as single steps are known.
+    if stride == 1 { values[step] = nil }
+    merge(tally, at: step)
+    guard values.count > most else { return }
+    let former = values
+    (stride, values) = (min(2 * stride, Self.maxStride), [:])
+    for (step, tally) in former { merge(tally, at: step) }
+  }
+
+  private mutating func merge(_ tally: Tally, at step: Int) {
+    let first = (step - 1) / stride * stride + 1
+    if values[first]?.add(tally) == nil { values[first] = tally }
+  }
+}
+
 extension Sequence {
   /// For each step, in order, the results of `found` for the values of several nodes.
   package func byStep<Value, Found>(

@@ -1,3 +1,4 @@
+import ByzProtocol
 import Foundation
 
 /// How often a worker's momentums arrived and were used, as shares of some steps: the median of the servers' reports.
@@ -19,22 +20,26 @@ extension RunHistory {
   package func momentumShares(
     in steps: ClosedRange<Int>, parts: Int, ofFirst count: Int = .max
   ) -> [[MomentumShare?]] {
-    let servers = honestServers.map { server -> [[(step: Int, fates: [NodeHistory.Fate])]] in
-      var sorted = [[(step: Int, fates: [NodeHistory.Fate])]](repeating: [], count: parts)
-      for (step, value) in server.history.steps.values where steps ~= step {
-        sorted[(step - steps.lowerBound) * parts / steps.count].append((step, value.fates))
+    let servers = honestServers.map { server -> [[(step: Int, tally: Tally)]] in
+      var sorted = [[(step: Int, tally: Tally)]](repeating: [], count: parts)
+      for (step, tally) in server.history.tallies.values where steps ~= step {
+        sorted[(step - steps.lowerBound) * parts / steps.count].append((step, tally))
       }
       return sorted
     }
     return topology.quorums.workerIDs.prefix(count).map { worker in
       let joinedAt = nodes[worker]?.joinedAt ?? 0
       return (0..<parts).map { part in
-        let members = servers.map { $0[part].filter { $0.step >= joinedAt } }
-        let shares = members.filter { !$0.isEmpty }.map { values in
-          let count = Double(values.count)
+        let shares = servers.compactMap { server -> MomentumShare? in
+          var (steps, arrived, used) = (0, 0, 0)
+          for (step, tally) in server[part] where step >= joinedAt {
+            steps += tally.steps
+            arrived += tally.arrived[worker.index]
+            used += tally.used[worker.index]
+          }
+          guard steps > 0 else { return nil }
           return MomentumShare(
-            used: Double(values.count { $0.fates[worker.index] == .used }) / count,
-            arrived: Double(values.count { $0.fates[worker.index] != .absent }) / count, steps: values.count)
+            used: Double(used) / Double(steps), arrived: Double(arrived) / Double(steps), steps: steps)
         }
         guard let used = median(of: shares.map(\.used)), let arrived = median(of: shares.map(\.arrived)) else {
           return nil
@@ -44,9 +49,24 @@ extension RunHistory {
     }
   }
 
-  /// Each worker's shares in the whole run; nil without reports. Long runs are sampled.
+  /// Each worker's shares in the whole run; nil without reports.
   package var momentumShares: [MomentumShare?] {
     momentumShares(in: 1...max(1, topology.training.steps), parts: 1).map(\.[0])
+  }
+
+  /// By server: the share of the steps since it joined in which `worker` used its model.
+  func modelShares(of worker: NodeID) -> [String: Double] {
+    var shares: [String: Double] = [:]
+    for server in topology.quorums.serverIDs {
+      let joinedAt = nodes[server]?.joinedAt ?? 0
+      var (steps, arrived) = (0, 0)
+      for (step, tally) in nodes[worker]?.tallies.values ?? [:] where step >= joinedAt {
+        steps += tally.steps
+        arrived += tally.arrived[server.index]
+      }
+      if steps > 0 { shares["\(server)"] = Double(arrived) / Double(steps) }
+    }
+    return shares
   }
 }
 

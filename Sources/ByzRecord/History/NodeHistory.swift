@@ -4,16 +4,9 @@ import ByzTopology
 
 /// A node's `metrics.jsonl`, downsampled. The file may be untrusted, so the size is bounded, and impossible numbers are skipped.
 package struct NodeHistory: Sendable {
-  /// What became of a worker's momentum in a step: not arrived, not used by the rule, or used.
-  package enum Fate: UInt8, Sendable {
-    case absent, unused, used
-  }
-
   package struct Step: Sendable {
     /// In seconds since the run's start.
     package let time: Double
-    /// By worker.
-    package let fates: [Fate]
     package let projection: [Float]
     /// The variance to norm of honest momentums, then of gradients, if known.
     package let noise: [Double]
@@ -32,6 +25,13 @@ package struct NodeHistory: Sendable {
   package var step: Int { metrics.step }
   private let role: Role
   private let quorums: Quorums
+  private let evaluateEvery: Int
+  private let noSteps: Tally
+  private var hasStarted = false
+  /// The step from which the node is a member. If its first process belongs to a resumed run, that is its first step, and `Int.max` until then.
+  package private(set) var joinedAt = 0
+  /// The counts of all steps, in groups. A sample of the steps would give wrong shares for anything periodic.
+  package private(set) var tallies: Downsampled<Tally>
 
   // MARK: Of a server
 
@@ -39,22 +39,15 @@ package struct NodeHistory: Sendable {
   package private(set) var evaluations: Downsampled<Evaluation>
   /// By step and worker: the seconds from sending a model to the arrival of the worker's momentum; nil if unknown.
   package private(set) var needed: Downsampled<[Double?]>
+  /// The highest accuracy in a long run, which `evaluations` may lack.
+  private(set) var bestAccuracy: Double?
 
   // MARK: Of a worker
 
-  /// The step from which it is a member: above 0 if its first process belongs to a resumed run.
-  private(set) var joinedAt: Int?
   /// Losses of mini-batches by step, with the seconds since the run's start.
   package private(set) var losses: Downsampled<(time: Double, value: Double)>
   /// By step and server: the distance of the server's model from the median, divided by the median's norm; NaN if unknown.
   package private(set) var distances: Downsampled<[Float]>
-  /// By server: the number of steps in which this worker used its model; and the number of all steps.
-  private var uses: [Double]
-  private var usesKnown = 0.0
-  private let evaluateEvery: Int
-
-  /// By server: the share of the steps in which this worker used its model; nil before the first step.
-  var arrived: [Double]? { usesKnown > 0 ? uses.map { min(1, $0 / usesKnown) } : nil }
 
   // MARK: -
 
@@ -69,7 +62,8 @@ package struct NodeHistory: Sendable {
     needed = Downsampled(unit: gatherEvery, most: most)
     losses = Downsampled(most: most)
     distances = Downsampled(unit: gatherEvery, most: most)
-    uses = Array(repeating: 0, count: quorums.servers.count)
+    tallies = Downsampled(most: most)
+    noSteps = Tally(of: role, in: quorums)
   }
 
   mutating func update() {
@@ -80,26 +74,33 @@ package struct NodeHistory: Sendable {
 
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {
     switch (role, topic) {
-    case (.server, .step): steps.keeps(step)
+    case (_, .step), (_, .omitted): true
     case (.server, .counted): needed.keeps(step)
     // A run that ends early evaluates its last model at any step.
     case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
-    // A line has the number of completed steps, one more than the step of the models that the worker used.
-    case (.worker, .step): joinedAt == nil || losses.keeps(step) || distances.keeps(step - 1)
     default: false
     }
   }
 
   private mutating func note(_ event: MetricsLine.Event, at time: Double) {
     switch event {
-    case .started: joinedAt = joinedAt ?? 0
+    case .started: hasStarted = true
+    case .continued where !hasStarted: (hasStarted, joinedAt) = (true, .max)
     case .resumed(let step):
       steps.removeSteps(after: step)
+      tallies.removeSteps(after: step)
       evaluations.removeSteps(after: step)
       needed.removeSteps(after: step)
-    case .updated(let step, let workers, let selected, let projection, let noise) where metrics.steps ~= step:
+    case .omitted(let step, let omitted, let accuracy) where metrics.steps ~= step && omitted.isPossible(at: step):
+      var tally = noSteps
+      tally.add(omitted)
+      tallies.add(tally, at: step)
+      if let accuracy, 0...1 ~= accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
+    case .updated(let step, _, _, let projection, let noise) where role == .server && metrics.steps ~= step:
+      count(event, at: step)
+      guard steps.keeps(step) || step == metrics.steps.upperBound else { return }
       steps[step] = Step(
-        time: time, fates: fates(arrived: workers, used: selected),
+        time: time,
         // An untrusted projection may be long, and would be kept for many steps.
         projection: projection.count == Vector.projectionCount ? projection : [],
         noise: noise.count <= 2 && noise.allSatisfy { $0.isFinite && $0 >= 0 } ? noise : [])
@@ -116,13 +117,9 @@ package struct NodeHistory: Sendable {
         }
       }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
-      joinedAt = joinedAt ?? step
-      if losses.keeps(step) {
-        // This line also represents those of skipped steps.
-        usesKnown += Double(losses.stride)
-        for server in servers where isServer(server) { uses[server.index] += Double(losses.stride) }
-        if let loss, NodeSummary.isFigure(loss) { losses[step] = (time: time, value: loss) }
-      }
+      count(event, at: step)
+      if losses.keeps(step), let loss, NodeSummary.isFigure(loss) { losses[step] = (time: time, value: loss) }
+      // A line has the number of completed steps, one more than the step of the models that the worker used.
       if self.distances.keeps(step - 1), !servers.isEmpty, servers.count == distances.count {
         var known = [Float](repeating: .nan, count: quorums.servers.count)
         for (server, distance) in zip(servers, distances) where isServer(server) {
@@ -136,11 +133,10 @@ package struct NodeHistory: Sendable {
 
   private func isServer(_ node: NodeID) -> Bool { node.role == .server && quorums.contains(node) }
 
-  private func fates(arrived: [NodeID], used: [NodeID]) -> [Fate] {
-    var fates = [Fate](repeating: .absent, count: quorums.workers.count)
-    for (nodes, fate) in [(arrived, Fate.unused), (used, .used)] {
-      for node in nodes where node.role == .worker && quorums.contains(node) { fates[node.index] = fate }
-    }
-    return fates
+  private mutating func count(_ event: MetricsLine.Event, at step: Int) {
+    if joinedAt == .max { joinedAt = step }
+    var tally = noSteps
+    tally.count(event)
+    if tally.steps > 0 { tallies.add(tally, at: step) }
   }
 }

@@ -16,6 +16,7 @@ public struct RunHistory: Sendable {
   private var summaryProblem: UntrustedFile.Failure?
   /// The nodes proven to have equivocated so far.
   package private(set) var convictions: [Conviction] = []
+  package let memberRecords: [MemberRecord]
   package private(set) var nodes: [NodeID: NodeHistory]
 
   /// - Throws: if the directory has no valid topology.
@@ -25,6 +26,7 @@ public struct RunHistory: Sendable {
     self.topology = topology
     self.directory = directory
     name = (directory.path as NSString).lastPathComponent
+    memberRecords = directory.memberRecords(in: topology)
     nodes = Dictionary(
       uniqueKeysWithValues: topology.quorums.nodeIDs.map {
         ($0, NodeHistory(of: $0, in: topology, directory: directory))

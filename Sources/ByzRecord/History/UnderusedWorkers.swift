@@ -64,9 +64,10 @@ package struct UnderusedWorkers {
   /// By worker: the median of the seconds that it needs for a step; nil if unknown.
   private static func needed(in run: RunHistory) -> [Double?] {
     run.topology.quorums.workerIDs.map { worker in
-      median(
+      let joinedAt = run.nodes[worker]?.joinedAt ?? 0
+      return median(
         of: run.honestServers.compactMap { server in
-          median(of: server.history.needed.values.values.compactMap { $0[worker.index] })
+          median(of: server.history.needed.values.compactMap { $0.key >= joinedAt ? $0.value[worker.index] : nil })
         })
     }
   }

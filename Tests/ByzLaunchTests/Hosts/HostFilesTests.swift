@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzProcess
 import ByzProtocol
 import ByzRecord
 import ByzTopology
@@ -85,6 +86,58 @@ import Testing
     #expect(try contents(directory).filter { !$0.value.isEmpty } == expected.filter { !$0.value.isEmpty })
   }
 
+  /// The launcher is away for any number of trims. Connections break in the middle of a file.
+  @Test(arguments: 0..<30 as Range<UInt64>) func trimmedFilesAreCopied(seed: UInt64) throws {
+    var generator = SeededGenerator(seed: seed)
+    var files = HostFiles(of: nodes, in: directory, topology)
+    var stream = FolderStream(of: nodes, in: remote, topology)
+    let (there, here) = (remote.recent(of: .server(0)), directory.recent(of: .server(0)))
+    var number = 0
+    for _ in 0..<40 {
+      let log = LineFile(try FileHandle.appending(to: there))
+      for _ in 0...generator.index(below: 40) {
+        number += 1
+        // Equal lengths and equal lines make different versions look alike.
+        #expect(log.append(seed.isMultiple(of: 2) ? "the same line\n" : "line \(1_000_000 + number)\n"))
+        trimFile(at: there, above: 600, firstLine: "trimmed \(10_000 + number)")
+      }
+      if generator.index(below: 3) == 0 {
+        if generator.index(below: 2) == 0 { truncate(here, off_t((try? UntrustedFile(here).size) ?? 0) / 2) }
+        files = HostFiles(of: nodes, in: directory, topology)
+        stream = FolderStream(of: nodes, in: remote, topology, lengths: files.lengths)
+      }
+      guard generator.index(below: 2) == 0 else { continue }
+      try pass(&stream, to: &files)
+      #expect(FileManager.default.contentsEqual(atPath: here, andPath: there))
+      var again = FolderStream(of: nodes, in: remote, topology, lengths: files.lengths)
+      _ = again.sendChanges { event, _ in Issue.record("\(event) is sent again") }
+    }
+  }
+
+  /// The hole in place of the former host's lines is never sent.
+  @Test func aContinuedFileIsTrimmed() throws {
+    var files = HostFiles(of: nodes, in: directory, topology)
+    try files.write(Array("former\n".utf8), node: "server-0", file: "log.txt", offset: 0)
+    try HostFolder(path: remote.path).extendFiles(of: nodes, to: files.lengths, in: topology)
+    let log = LineFile(try FileHandle.appending(to: remote.log(of: .server(0))))
+    for (line, expected) in [("a\n", "former\na\n"), ("b\n", "former\na\nb\n"), ("c\n", "x\nb\nc\n")] {
+      #expect(log.append(line))
+      trimFile(at: remote.log(of: .server(0)), above: 11, firstLine: "x")
+      var stream = FolderStream(of: nodes, in: remote, topology, lengths: files.lengths)
+      try pass(&stream, to: &files)
+      #expect(FileManager.default.contents(atPath: directory.log(of: .server(0))) == Data(expected.utf8))
+    }
+  }
+
+  /// Only trimmed files may start again: the others have the history of the run.
+  @Test func metricsAreNotReplaced() throws {
+    var files = HostFiles(of: nodes, in: directory, topology)
+    try files.write([1], node: "server-0", file: "metrics.jsonl", offset: 0)
+    #expect(throws: HostFiles.Violation.self) {
+      try files.write([2], node: "server-0", file: "metrics.jsonl", offset: 0)
+    }
+  }
+
   @Test func endingsAreSentLast() throws {
     for file in ["ending", "summary.json", "log.txt", "checkpoint-3.safetensors", "metrics.jsonl"] {
       try write(Array("signal 9\n".utf8), to: file)
@@ -155,7 +208,7 @@ import Testing
   }
 
   @Test func filesAreBounded() throws {
-    for file in ["metrics.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
+    for file in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
       let limit = try #require(NodeFile.called(file, in: topology)).file.limit(in: topology)
       var files = HostFiles(of: nodes, in: directory, topology)
       #expect(throws: HostFiles.Violation.self) {

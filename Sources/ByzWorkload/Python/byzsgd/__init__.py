@@ -34,7 +34,7 @@ def train(model, loss, data, test=None, metrics=None, optimizer=None, scheduler=
     scheduler  a function that returns a scheduler for that optimiser, such as `lambda optimizer: StepLR(optimizer, 100)`. It is stepped after each step
              of the optimiser. A second parameter gets the total number of steps, which some schedulers need.
     collate  a function that makes a batch from a list of examples, as in a DataLoader.
-    validate validate(worker): the site's own validation set, in the forms of `data`. The worker measures the common model on it every
+    validate validate(worker): the site's own validation set, in the forms of `data`, or None. The worker measures the common model on it every
              `training.evaluate_every` steps, and writes the results to `validation.jsonl` in its directory.
 
     An example is (input, target), (first, second, target) or a dictionary. The module gets the entries of a dictionary as named arguments, and the loss

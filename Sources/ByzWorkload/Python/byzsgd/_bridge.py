@@ -128,6 +128,9 @@ class Task:
         self._bridge = bridge
         self.worker = self.server = self.gradient = self._validation = None
         self.validates = request.get("validates", False)
+        # The request, and its reduced amounts of work that the program has not read yet.
+        self._request = request
+        self._unread = {name for name in ("batch", "local_steps") if request.get(name, 0) < request.get(f"full_{name}", 0)}
         # The number of the worker's examples that cannot be used, and whether the program's own training loop has ended.
         self.left_out, self.ended = 0, False
         self.vector = bridge.vector(request["parameters"])
@@ -137,15 +140,25 @@ class Task:
             self.worker = Worker(request["worker"], request["workers"], bridge.seed, request["path"], (request["partition"], request["partition_value"]))
             self.result = bridge.vector(request["result"])
             self.gradient = self.result.tensors
-            self.batch, self.step, self.draw = request["batch"], request["step"], request["draw"]
+            self.step, self.draw = request["step"], request["draw"]
             self.flips_labels = request["flips_labels"]
-            self.local_steps, self.steps = request["local_steps"], request["steps"]
+            self.steps = request["steps"]
             self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
             self.is_last = (self.step + 1) * self.full_local_steps >= self.steps
             self.state, self.saves_state = request.get("state"), request.get("saves_state", False)
             self.begin(0)
         else:
-            self.server, self.batch = Server(bridge.seed, request["path"]), request["batch"]
+            self.server = Server(bridge.seed, request["path"])
+
+    @property
+    def batch(self):
+        self._unread.discard("batch")
+        return self._request["batch"]
+
+    @property
+    def local_steps(self):
+        self._unread.discard("local_steps")
+        return self._request.get("local_steps", 1)
 
     def begin(self, local_step):
         """Seeds `random` for a local step."""
@@ -186,6 +199,8 @@ class Task:
         self._bridge.answer({
             **result, **({"validation": self._validation} if self._validation else {}),
             **({"examples": self.worker.examples} if self.worker and self.worker.examples else {}),
+            # A program with its own loop chooses its batches itself.
+            **({"unread": sorted(self._unread)} if self._unread and not self._bridge.loop else {}),
             **({"left_out": self.left_out} if self.left_out else {}), **({"ended": True} if self.ended else {})})
 
     def _check_share(self, worker):

@@ -55,11 +55,11 @@ class Run:
         except (ValueError, RecursionError):
             raise ValueError(f"{self.directory / 'summary.json'} is not a valid summary") from None
 
-    def lines(self, node):
-        """The entries of `node`'s metrics.jsonl, a dictionary for each line."""
+    def lines(self, node, recent=False):
+        """The entries of `node`'s metrics.jsonl, a dictionary for each line. With `recent`, those of its recent.jsonl, which only long runs have."""
         found = []
         try:
-            with open_within(self.directory, "nodes", node, "metrics.jsonl", limit=MAX_METRICS) as file:
+            with open_within(self.directory, "nodes", node, "recent.jsonl" if recent else "metrics.jsonl", limit=MAX_METRICS) as file:
                 while line := file.readline(MAX_LINE):
                     try:
                         fields = json.loads(line.decode(errors="replace"))
@@ -72,7 +72,7 @@ class Run:
         return found
 
     def steps(self, frame=False):
-        """A dictionary for each step that a node has completed; with `frame`, a data frame of pandas."""
+        """A dictionary for each step that a node has completed; with `frame`, a data frame of pandas. Of a long run's older steps, only a sample is left."""
         return listed(self._last_of_each("step"), frame)
 
     def evaluations(self, frame=False):
@@ -88,13 +88,15 @@ class Run:
         found = []
         for node in self.nodes:
             steps = {}
-            for line in self.lines(node):
-                if isinstance(start := line.get("resumed"), int):
-                    steps = {step: earlier for step, earlier in steps.items() if step <= start}
-                elif isinstance(step := line.get(key), int):
-                    steps.pop(step, None)  # Keeps the order of the file.
-                    steps[step] = line
-            found += steps.values()
+            for recent in False, True:
+                own = {}
+                for line in self.lines(node, recent):
+                    if isinstance(start := line.get("resumed"), int):
+                        own = {step: earlier for step, earlier in own.items() if step <= start}
+                    elif isinstance(step := line.get(key), int):
+                        own[step] = line
+                steps.update(own)
+            found += [steps[step] for step in sorted(steps)]
         return found
 
     def _repr_html_(self):

@@ -7,7 +7,6 @@ import errno
 import hashlib
 import os
 import select
-import signal
 import socket
 import struct
 import sys
@@ -21,8 +20,8 @@ def is_same_user(connection):
 
 
 def restart():
-    """Ends this process so that its node starts another one."""
-    os.kill(os.getpid(), signal.SIGKILL)
+    """Ends this process so that its node starts another one, without logging a failure."""
+    os._exit(os.EX_TEMPFAIL)
 
 
 def listen_or_hand_over(key):

@@ -46,9 +46,13 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
             networks[node] = make_network()
         return networks[node]
 
-    def examples_of(node, key, function, name):
+    def examples_of(node, key, function, name, is_optional=False):
+        def load():
+            found = seeded(bridge.seed, function, node)
+            return None if found is None and is_optional else Examples(found, name, collate)
+
         if key not in examples:
-            examples[key] = in_turn(f"{name.partition(' ')[0]} {node.path}", lambda: Examples(seeded(bridge.seed, function, node), name, collate))
+            examples[key] = in_turn(f"{name.partition(' ')[0]} {node.path}", load)
         return examples[key]
 
     def save(vector, path):
@@ -69,8 +73,8 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
             network.load(task.vector)
             if validate:
                 # Loaded with the first gradient, so that errors appear at once.
-                held_out = examples_of(worker, ("validate", worker.index), validate, f"validate(worker) for worker-{worker.index}")
-                if task.validates:
+                held_out = examples_of(worker, ("validate", worker.index), validate, f"validate(worker) for worker-{worker.index}", is_optional=True)
+                if task.validates and held_out is not None:
                     task.validated(**network.measure(held_out, metrics, task.full_batch, bridge.seed))
                     network.load(task.vector)
             # Each worker has an optimiser, and so has each extra batch of an attack.
