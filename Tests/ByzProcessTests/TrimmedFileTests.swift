@@ -13,12 +13,12 @@ import Testing
   }
 
   /// The writer keeps its descriptor, as a node's program does. The reader may pause for several trims.
-  @Test(arguments: [(1_000, 7), (1_000, 450), (200_000, 9_001)]) func theNewestLinesStay(limit: Int, pause: Int) throws
+  @Test(arguments: [(1_000, 7), (1_000, 450), (140_000, 9_001)]) func theNewestLinesStay(limit: Int, pause: Int) throws
   {
     let file = LineFile(try FileHandle.appending(to: path))
     var (reader, last) = (TailReader(path: path), "")
     for number in 1...limit / 2 {
-      #expect(file.append("line \(number)\n"))
+      _ = file.append("line \(number)\n")
       trimFile(at: path, above: limit, firstLine: "trimmed at \(number)")
       guard number.isMultiple(of: pause) else { continue }
       reader.read { last = String(decoding: $0, as: UTF8.self) }

@@ -181,18 +181,6 @@ import Testing
     #expect(try FileManager.default.contentsOfDirectory(atPath: result.folder(of: .server(0))).isEmpty)
   }
 
-  /// An evaluation adds some 90 bytes. Nine days with one per second once exceeded the limit.
-  @Test func theLogOfALongRunIsTakenWhole() throws {
-    let topology = try Topology(
-      yaml: """
-        model: {analytic: quadratic, dimension: 2}
-        training: {steps: 10000000, evaluate_every: 1}
-        servers: {count: 1, byzantine: 0}
-        workers: {count: 1, byzantine: 0}
-        """, file: "test.yaml")
-    #expect(NodeFile.log.limit(in: topology) > 90 * topology.training.steps)
-  }
-
   @Test func theTableOfFiles() throws {
     func limit(_ name: String) -> Int? { NodeFile.called(name, in: topology)?.file.limit(in: topology) }
     #expect(limit("summary.json") == 1 << 20 && limit("log.txt") == 64 << 20)

@@ -68,13 +68,13 @@ import Testing
       "workers.nodes.3.site=b",
       "--set", "workers.byzantine=0")
     for node in ["server-4", "worker-3"] {
-      #expect(
-        files.log(of: node).contains("no checkpoint found") && !files.log(of: node).contains("checkpoints of steps"))
+      // A server always has the initial model.
+      #expect(files.log(of: node).contains(node == "server-4" ? "checkpoints of steps 0\n" : "no checkpoint found"))
       #expect(access("\(files.path)/former-members/\(node)-1/checkpoint-20.safetensors", F_OK) == 0)
     }
     let history = try RunHistory(in: RunDirectory(path: files.path)).updated()
     #expect(history.momentumShares[3]?.steps ?? 99 <= 20 && history.momentumShares[0]?.steps ?? 0 > 20)
-    try succeed("report", files.path)
+    try succeed("report", files.path, "--output", "\(files.path)/report.html")
     let page = try String(contentsOfFile: "\(files.path)/report.html", encoding: .utf8)
     #expect(
       page.contains("After step 20: of another site: server-4, worker-3;") && page.contains("Strokes mark changes"))
@@ -104,24 +104,26 @@ import Testing
     #expect(simulated.errors.contains("worker-0: the program does not read task.batch"), "\(simulated)")
   }
 
-  /// The worker that has started the process is stopped first, while the other one waits for a gradient.
+  /// The worker that has started the process ends first, as after Ctrl-C, while the other one waits for a gradient.
   @Test func theEndOfASharedProcessIsNoFailure() throws {
     let program = try folder.write(
       """
       import byzsgd, numpy as np, os, signal
       for task in byzsgd.tasks({"x": np.zeros(1)}):
           if task.worker:
-              if task.step == 2 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}":
-                  os.kill(os.getppid(), signal.SIGINT)
+              if task.step == 2 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not os.path.exists(__file__ + ".ended"):
+                  open(__file__ + ".ended", "w").close()
+                  os.kill(os.getppid(), signal.SIGKILL)
                   signal.pause()
               task.gradient["x"][...] = 1
           task.answer(loss=1)
       """, to: "stops.py")
     let topology = try folder.write(
-      "{model: {python: \(program), process: host}, servers: {count: 1}, workers: {count: 2}}", to: "stops.yaml")
-    _ = try Program.run("launch", topology, "--run-directory", files.path)
+      "{model: {python: \(program), process: host}, training: {steps: 5}, servers: {count: 1}, workers: {count: 2}}",
+      to: "stops.yaml")
+    try succeed("launch", topology, "--run-directory", files.path)
     let logs = files.log(of: "worker-0") + files.log(of: "worker-1")
-    #expect(logs.contains("stopped by a signal") && !logs.contains("signal 9"), "\(logs)")
+    #expect(access("\(program).ended", F_OK) == 0 && !logs.contains("signal 9"), "\(logs)")
   }
 
   @Test func nodesGetOtherHostsAndKeys() throws {
