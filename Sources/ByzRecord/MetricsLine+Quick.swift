@@ -1,21 +1,24 @@
 import ByzProtocol
 import Foundation
 
-/// A parser for the frequent lines, a hundred times as fast as `JSONDecoder`.
+/// A parser for the frequent lines. It uses pointers and `while`, since this module is not optimised: methods of collections take 20 times as long.
 extension MetricsLine {
   /// Parses a line exactly as nodes write it; nil for other lines, which may still be valid.
   init?(quickly text: UnsafeRawBufferPointer) {
-    var reader = Reader(rest: text[...])
+    guard let start = text.baseAddress?.assumingMemoryBound(to: UInt8.self) else { return nil }
+    var reader = Reader(next: start, left: text.count)
     guard reader.skip(#"{"seconds":"#), let seconds = reader.number(), let event = reader.event(),
       reader.skip("}"), reader.isAtEnd
     else { return nil }
     self.init(seconds: seconds, event: event)
   }
 
-  private struct Reader {
-    var rest: UnsafeRawBufferPointer.SubSequence
+  struct Reader {
+    var next: UnsafePointer<UInt8>
+    /// The number of bytes from `next` on.
+    var left: Int
 
-    var isAtEnd: Bool { rest.allSatisfy { $0 == UInt8(ascii: "\n") } }
+    var isAtEnd: Bool { left == 0 || left == 1 && next.pointee == 10 }
 
     mutating func event() -> Event? {
       if skip(#","omitted":"#) { return omitted() }
@@ -64,36 +67,57 @@ extension MetricsLine {
 
     private mutating func numbers(after key: StaticString) -> [Double]? { skip(key) ? list { $0.number() } : [] }
 
+    mutating func advance(_ count: Int) {
+      next += count
+      left -= count
+    }
+
     mutating func skip(_ text: StaticString) -> Bool {
       let count = text.utf8CodeUnitCount
-      guard rest.count >= count, let start = rest.base.baseAddress,
-        memcmp(start + rest.startIndex, text.utf8Start, count) == 0
-      else { return false }
-      rest.removeFirst(count)
+      guard left >= count, memcmp(next, text.utf8Start, count) == 0 else { return false }
+      advance(count)
       return true
     }
 
+    /// The number of the next bytes that are from `low` to `high`, or `other`.
+    func count(from low: UInt8, to high: UInt8, or other: UInt8) -> Int {
+      var count = 0
+      while count < left {
+        let byte = next[count]
+        guard byte >= low && byte <= high || byte == other else { break }
+        count += 1
+      }
+      return count
+    }
+
     mutating func number() -> Double? {
-      let text = rest.prefix { $0 != UInt8(ascii: ",") && $0 != UInt8(ascii: "]") && $0 != UInt8(ascii: "}") }
-      guard !text.isEmpty, text.count <= 32, text.allSatisfy({ 43...57 ~= $0 || $0 == UInt8(ascii: "e") }) else {
+      guard left > 0, next.pointee >= 45, next.pointee <= 57 else { return nil }
+      // From the minus to the nine, and e. The byte that follows ends `strtod`.
+      let length = count(from: 45, to: 57, or: 101)
+      guard length <= 32, length < left, next[length] == 44 || next[length] == 93 || next[length] == 125 else {
         return nil
       }
-      rest.removeFirst(text.count)
-      return Double(String(decoding: text, as: UTF8.self)).flatMap { $0.isFinite ? $0 : nil }
+      let start = UnsafeRawPointer(next).assumingMemoryBound(to: CChar.self)
+      var end: UnsafeMutablePointer<CChar>?
+      let number = strtod(start, &end)
+      guard Int(bitPattern: end) - Int(bitPattern: start) == length, number.isFinite else { return nil }
+      advance(length)
+      return number
     }
 
     mutating func integer() -> Int? {
-      let digits = rest.prefix { 48...57 ~= $0 }
-      guard 1...18 ~= digits.count, digits.count == 1 || digits.first != 48 else { return nil }
-      rest.removeFirst(digits.count)
-      return digits.reduce(0) { 10 * $0 + Int($1 - 48) }
+      let length = count(from: 48, to: 57, or: 48)
+      guard length > 0, length <= 18, length < left, length == 1 || next.pointee != 48 else { return nil }
+      defer { advance(length) }
+      return strtol(UnsafeRawPointer(next).assumingMemoryBound(to: CChar.self), nil, 10)
     }
 
     /// A string of letters.
     mutating func word() -> String? {
       guard skip("\"") else { return nil }
-      let letters = rest.prefix { 97...122 ~= $0 | 32 }
-      rest.removeFirst(letters.count)
+      let start = next
+      while left > 0, next.pointee | 32 >= 97, next.pointee | 32 <= 122 { advance(1) }
+      let letters = UnsafeBufferPointer(start: start, count: next - start)
       return skip("\"") ? String(decoding: letters, as: UTF8.self) : nil
     }
 

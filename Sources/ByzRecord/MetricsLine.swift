@@ -207,25 +207,15 @@ extension MetricsLine {
   /// The step and the topic of a line; nil if it has none. Parses nothing else, which would be slow.
   package static func step(of line: UnsafeRawBufferPointer) -> (step: Int, topic: Topic)? {
     // A line begins with the time.
-    guard let start = line.baseAddress, let comma = memchr(start, Int32(UInt8(ascii: ",")), line.count) else {
-      return nil
-    }
-    let rest = UnsafeRawBufferPointer(rebasing: line[(UnsafeRawPointer(comma) - start)...])
-    let found = topics.first { _, key in
-      rest.count > key.utf8CodeUnitCount && memcmp(rest.baseAddress!, key.utf8Start, key.utf8CodeUnitCount) == 0
-    }
-    guard let (topic, key) = found else { return nil }
-    var (step, index) = (0, key.utf8CodeUnitCount)
-    let first = index
-    while index < min(rest.count, first + 15), 48...57 ~= rest[index] {
-      step = 10 * step + Int(rest[index] - 48)
-      index += 1
-    }
+    guard let start = line.baseAddress, let comma = memchr(start, 44, line.count) else { return nil }
+    var reader = Reader(
+      next: UnsafeRawPointer(comma).assumingMemoryBound(to: UInt8.self),
+      left: line.count - (UnsafeRawPointer(comma) - start))
+    var index = 0
+    while index < topics.count, !reader.skip(topics[index].key) { index += 1 }
     // A number at the end of a line is cut off.
-    guard index > first, index < rest.count, rest[index] == UInt8(ascii: ",") || rest[index] == UInt8(ascii: "}") else {
-      return nil
-    }
-    return (step, topic)
+    guard index < topics.count, let step = reader.integer(), reader.skip(",") || reader.skip("}") else { return nil }
+    return (step, topics[index].topic)
   }
 
   /// Parses a line, with or without its line feed; nil for anything else. Its numbers may be impossible, since any host may have written it.

@@ -10,6 +10,7 @@ public struct Tally: Equatable, Sendable {
   public var used: [Int] = []
 }
 
+// These methods run for each line of a long file. They use `while`, since `for` is slow in a module that is not optimised.
 extension Tally {
   /// No steps of a node with `role`.
   init(of role: Role, in quorums: Quorums) {
@@ -21,8 +22,11 @@ extension Tally {
   mutating func count(_ event: MetricsLine.Event) {
     func count(_ peers: [NodeID], _ role: Role, in counts: inout [Int]) {
       let before = counts
-      for peer in peers where peer.role == role && before.indices ~= peer.index {
-        counts[peer.index] = before[peer.index] + 1
+      var place = 0
+      while place < peers.count {
+        let peer = peers[place]
+        if peer.role == role, peer.index >= 0, peer.index < before.count { counts[peer.index] = before[peer.index] + 1 }
+        place += 1
       }
     }
     switch event {
@@ -37,14 +41,27 @@ extension Tally {
 
   /// Adds the counts of `other`. It has more or fewer peers if the members have changed.
   mutating func add(_ other: Tally) {
+    func add(_ more: [Int], to counts: inout [Int]) {
+      var index = min(counts.count, more.count)
+      while index > 0 {
+        index -= 1
+        counts[index] += more[index]
+      }
+    }
     steps += other.steps
-    for index in 0..<min(arrived.count, other.arrived.count) { arrived[index] += other.arrived[index] }
-    for index in 0..<min(used.count, other.used.count) { used[index] += other.used[index] }
+    add(other.arrived, to: &arrived)
+    add(other.used, to: &used)
   }
 
   /// Whether a node can have these counts after `step` steps.
   func isPossible(at step: Int) -> Bool {
-    steps >= 0 && steps <= step && (arrived + used).allSatisfy { 0...steps ~= $0 }
-      && zip(used, arrived).allSatisfy { $0 <= $1 }
+    guard steps >= 0, steps <= step, used.count <= arrived.count else { return false }
+    var index = 0
+    while index < arrived.count {
+      let used = index < used.count ? used[index] : 0
+      guard used >= 0, used <= arrived[index], arrived[index] <= steps else { return false }
+      index += 1
+    }
+    return true
   }
 }
