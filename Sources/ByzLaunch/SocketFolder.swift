@@ -19,7 +19,9 @@ package final class SocketFolder {
     let folder: PrivateDirectory
 
     init?(lockedAt path: String) {
-      guard let folder = PrivateDirectory(path), flock(folder.descriptor, LOCK_EX) == 0 else { return nil }
+      guard let folder = PrivateDirectory(path),
+        flock(folder.descriptor, LOCK_EX) == 0 || (try? folder.claims.take()) == true
+      else { return nil }
       (self.path, self.folder) = (path, folder)
     }
   }
@@ -63,11 +65,13 @@ package final class SocketFolder {
   private static func removeOrphans(in parent: String) {
     let names = (try? FileManager.default.contentsOfDirectory(atPath: parent)) ?? []
     for path in names.filter({ $0.hasPrefix(prefix) }).map({ "\(parent)/\($0)" }) {
+      guard let folder = PrivateDirectory(path) else { continue }
       // An empty directory may belong to a launcher that has not locked it yet.
-      guard let folder = PrivateDirectory(path), flock(folder.descriptor, LOCK_EX | LOCK_NB) == 0,
-        !UntrustedDirectory.names(in: folder.descriptor).isEmpty
-      else { continue }
-      remove(folder, at: path)
+      let isOrphan =
+        flock(folder.descriptor, LOCK_EX | LOCK_NB) == 0
+        ? !UntrustedDirectory.names(in: folder.descriptor).isEmpty && folder.claims.holder == nil
+        : folder.claims.isAbandoned
+      if isOrphan { remove(folder, at: path) }
     }
   }
 
@@ -78,11 +82,15 @@ package final class SocketFolder {
       vectors.removeEntries(S_IFREG)
       unlinkat(folder.descriptor, Transport.vectorFolder, AT_REMOVEDIR)
     }
+    folder.claims.remove()
     rmdir(path)
   }
 }
 
 extension PrivateDirectory {
+  /// The lock on a file system without locks. Its path cannot be redirected by a link.
+  fileprivate var claims: LockClaims { LockClaims(path: "/proc/self/fd/\(descriptor)/lock") }
+
   fileprivate func removeEntries(_ type: mode_t) {
     for name in UntrustedDirectory.names(in: descriptor) {
       var status = stat()

@@ -35,10 +35,11 @@ public final class SigningRecord {
     path = "\(folder)/\(run)"
     bootID = uptime?.trimmingCharacters(in: .whitespacesAndNewlines)
     guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw Self.failure(at: folder) }
-    let lock = FileLock(path: path)
+    let lock = FileLock(path: path, isAlwaysClaimed: true)
     // A killed process holds the lock until the kernel has removed it.
     guard try lock.take(timeout: .seconds(2)) else {
-      let process = lock.holder.map { "process \($0)" } ?? "another process"
+      let process =
+        lock.holder.flatMap { $0 > 0 ? "process \($0)" : nil } ?? "a process on another host or in a container"
       throw Failure(
         description:
           "\(path) is in use by \(process). Stop it first: if two processes sign with one key, the other nodes reject both"

@@ -3,11 +3,19 @@ import Foundation
 /// A lock file that one process holds until it ends.
 ///
 /// The kernel releases `fcntl` locks, so a lock is never stale. Closing any descriptor of the file releases the lock,
-/// too, so nothing else may open it.
+/// too, so nothing else may open it. On a file system without locks, `LockClaims` takes their place.
 package struct FileLock {
   private let path: String
+  private let isAlwaysClaimed: Bool
 
-  package init(path: String) { self.path = path }
+  /// - Parameters:
+  ///   - path: the file to lock.
+  ///   - isAlwaysClaimed: whether the lock must also exclude processes for which the file system's locks fail, or are
+  ///     local to another host.
+  package init(path: String, isAlwaysClaimed: Bool = false) {
+    self.path = path
+    self.isAlwaysClaimed = isAlwaysClaimed
+  }
 
   /// Takes the lock until this process ends. Returns false if another process still holds it after `timeout`.
   package func take(timeout: Duration = .zero) throws -> Bool {
@@ -22,9 +30,19 @@ package struct FileLock {
   private func takeNow() throws -> Bool {
     let descriptor = try openOrCreate(at: path, mode: 0o600)
     var lock = Self.wholeFile
-    guard fcntl(descriptor, F_SETLK, &lock) != 0 else { return true }
-    close(descriptor)
-    return false
+    let code = fcntl(descriptor, F_SETLK, &lock) == 0 ? 0 : errno
+    var isTaken = false
+    defer { if !isTaken { close(descriptor) } }
+    if LockClaims.isConflict(code) { return false }
+    let claims = LockClaims(path: path)
+    isTaken = try code == 0 && !isAlwaysClaimed ? claims.holder == nil : claims.take()
+    if isTaken && code != 0 {
+      let warning =
+        "warning: cannot lock \(path): \(String(cString: strerror(code))); a claim file takes the lock's place. It "
+        + "excludes processes on other hosts only if clocks agree and no host stalls for \(LockClaims.lease) s\n"
+      try? FileHandle.standardError.write(contentsOf: Data(warning.utf8))
+    }
+    return isTaken
   }
 
   /// The process that holds the lock; nil if none does. 0 or less if it runs in another container or on another host.
@@ -35,7 +53,9 @@ package struct FileLock {
     guard descriptor >= 0 else { return nil }
     defer { close(descriptor) }
     var lock = Self.wholeFile
-    guard fcntl(descriptor, F_GETLK, &lock) == 0, lock.l_type != Int16(F_UNLCK) else { return nil }
+    guard fcntl(descriptor, F_GETLK, &lock) == 0, lock.l_type != Int16(F_UNLCK) else {
+      return LockClaims(path: path).holder
+    }
     return lock.l_pid
   }
 

@@ -125,7 +125,8 @@ public struct RunDirectory: Sendable {
     try makeFolder(of: node)
     // A killed process holds its lock until the kernel has cleaned up.
     guard try !lock(of: node).take(timeout: .seconds(2)) else { return }
-    let process = lock(of: node).holder.map { " as process \($0)" } ?? ""
+    let process =
+      lock(of: node).holder.map { $0 > 0 ? " as process \($0)" : " on another host or in a container" } ?? ""
     throw Failure(
       description:
         "\(node) already runs in \(Self.shown(path))\(process): stop it first, or name another directory with "

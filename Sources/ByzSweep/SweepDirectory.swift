@@ -9,7 +9,6 @@ import Foundation
 /// Unfinished runs are in the directory `running`, so those in `runs` are complete.
 public final class SweepDirectory {
   public let path: String
-  private let lock: Int32
 
   /// Creates the directory at the absolute `path`, or opens it if a sweep created it.
   public init(path: String) throws(Failure) {
@@ -31,14 +30,12 @@ public final class SweepDirectory {
         throw failure("\(folder) in it is a link")
       }
     }
-    // Child processes must not inherit the descriptor, since the lock lasts until all copies are closed.
-    lock = open("\(path)/\(Self.lockName)", O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o666)
-    guard lock >= 0 else { throw failure(String(cString: strerror(errno))) }
-    guard flock(lock, LOCK_EX | LOCK_NB) == 0 else { throw failure("another sweep is running there") }
+    let isTaken: Bool
+    do { isTaken = try FileLock(path: "\(path)/\(Self.lockName)").take() } catch {
+      throw failure((error as? WriteFailure)?.reason ?? "\(error)")
+    }
+    guard isTaken else { throw failure("another sweep is running there") }
   }
-
-  /// Also called if `init` throws.
-  deinit { if lock >= 0 { close(lock) } }
 
   private static let lockName = ".sweep"
 

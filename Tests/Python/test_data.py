@@ -1,7 +1,9 @@
 """Data of many types: rows, element types and batches."""
+import errno
 import os
 import tempfile
 import unittest
+from unittest import mock
 
 import numpy as np
 import torch
@@ -318,6 +320,10 @@ class Spoiled(unittest.TestCase):
 
 
 class Turns(unittest.TestCase):
+    def test_without_locks(self):
+        with mock.patch("fcntl.lockf", side_effect=OSError(errno.ENOLCK, "No locks available")):
+            self.test_one_prepares_before_the_others()
+
     def test_one_prepares_before_the_others(self):
         """Otherwise, a process could read the file while another one writes it."""
         with tempfile.TemporaryDirectory() as folder:

@@ -1,11 +1,19 @@
 """Lets one process of each host prepare data first, such as a download."""
+import errno
 import fcntl
 import hashlib
 import os
+import socket
 import sys
 import tempfile
+import time
+
+from ._sharing import is_same_user
 
 _held = []
+# The sockets that take the place of locks. Children, which may load data, must not keep them.
+_sockets = []
+os.register_at_fork(after_in_child=lambda: [each.close() for each in _sockets])
 
 
 def in_turn(subject, prepare):
@@ -24,9 +32,10 @@ def in_turn(subject, prepare):
             os.open(os.path.join(folder, f"{name}.{kind}"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600) for kind in ("gate", "prepared")]
         # Held during the preparation. The lock is released when the process ends in any way, and children, which may load data, do not inherit it.
         fcntl.lockf(gate, fcntl.LOCK_EX)
-    except OSError as error:
-        print(f"cannot lock {folder}: {error}; nodes of this host may prepare their data at the same time", file=sys.stderr)
-        return prepare()
+    except OSError:
+        gate = None
+    if gate is None:
+        return _in_turn_without_locks(f"\0byzsgd-turns-{os.getuid()}-{name}", prepare)
     is_first = True
     try:
         fcntl.lockf(prepared, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -40,3 +49,48 @@ def in_turn(subject, prepare):
     finally:
         os.close(gate)
     return result if is_first else prepare()
+
+
+def _in_turn_without_locks(name, prepare):
+    """As `in_turn`, with sockets that have no file: only one process can listen at a name, and the name is free when that process ends."""
+    try:
+        while not (gate := _listen(f"{name}.gate")):
+            _await_release(f"{name}.gate")
+    except OSError as error:
+        print(f"cannot take turns: {error}; nodes of this host may prepare their data at the same time", file=sys.stderr)
+        return prepare()
+    with gate:
+        if prepared := _listen(f"{name}.prepared"):
+            try:
+                return prepare()
+            except BaseException:
+                prepared.close()
+                raise
+    return prepare()
+
+
+def _listen(address):
+    """A socket that listens at `address`; None if another one does."""
+    own = socket.socket(socket.AF_UNIX)
+    try:
+        own.bind(address)
+    except OSError as error:
+        own.close()
+        if error.errno != errno.EADDRINUSE:
+            raise
+        return None
+    own.listen(1000)
+    _sockets.append(own)
+    return own
+
+
+def _await_release(address):
+    """Waits until the socket at `address` is closed. It accepts no connection, so the kernel then resets this one."""
+    with socket.socket(socket.AF_UNIX) as waiting:
+        try:
+            waiting.connect(address)
+            if not is_same_user(waiting):
+                raise PermissionError(f"another user listens at @{address[1:]}")
+            waiting.recv(1)
+        except ConnectionError:
+            time.sleep(0.05)
