@@ -122,8 +122,8 @@ struct WaitPolicy {
     pullDelay = MeasuredDelay(pullBound)
   }
 
-  mutating func beginStep(at time: Duration) {
-    if hasBegun, time > began { stepTimes.record(time - began) }
+  mutating func beginStep(at time: Duration, timingLastStep isTimed: Bool = true) {
+    if hasBegun, isTimed, time > began { stepTimes.record(time - began) }
     hasBegun = true
     (began, modelExistsSince, hasModel) = (time, nil, false)
   }

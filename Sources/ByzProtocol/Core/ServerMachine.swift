@@ -53,6 +53,8 @@ public struct ServerMachine: Machine {
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], noise: [Double])?
   var ledger: MomentumLedger
+  /// The workers that have sent anything, until they are a quorum.
+  private var heardWorkers: Set<NodeID> = []
   /// The last aggregate, if the aggregation rule starts its search there. After catching up, an older one will do.
   private var lastAggregate: Vector?
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
@@ -168,6 +170,7 @@ public struct ServerMachine: Machine {
       if let rejection = configuration.rejection(of: message, from: sender, to: id) {
         return [.reject(from: sender, rejection)]
       }
+      if sender.role == .worker, isCutOffFromWorkers { heardWorkers.insert(sender) }
       return receive(message, from: sender)
     case (.collecting, .timer(wait.retryTimer)), (.gathering, .timer(wait.retryTimer)):
       return retry()
@@ -278,7 +281,8 @@ extension ServerMachine {
   private mutating func scatter() -> [Action] {
     phase = .collecting
     if case let actions = endEarly(), !actions.isEmpty { return actions }
-    waitPolicy.beginStep(at: now)
+    // A server without workers only adopts models, once it is late. If these waits counted as step times, they would keep doubling.
+    waitPolicy.beginStep(at: now, timingLastStep: !isCutOffFromWorkers)
     ledger.begin(step, at: now)
     sentModels.keep(model, of: step)
     forgetOld()
@@ -309,6 +313,8 @@ extension ServerMachine {
     peerGatherModels.forget(before: oldestKept)
     replies.forget(before: oldestKept)
   }
+
+  private var isCutOffFromWorkers: Bool { heardWorkers.count < momentumQuorum }
 
   var oldestKept: Int { step - configuration.timeouts.retainedSteps + 1 }
 
