@@ -31,7 +31,8 @@ extension Topology {
   fileprivate func transport(of node: NodeID, _ secretKey: SecretKey?, host: HostedLinks? = nil) throws -> Transport {
     let keys = secretKey.map { LinkKeys(secretKey: $0, publicKeys: publicKeys) }
     return try Transport(
-      codec(of: node), endpoints: endpoints, keys: keys, bus: bus(of: node), isHonest: faults[node] == nil, host: host)
+      codec(of: node), endpoints: endpoints(for: node), keys: keys, bus: bus(of: node), isHonest: faults[node] == nil,
+      host: host)
   }
 
   /// The signer and signing record of a node with `secretKey`; nil where vectors are not signed.
@@ -56,6 +57,17 @@ extension Topology {
     }
   }
 
+  /// The servers' endpoints for `node`. A node with a proxy connects through it, except to servers with the same `host`.
+  func endpoints(for node: NodeID) -> [NodeID: Endpoint] {
+    guard let place = nodes[node], let proxy = place.proxy else { return endpoints }
+    var result = endpoints
+    for (server, endpoint) in result where server != node {
+      let direct = place.host != nil && nodes[server]?.host == place.host ? endpoint.onOwnHost : nil
+      result[server] = direct ?? Endpoint(address: endpoint.address, proxy: proxy)
+    }
+    return result
+  }
+
   /// Checks that `node` can create its sockets and overwrites no file there: libzmq removes whatever is at a socket's path.
   func checkSocketPlaces(of node: NodeID) throws {
     for address in [endpoints[node].map { $0.bind ?? $0.address }, buses[node]].compactMap(\.self) {
@@ -77,7 +89,8 @@ extension Topology {
   fileprivate func bus(of node: NodeID) -> AdversaryBus {
     let buses = buses
     if let address = buses[node] { return .publishing(at: address) }
-    return faultPlan.usesHonestMomentums(node) && !buses.isEmpty ? .subscribing(to: buses) : .none
+    return faultPlan.usesHonestMomentums(node) && !buses.isEmpty
+      ? .subscribing(to: buses, proxy: nodes[node]?.proxy) : .none
   }
 }
 

@@ -35,6 +35,9 @@ public final class Node {
   private var timers = TimerQueue()
   private var stall = StallWatch()
   private var peers = PeerWatch()
+  /// When a server on TCP next looks for peers that have never connected; nil once all have.
+  private var nextReachCheck: ContinuousClock.Instant?
+  private var unconnectedPeers: [NodeID] = []
   private var logThrottle = LogThrottle()
   private var influence = InfluenceWatch()
   private var meter = ProcessorMeter()
@@ -130,8 +133,10 @@ public final class Node {
       evaluations?.end()
       metricsPage?.stop()
     }
+    if topology.endpoints[id]?.isTCP == true { nextReachCheck = .now + StallWatch.timeout }
     try pass(.start)
     while ending == nil { try waitAndHandle() }
+    if nextReachCheck != nil, hasCompleted { try logUnconnectedPeers() }
     checkpoints.end()
     // The checkpoint is saved before the last evaluation, which can take long.
     try record.keep(
@@ -194,6 +199,7 @@ extension Node {
     }
     guard ending == nil else { return }
     if let time = stall.duration(at: record.step, now: .now) { try logStall(of: time) }
+    if let time = nextReachCheck, time <= .now { try logUnconnectedPeers() }
     if let time = peers.silence(at: record.step, now: .now) {
       // Servers send each other vectors only in Gather rounds, which can be minutes apart.
       let silent = try links.report(silentFor: time).silentPeers.map(\.peer).filter { $0.role != id.role }
@@ -201,6 +207,13 @@ extension Node {
         if let line = logThrottle.note(line) { logger.warning("\(line)") }
       }
     }
+  }
+
+  private func logUnconnectedPeers() throws {
+    let peers = try links.report(silentFor: .zero).unconnectedPeers
+    nextReachCheck = peers.isEmpty ? nil : .now + StallWatch.pause
+    if !peers.isEmpty, peers != unconnectedPeers { logger.warning("\(topology.unconnectedMessage(of: id, peers))") }
+    unconnectedPeers = peers
   }
 
   private func logStall(of time: Duration) throws {
@@ -419,9 +432,12 @@ extension Node {
       logger.info("resumed from its checkpoint of step \(step)")
       evaluate(parameters, step: step)
     case .adopted(let step, let parameters, let servers):
-      logger.info(
-        "caught up: continues at step \(step) with the median of the models of \(servers.map(\.description).joined(separator: ", "))"
-      )
+      // A server that too few workers reach does nothing else.
+      if unconnectedPeers.isEmpty || logThrottle.note("caught up") != nil {
+        logger.info(
+          "caught up: continues at step \(step) with the median of the models of \(servers.map(\.description).joined(separator: ", "))"
+        )
+      }
       evaluate(parameters, step: step)
     case .skipped(let last, _, let step):
       logger.notice(

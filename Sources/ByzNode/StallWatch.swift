@@ -82,6 +82,21 @@ extension Topology {
     return (grouped + nodes.filter { self.nodes[$0]?.host == nil }.map(\.description)).joined(separator: ", ")
   }
 
+  /// Says that `peers` have never connected to `server`, what follows from it, and what to do.
+  func unconnectedMessage(of server: NodeID, _ peers: [NodeID]) -> String {
+    let (place, workers) = (nodes[server], quorums.workers)
+    let listening = place?.bind.map { ", for which it listens at \($0)" } ?? ""
+    let reaching = workers.count - peers.count { $0.role == .worker }
+    let consequence =
+      reaching >= workers.quorum
+      ? ""
+      : " A step needs \(workers.quorum) workers, and \(reaching) have connected: this server can only copy the other servers' models, and "
+        + "counts as a faulty one."
+    return
+      "\(byHost(peers)) never reached this server at \(place?.address ?? "")\(listening).\(consequence) If they run, open that port "
+      + "for them, or forward it, for example with ssh -R: see Documentation/hosts-firewalls.md"
+  }
+
   func stallMessage(of node: NodeID, at step: Int, for time: Duration, silent: [LinkReport.SilentPeer]) -> String {
     let needed = node.role == .worker ? Role.server : .worker
     let group = node.role == .worker ? quorums.servers : quorums.workers

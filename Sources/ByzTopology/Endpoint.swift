@@ -34,7 +34,7 @@ enum Endpoint {
     return .success("ipc://\(absolute)")
   }
 
-  private static func isHostAndPort(_ text: Substring, binding: Bool) -> Bool {
+  static func isHostAndPort(_ text: Substring, binding: Bool) -> Bool {
     guard let colon = text.lastIndex(of: ":") else { return false }
     let (host, port) = (text[..<colon], text[text.index(after: colon)...])
     guard port.utf8.allSatisfy({ "0123456789".utf8.contains($0) }), let number = Int(port), 1...65535 ~= number

@@ -3,7 +3,7 @@ import ByzKeys
 import ByzProtocol
 
 enum NodeKey: String, CaseIterable {
-  case id, host, address, bind
+  case id, host, address, bind, proxy
   case publicKey = "public_key"
   case data, bus, site, work
 }
@@ -85,6 +85,12 @@ extension Field {
     }
   }
 
+  fileprivate func proxy() -> String? {
+    guard let text = text() else { return nil }
+    if text.hasPrefix("socks5://"), Endpoint.isHostAndPort(text.dropFirst(9), binding: false) { return text }
+    return fail("must be socks5://HOST:PORT with a port from 1 to 65535, not '\(text.shown())'")
+  }
+
   /// Reads a host name, optionally with a user: `ada@host`.
   fileprivate func host() -> String? {
     guard let name = text() else { return nil }
@@ -127,6 +133,7 @@ extension NodePlace {
       dataPath: section[.data].path(in: folder), bus: section[.bus].endpoint(folder: folder, binding: false),
       site: section[.site].value.map { _ in section[.site].runName(defaultValue: "") },
       workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
+    proxy = section[.proxy].proxy()
   }
 }
 

@@ -138,6 +138,9 @@ extension NodePlace {
         "address": .anyText.described(
           "Servers only: where other nodes reach it, `tcp://HOST:PORT`, `tcp://[IPv6]:PORT` or `ipc://PATH`."),
         "bind": .anyText.described("Servers only: where it listens, if not at `address`, such as `tcp://*:7001`."),
+        "proxy": .anyText.described(
+          "Connects to servers on other hosts through `socks5://HOST:PORT`. See [hosts-firewalls.md](hosts-firewalls.md)."
+        ),
         "public_key": .anyText.described(
           "Public key, as `byzsgd keys` prints it; `byzsgd keys TOPOLOGY` writes it here. All nodes must agree on it."),
         "data": .anyText.described("The node's own data directory."),

@@ -42,6 +42,7 @@ extension Topology {
     let lines = places.map { id, place in
       let fields = [
         ("id", id.description), ("host", place.host), ("address", place.address), ("bind", place.bind),
+        ("proxy", place.proxy),
         ("public_key", place.publicKey?.description), ("data", place.dataPath), ("bus", place.bus),
         ("site", place.site),
       ]

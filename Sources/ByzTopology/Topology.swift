@@ -95,6 +95,8 @@ public struct NodePlace: Hashable, Sendable {
   public var address: String?
   /// The address at which it listens, if it is another one.
   public var bind: String?
+  /// The proxy through which it connects to servers on other hosts: `socks5://host:port`.
+  public var proxy: String?
   /// Authenticates the node if links are protected.
   public var publicKey: PublicKey?
   /// The absolute path of its own data directory.

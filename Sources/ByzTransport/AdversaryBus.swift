@@ -6,14 +6,15 @@ public enum AdversaryBus: Sendable {
   case none
   /// A Byzantine server that publishes the momentums at this address.
   case publishing(at: String)
-  /// A Byzantine worker that subscribes to the servers at these addresses.
-  case subscribing(to: [NodeID: String])
+  /// A Byzantine worker that subscribes to the servers at these addresses, through its proxy if it has one.
+  case subscribing(to: [NodeID: String], proxy: String? = nil)
 }
 
 /// The sockets of an `AdversaryBus`. Messages on it are not authenticated, and slow subscribers miss some.
 struct BusSockets {
   private let publisher: ZeroMQSocket?
   let subscriptions: [ZeroMQSocket]
+  private var dialers: [(dialer: Dialer, monitor: SocketMonitor)] = []
 
   init(_ bus: AdversaryBus, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits) throws {
     switch bus {
@@ -25,15 +26,27 @@ struct BusSockets {
       try socket.set(ZMQ_LINGER, to: Int32(0))
       try Self.bind(socket, to: address)
       (publisher, subscriptions) = (socket, [])
-    case .subscribing(let addresses):
+    case .subscribing(let addresses, let proxy):
       publisher = nil
+      var dialers: [(dialer: Dialer, monitor: SocketMonitor)] = []
       subscriptions = try addresses.sorted { $0.key < $1.key }.map { server, address in
         let socket = try ZeroMQSocket(ZMQ_SUB, in: context, under: limits)
         try keys?.protect(dialing: server, socket)
         try socket.subscribeToAll()
-        try socket.connect(to: address)
+        let monitor = try SocketMonitor(of: socket, named: "bus-\(server)", in: context, events: Dialer.events)
+        dialers.append((try Dialer(socket, to: Endpoint(address: address, proxy: proxy), in: context), monitor))
         return socket
       }
+      self.dialers = dialers
+      try check(at: .now)
+    }
+  }
+
+  /// Turns to a server's next address if an attempt has failed.
+  func check(at now: ContinuousClock.Instant) throws {
+    for (dialer, monitor) in dialers {
+      while let event = try monitor.next() { dialer.note(event.number) }
+      try dialer.update(at: now)
     }
   }
 

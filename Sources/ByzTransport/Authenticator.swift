@@ -25,11 +25,12 @@ final class Authenticator {
 
   let socket: ZeroMQSocket
   private let keys: LinkKeys
-  private let node: NodeID
+  private let peers: Set<NodeID>
   private var connectionRates: [NodeID: ConnectionRate] = [:]
 
-  init(of node: NodeID, admitting keys: LinkKeys, in context: ZeroMQContext) throws {
-    self.node = node
+  /// - Parameter peers: the nodes that may connect to this node's listener.
+  init(admitting peers: Set<NodeID>, with keys: LinkKeys, in context: ZeroMQContext) throws {
+    self.peers = peers
     self.keys = keys
     socket = try ZeroMQSocket(ZMQ_REP, in: context)
     try socket.set(ZMQ_LINGER, to: Int32(0))
@@ -65,10 +66,9 @@ final class Authenticator {
     return connectionRates[owner, default: ConnectionRate()].admits(at: now) ? nil : .tooOften
   }
 
-  /// On links, each node connects to those before it in the order of `NodeID`, so only later ones may connect to it.
   private func mayConnect(_ peer: NodeID, to domain: ZAPDomain?) -> Bool {
     switch domain {
-    case .links: peer > node
+    case .links: peers.contains(peer)
     case .bus: peer.role == .worker
     case nil: false
     }

@@ -29,6 +29,8 @@ struct Connections {
     /// Bytes delivered as messages, including protocol overhead; at most `receivedBytes`.
     var consumedBytes: UInt64 = 0
     var messages = 0
+    /// Whether the other end answers, but has no room for more bytes.
+    var isBackedUp = false
   }
 
   static let maxUnknown = 256
@@ -36,7 +38,7 @@ struct Connections {
   static let timeout = Duration.seconds(10)
   /// The most messages of a connection between two checks. The fastest runs need a tenth.
   static let maxMessages = 2_000
-  /// The most bytes per second of a peer's heartbeats. Nodes of this program send none.
+  /// The most bytes per second of a peer's ZMTP heartbeats. Nodes of this program send none.
   private static let idleRate: UInt64 = 32
 
   /// The most connections without a valid message. In large runs, all peers connect together at the start.
@@ -74,6 +76,14 @@ struct Connections {
     connections.removeValue(forKey: descriptor).flatMap { $0.peer == nil ? $0 : nil }
   }
 
+  /// libzmq sends no event for a connection that ends because its socket disconnects.
+  mutating func forgetAll() { connections = [:] }
+
+  func isConnected(to peer: NodeID) -> Bool { connections.values.contains { $0.peer == peer } }
+
+  /// When a connection was last opened or received bytes; nil if none is open.
+  var lastActivityAt: ContinuousClock.Instant? { connections.values.lazy.map(\.lastActivityAt).max() }
+
   /// Counts a message, whose sender is nil if it is invalid. Returns whether it is the connection's first valid one.
   mutating func received(_ frames: [ReceivedFrame], from peer: NodeID?) -> Bool {
     guard let descriptor = frames.first?.descriptor, var connection = connections[descriptor] else { return false }
@@ -102,6 +112,7 @@ struct Connections {
       if held[descriptor, default: 0] > maxHeldBytes { violations[descriptor] = .endlessMessage }
       if connection.messages > Self.maxMessages { violations[descriptor] = .flood }
       connections[descriptor]?.messages = 0
+      if connection.address != nil { adaptTimeout(of: descriptor) }
     }
     for (peer, owned) in Dictionary(grouping: connections, by: \.value.peer) where peer != nil {
       for (descriptor, _) in owned.sorted(by: { $0.value.serial > $1.value.serial }).dropFirst(Self.maxPerPeer) {
@@ -120,6 +131,20 @@ struct Connections {
 
   static let checkInterval = Duration.milliseconds(checkMilliseconds)
   static let checkMilliseconds = 50
+
+  /// Gives a connection two minutes while the other end has no room.
+  ///
+  /// Linux applies the timeout for acknowledgements to a closed window, too. A forwarder in front of a slow link closes
+  /// its window for seconds, and a large vector would never get through.
+  private mutating func adaptTimeout(of descriptor: Int32) {
+    var (info, length) = (tcp_info(), socklen_t(MemoryLayout<tcp_info>.size))
+    guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 else { return }
+    let isBackedUp = info.tcpi_backoff > 0 && info.tcpi_unacked == 0
+    guard isBackedUp != connections[descriptor]?.isBackedUp else { return }
+    connections[descriptor]?.isBackedUp = isBackedUp
+    var milliseconds = isBackedUp ? 120_000 : SocketLimits.unacknowledgedMilliseconds
+    setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &milliseconds, 4)
+  }
 
   private func violationsOfUnknown(
     at now: ContinuousClock.Instant, holding held: [Int32: UInt64]

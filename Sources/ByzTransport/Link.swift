@@ -7,9 +7,18 @@ final class DialedLink {
   enum Problem: String {
     case unreachable = "cannot be reached"
     case rejected = "rejects this node's key"
-    case wrongPeer = "does not have the expected key, limits connections for now, or uses another protocol"
+    case wrongPeer =
+      "does not have the expected key, limits connections for now, is a forwarder without its server, or uses another protocol"
     case lost = "closed the connection"
+    case mute = "has stopped sending heartbeats"
   }
+
+  /// How often a server sends its hello over each TCP connection that it has accepted.
+  ///
+  /// The kernel's heartbeats reach only the next forwarder, which may keep a connection open after it has lost the server.
+  static let heartbeat = Duration.seconds(5)
+  /// A TCP connection that delivers no byte for so long is replaced.
+  static let maxSilence = Duration.seconds(30)
 
   let peer: NodeID
   let socket: ZeroMQSocket
@@ -18,58 +27,95 @@ final class DialedLink {
   /// Nil while the link works.
   private(set) var problem: Problem? = .unreachable
   var connections: Connections
-  private let hello: OutgoingMessage
   let monitor: SocketMonitor
+  /// Whether the link has begun to connect.
+  private(set) var isOpen = false
+  private let hello: OutgoingMessage
+  private let dialer: Dialer
   private var outbox = Outbox<Int, OutgoingMessage>()
   private var wasConnected: Bool
   /// Whether the connection ended, and libzmq has not announced that it will reconnect.
   private var isAbandoned = false
-
-  private static let events =
-    ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED
-    | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH
+  /// Whether messages wait in `outbox` until the next handshake. They then follow the hello, and are not lost with an
+  /// address that does not answer.
+  private var isHolding: Bool
+  private var checkedAt = ContinuousClock.now
+  /// When this process last continued after a pause, in which it could receive nothing.
+  private var awakeSince = ContinuousClock.now
 
   /// - Parameters:
   ///   - hello: the first message of each connection. It names this node, so that the peer can send first.
   ///   - isRestart: whether an earlier process of this node had this link.
   init(
-    to peer: NodeID, at address: String, isShared: Bool, hello: OutgoingMessage, in context: ZeroMQContext,
+    to peer: NodeID, at endpoint: Endpoint, isShared: Bool, hello: OutgoingMessage, in context: ZeroMQContext,
     keys: LinkKeys?, limits: SocketLimits, isRestart: Bool
   ) throws {
     self.peer = peer
     wasConnected = isRestart
     self.hello = hello
     self.isShared = isShared
-    self.address = address
+    address = endpoint.address
     connections = Connections(under: limits, from: 1)
     socket = try ZeroMQSocket(ZMQ_DEALER, in: context, under: limits)
     try keys?.protect(dialing: peer, socket)
-    monitor = try SocketMonitor(of: socket, named: "\(peer)", in: context, events: Self.events)
-    try socket.connect(to: address)
+    monitor = try SocketMonitor(
+      of: socket, named: "\(peer)", in: context, events: Dialer.events | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
+    dialer = try Dialer(socket, to: endpoint, in: context)
+    isHolding = dialer.mayChangeAddress
   }
 
-  var hasUnsentMessages: Bool { !outbox.isEmpty }
+  /// Begins to connect.
+  func open() throws {
+    isOpen = true
+    try dialer.update(at: .now)
+  }
+
+  /// The address, and why no messages arrive from it.
+  var status: String {
+    "\(address) \(problem.map { dialer.problem ?? $0.rawValue } ?? "is connected, but sends nothing")"
+  }
+
+  var hasUnsentMessages: Bool { !isHolding && !outbox.isEmpty }
 
   func send(_ message: OutgoingMessage, in place: Int, atMost most: Int) throws {
-    if isAbandoned {
-      isAbandoned = false
-      // The messages that libzmq had queued are lost, so the next connection counts as a reconnection.
-      wasConnected = true
-      try socket.reconnect(to: address)
-    }
     outbox.put(message, in: place, atMost: most)
     try flush()
   }
 
-  func flush() throws { try outbox.flush { message, _ in try socket.send(message) != .full } }
+  func flush() throws {
+    if !isHolding { try outbox.flush { message, _ in try socket.send(message) != .full } }
+  }
+
+  /// libzmq reconnects lost links, except after a protocol error, for example if another program had the peer's address
+  /// for a while. Then the next message to the peer reconnects, which limits the rate of attempts.
+  func redialIfAbandoned() throws {
+    if isAbandoned { try redial() }
+  }
+
+  private func redial() throws {
+    // The messages that libzmq had queued are lost, so the next connection counts as a reconnection.
+    (isAbandoned, wasConnected, isHolding) = (false, true, true)
+    connections.forgetAll()
+    try dialer.redial()
+  }
+
+  /// Turns to the next address if an attempt has failed, and replaces a connection without heartbeats.
+  func check(at now: ContinuousClock.Instant) throws {
+    if now - checkedAt > Self.heartbeat { awakeSince = now }
+    checkedAt = now
+    if problem != nil {
+      if isOpen { try dialer.update(at: now) }
+    } else if address.hasPrefix("tcp://"), now - max(awakeSince, connections.lastActivityAt ?? now) > Self.maxSilence {
+      problem = .mute
+      try redial()
+    }
+  }
 
   /// Reads libzmq's events. Returns whether a lost link works again.
-  ///
-  /// libzmq reconnects lost links, except after a protocol error, for example if another program had the peer's address
-  /// for a while. Then the next `send` reconnects, which limits the rate of attempts.
   func updateStatus(at now: ContinuousClock.Instant) throws -> Bool {
     var reconnected = false
     while let event = try monitor.next() {
+      dialer.note(event.number)
       switch event.number {
       case ZMQ_EVENT_CONNECTED:
         isAbandoned = false
@@ -78,9 +124,7 @@ final class DialedLink {
         enlargeBuffers(of: event.value, at: address)
       case ZMQ_EVENT_HANDSHAKE_SUCCEEDED:
         reconnected = wasConnected
-        wasConnected = true
-        isAbandoned = false
-        problem = nil
+        (wasConnected, isAbandoned, isHolding, problem) = (true, false, false, nil)
         // The hello names this node to the peer. If the queue is full, the messages in it do so.
         _ = try socket.send(hello)
       case ZMQ_EVENT_HANDSHAKE_FAILED_AUTH:
@@ -90,6 +134,8 @@ final class DialedLink {
         isAbandoned = true
         problem = problem ?? .lost
       default:
+        // A connection may have opened just before the dialer left its address.
+        connections.forgetAll()
         isAbandoned = false
         problem = problem ?? .unreachable
       }
@@ -114,6 +160,9 @@ struct AcceptedLinks {
 
   func peer(over route: [UInt8]) -> NodeID? { peers[route] }
   func route(to peer: NodeID) -> [UInt8]? { routes[peer]?.first }
+  func hasEverConnected(_ peer: NodeID) -> Bool { known.contains(peer) }
+  /// The routing IDs of all connections.
+  var allRoutes: [[UInt8]] { Array(peers.keys) }
 
   /// Returns whether the connection `route` is new, and `peer` had another one before.
   mutating func bind(_ route: [UInt8], to peer: NodeID) -> Bool {

@@ -69,6 +69,8 @@ public struct LinkReport: Codable, Sendable {
 
   public var counters = TrafficCounters()
   public var silentPeers: [SilentPeer] = []
+  /// The peers that should connect to this server, and never have.
+  public var unconnectedPeers: [NodeID] = []
   /// The processor time of the separate process with the sockets, if there is one.
   public var processorSeconds = 0.0
 }

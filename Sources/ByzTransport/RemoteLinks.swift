@@ -107,7 +107,9 @@ extension RemoteLinks {
     if let reply = receive([.reportReply], for: Self.timeout) {
       latestReport = reply.decoded(LinkReport.self) ?? latestReport
     }
-    return LinkReport(counters: latestReport.counters + formerCounters, silentPeers: latestReport.silentPeers)
+    return LinkReport(
+      counters: latestReport.counters + formerCounters, silentPeers: latestReport.silentPeers,
+      unconnectedPeers: latestReport.unconnectedPeers)
   }
 
   public var linkProcessorSeconds: Double { formerProcessorSeconds + latestReport.processorSeconds }

@@ -14,6 +14,9 @@ struct SocketLimits {
   /// libzmq 4.3.4 aborts the process.
   var hasUnboundedReceiveQueue = false
 
+  static let lingerMilliseconds: Int32 = 1_000
+  /// How long sent bytes may stay without an acknowledgement.
+  static let unacknowledgedMilliseconds: Int32 = 5_000
   /// libzmq's limit includes CURVE's overhead and handshake.
   private static let boxOverhead = 64
   private static let largestCommand = 2048
@@ -23,7 +26,7 @@ struct SocketLimits {
     try socket.set(ZMQ_MAXMSGSIZE, to: Int64(largest))
     try socket.set(ZMQ_SNDHWM, to: Int32(queuedMessages))
     try socket.set(ZMQ_RCVHWM, to: Int32(hasUnboundedReceiveQueue ? 0 : queuedMessages))
-    try socket.set(ZMQ_LINGER, to: Int32(1_000))
+    try socket.set(ZMQ_LINGER, to: Self.lingerMilliseconds)
     try socket.set(ZMQ_RECONNECT_IVL, to: Int32(50))
     try socket.set(ZMQ_RECONNECT_IVL_MAX, to: Int32(1_000))
     try socket.set(ZMQ_HANDSHAKE_IVL, to: Int32(5_000))
@@ -31,7 +34,7 @@ struct SocketLimits {
     // because libzmq 4.3.4 can abort the process with its own (ZMQ_HEARTBEAT_IVL) when a peer is slow (libzmq issues
     // 3937 and 4364).
     try socket.set(ZMQ_CONNECT_TIMEOUT, to: Int32(2_000))
-    try socket.set(ZMQ_TCP_MAXRT, to: Int32(5_000))
+    try socket.set(ZMQ_TCP_MAXRT, to: Self.unacknowledgedMilliseconds)
     try socket.set(ZMQ_TCP_KEEPALIVE, to: Int32(1))
     try socket.set(ZMQ_TCP_KEEPALIVE_IDLE, to: Int32(5))
     try socket.set(ZMQ_TCP_KEEPALIVE_INTVL, to: Int32(2))

@@ -3,23 +3,11 @@ import ByzProtocol
 import CZeroMQ
 import Glibc
 
-/// A server's address, and the address at which it listens.
-public struct Endpoint: Hashable, Sendable {
-  /// The address that peers connect to, such as `tcp://192.0.2.10:7000`.
-  public let address: String
-  /// What the server binds, if that is not `address`, such as `tcp://*:7000`.
-  public let bind: String?
-
-  public init(address: String, bind: String? = nil) {
-    self.address = address
-    self.bind = bind
-  }
-}
-
 /// A node's links to its peers over libzmq.
 ///
-/// Servers listen. Workers connect to all servers, and each server to those with lower numbers. Lost links are
-/// reopened. Except for `waker`, only one thread may use this object.
+/// Servers listen. Workers connect to all servers, and each server to those with lower numbers. Over TCP, a server also
+/// connects to those with higher numbers that do not connect to it, so two servers have a link if either can reach the
+/// other. Lost links are reopened. Except for `waker`, only one thread may use this object.
 ///
 /// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, an `Outbox`
 /// keeps the newest R vectors of each kind, and `Connections` closes connections that exceed their bounds.
@@ -31,14 +19,19 @@ public final class Transport: Links {
   private let vectorWriter: SharedVectorWriter?
   private let vectorReader: SharedVectorReader?
   private let listener: Listener?
-  private let dialed: [DialedLink]
+  let dialed: [DialedLink]
   private let bus: BusSockets
   private let authenticator: Authenticator?
   /// Socket and monitor of each dialed link, those of the listener, the bus subscriptions, and the authenticator.
   private let sockets: [ZeroMQSocket]
   /// Those of `sockets`, then the waker's.
   private let descriptors: [pollfd]
+  /// The nodes that may connect to this one.
+  private let admitted: Set<NodeID>
   private var accepted: AcceptedLinks
+  private var choices = LinkChoices()
+  /// Nil if this node accepts no TCP connections.
+  private var nextHeartbeat: ContinuousClock.Instant?
   private var session: Session
   private var reportedTopologies: Set<NodeID?> = []
   private var reportedRejections: Set<String> = []
@@ -64,7 +57,7 @@ public final class Transport: Links {
   ) throws {
     self.codec = codec
     waker = try Waker()
-    let context = try ZeroMQContext(linkCount: endpoints.count)
+    let context = try ZeroMQContext(linkCount: 2 * endpoints.count)
     let limits = SocketLimits(
       largestFrame: codec.largestFrame, queuedMessages: codec.longestBurst, isProtected: keys != nil,
       hasUnboundedReceiveQueue: host != nil)
@@ -76,20 +69,26 @@ public final class Transport: Links {
     func isShared(_ endpoint: Endpoint) -> Bool {
       shared != nil && shared == SharedDirectory(besideSocketAt: endpoint.address, dimension: codec.dimension)
     }
-    authenticator = try keys.map { try Authenticator(of: codec.node, admitting: $0, in: context) }
+    let isOnTCP = endpoints[codec.node]?.isTCP == true
+    nextHeartbeat = isOnTCP ? .now + DialedLink.heartbeat : nil
+    let mutual = endpoints.filter { isOnTCP && $0.value.isTCP && $0.key != codec.node }
+    let admitted = Set(codec.connectingPeers).union(mutual.keys)
+    self.admitted = admitted
+    authenticator = try keys.map { try Authenticator(admitting: admitted, with: $0, in: context) }
     listener = try endpoints[codec.node].map {
-      try Listener(
-        on: $0, isShared: isShared($0), in: context, keys: keys, limits: limits, peerCount: codec.connectingPeers.count)
+      try Listener(on: $0, isShared: isShared($0), in: context, keys: keys, limits: limits, peerCount: admitted.count)
     }
-    dialed = try endpoints.filter { $0.key < codec.node }.sorted { $0.key < $1.key }
+    dialed = try endpoints.filter { $0.key < codec.node || mutual[$0.key] != nil }.sorted { $0.key < $1.key }
       .map { peer, endpoint in
-        try DialedLink(
-          to: peer, at: endpoint.address, isShared: isShared(endpoint), hello: OutgoingMessage(header: codec.hello),
+        let link = try DialedLink(
+          to: peer, at: endpoint, isShared: isShared(endpoint), hello: OutgoingMessage(header: codec.hello),
           in: context, keys: keys, limits: limits, isRestart: host?.isRestart == true)
+        if peer < codec.node { try link.open() }
+        return link
       }
     let signer = codec.areVectorsSigned ? keys.map { KeySigner($0, run: codec.digest) } : nil
     session = codec.session(signingBy: signer, isHonest: isHonest)
-    accepted = AcceptedLinks(knowing: host?.isRestart == true ? codec.connectingPeers : [])
+    accepted = AcceptedLinks(knowing: host?.isRestart == true ? Array(admitted) : [])
     // The queues have room for the momentums of two steps.
     bus = try BusSockets(
       place, in: context, keys: keys,
@@ -116,15 +115,16 @@ extension Transport {
   public func report(silentFor time: Duration) -> LinkReport {
     let start = ContinuousClock.now - time
     func isSilent(_ peer: NodeID) -> Bool { lastReceived[peer].map { $0 < start } ?? true }
-    let servers = dialed.filter { isSilent($0.peer) }.map { link in
-      LinkReport.SilentPeer(
-        peer: link.peer, reason: "\(link.address) \(link.problem?.rawValue ?? "is connected, but sends nothing")")
+    let servers = dialed.filter { $0.peer < codec.node && isSilent($0.peer) }.map {
+      LinkReport.SilentPeer(peer: $0.peer, reason: $0.status)
     }
-    let others = listener == nil ? [] : codec.connectingPeers.filter(isSilent)
-    let clients = others.map {
+    let others = listener == nil ? [] : codec.connectingPeers
+    let clients = others.filter(isSilent).map {
       LinkReport.SilentPeer(peer: $0, reason: lastReceived[$0] == nil ? "has not connected" : "sends nothing")
     }
-    return LinkReport(counters: counters, silentPeers: servers + clients)
+    return LinkReport(
+      counters: counters, silentPeers: servers + clients,
+      unconnectedPeers: others.filter { !accepted.hasEverConnected($0) })
   }
 }
 
@@ -132,14 +132,20 @@ extension Transport {
 
 extension Transport {
   public func send(_ message: Message, _ signed: SignedStatement?, to receivers: [NodeID]) throws {
+    var links: [NodeID: DialedLink] = [:]
     // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
-    let connected = receivers.filter { $0 < codec.node || accepted.route(to: $0) != nil }
+    let connected = try receivers.filter { peer in
+      links[peer] = try dialedLink(forSendingTo: peer)
+      guard links[peer] != nil || accepted.route(to: peer) != nil else { return false }
+      if choices.noteSending(to: peer, overDialedLink: links[peer] != nil) { session.reconnect(peer) }
+      return true
+    }
     let place = message.place(retaining: codec.retainedSteps)
     var encodings = Encodings(place: place, codec: codec, vectorWriter: vectorWriter)
     for (peer, envelope) in session.send(message, signed, to: connected) {
       let payloadBytes = codec.encoding.payloadBytes(of: envelope.message, to: peer.role)
       counters.countSent(envelope.message, payloadBytes: payloadBytes)
-      if let link = dialed.first(where: { $0.peer == peer }) {
+      if let link = links[peer] {
         try link.send(
           encodings.encoding(of: envelope, isShared: link.isShared, payloadBytes: payloadBytes), in: place,
           atMost: message.mostInPlace)
@@ -152,6 +158,13 @@ extension Transport {
     }
   }
 
+  /// The dialed link to `peer` if it works, or if it queues messages for a peer that has not connected to this node.
+  private func dialedLink(forSendingTo peer: NodeID) throws -> DialedLink? {
+    guard let link = dialed.first(where: { $0.peer == peer }) else { return nil }
+    try link.redialIfAbandoned()
+    return link.problem == nil || (peer < codec.node && accepted.route(to: peer) == nil) ? link : nil
+  }
+
   /// Publishes a message that `sender` sent to the other Byzantine nodes.
   public func leak(_ message: Message, of sender: NodeID) throws {
     try bus.publish(try OutgoingMessage(message, codec.with(node: sender)))
@@ -161,7 +174,7 @@ extension Transport {
   public func garble(_ message: Message, to receivers: [NodeID], _ damages: [Damage]) throws {
     let garbled = try OutgoingMessage(message, codec, damages)
     for peer in receivers {
-      if let link = dialed.first(where: { $0.peer == peer }) {
+      if let link = try dialedLink(forSendingTo: peer) {
         _ = try link.socket.send(garbled)
       } else if let listener, let route = accepted.route(to: peer) {
         _ = try listener.socket.send(garbled, route: route)
@@ -249,6 +262,16 @@ extension Transport {
     if let listener { try updateConnections(of: listener, at: now) }
     let cut = dialed.flatMap { $0.connections.check(at: now) } + (listener?.connections.check(at: now) ?? [])
     for (peer, address, violation) in cut { counters.countRejectedConnection(peer, at: address, violation.rawValue) }
+    for link in dialed { try link.check(at: now) }
+    try bus.check(at: now)
+    if let listener, let time = nextHeartbeat, now >= time { try beat(listener, at: now) }
+  }
+
+  /// Sends heartbeats, and begins to dial the servers that are not connected to this one.
+  private func beat(_ listener: Listener, at now: ContinuousClock.Instant) throws {
+    nextHeartbeat = now + DialedLink.heartbeat
+    for route in accepted.allRoutes { _ = try listener.socket.send(OutgoingMessage(header: codec.hello), route: route) }
+    for link in dialed where !link.isOpen && !listener.connections.isConnected(to: link.peer) { try link.open() }
   }
 
   private func report(_ rejection: Authenticator.Rejection, _ handle: LinkHandler) throws {
@@ -405,9 +428,16 @@ extension Transport {
     _ message: Message?, _ signature: [UInt8] = [], _ number: UInt32 = 0, claimed: NodeID, over connection: Connection,
     _ handle: LinkHandler
   ) throws -> NodeID? {
-    guard let peer = session.sender(of: message, claiming: claimed, over: connection.owner) else {
+    // Without keys, the first message of a connection names its owner.
+    let owner = connection.owner ?? (admitted.contains(claimed) ? claimed : nil)
+    guard let peer = session.sender(of: message, claiming: claimed, over: owner) else {
       countDropped(from: connection.owner, "impostor")
       return nil
+    }
+    // A heartbeat shows only that the server's links run.
+    if message == nil && connection.route == nil { return peer }
+    if message != nil, choices.noteReceiving(from: peer, overDialedLink: connection.route == nil) {
+      session.reconnect(peer)
     }
     var hasReconnected = false
     if let route = connection.route, route != accepted.route(to: peer) {

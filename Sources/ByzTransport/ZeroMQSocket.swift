@@ -3,6 +3,8 @@ import Glibc
 
 final class ZeroMQContext {
   let raw: UnsafeMutableRawPointer
+  /// They forward the last messages, so they end after the sockets.
+  var relays: [SocksRelay] = []
   /// ZMQ_ZERO_COPY_RECV, which only the headers of draft builds define.
   private static let receivesWithoutCopies: Int32 = 10
 
@@ -18,7 +20,10 @@ final class ZeroMQContext {
   }
 
   /// Waits until queued messages are sent, up to the ZMQ_LINGER of each socket.
-  deinit { zmq_ctx_term(raw) }
+  deinit {
+    zmq_ctx_term(raw)
+    for relay in relays { relay.end() }
+  }
 }
 
 /// Only the thread that made a socket may use it.
@@ -84,13 +89,15 @@ final class ZeroMQSocket {
     guard zmq_connect(raw, address) == 0 else { throw ZeroMQError("connect to \(address)") }
   }
 
-  /// Messages that libzmq still had for the previous connection are lost.
-  func reconnect(to address: String) throws {
+  /// Messages that libzmq still has for `address` are lost.
+  func disconnect(from address: String) throws {
+    // Otherwise libzmq would keep connecting to deliver them.
+    try set(ZMQ_LINGER, to: Int32(0))
     // libzmq may have forgotten the address together with the connection.
     guard zmq_disconnect(raw, address) == 0 || zmq_errno() == ENOENT else {
       throw ZeroMQError("disconnect from \(address)")
     }
-    try connect(to: address)
+    try set(ZMQ_LINGER, to: SocketLimits.lingerMilliseconds)
   }
 
   /// Queues one message, after the frame `route` if given. Never blocks.

@@ -31,6 +31,10 @@ import Testing
       "mnist.yaml:6: servers.nodes.0.address: must be tcp://HOST:PORT with a port from 1 to 65535, or ipc://PATH, not 'tcp://*:7000'"
     ),
     (
+      "{id: worker-0}", "{id: worker-0, proxy: http://gate:3128}",
+      "mnist.yaml:10: workers.nodes.0.proxy: must be socks5://HOST:PORT with a port from 1 to 65535, not 'http://gate:3128'"
+    ),
+    (
       "\"tcp://*:7000\"", "udp://x:1",
       "mnist.yaml:6: servers.nodes.0.bind: must be tcp://HOST (or *):PORT with a port from 1 to 65535, or ipc://PATH, not 'udp://x:1'"
     ),
@@ -40,7 +44,7 @@ import Testing
     ),
     (
       "{id: worker-0}", "worker-0",
-      "mnist.yaml:10: workers.nodes.0: must be a mapping with the keys id, host, address, bind, public_key, data, bus, site, work, not 'worker-0'"
+      "mnist.yaml:10: workers.nodes.0: must be a mapping with the keys id, host, address, bind, proxy, public_key, data, bus, site, work, not 'worker-0'"
     ),
     ("byzantine: 0", "count: 2", "mnist.yaml:5: servers.nodes: give either count or nodes, not both"),
     ("data: /scratch/mnist", "data: ''", "mnist.yaml:12: workers.nodes.2.data: must be a path, not ''"),

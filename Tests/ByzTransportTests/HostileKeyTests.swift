@@ -101,10 +101,9 @@ import Testing
     #expect(server.received.isEmpty)
   }
 
-  /// Server-0 is dialed by server-1, and never dials it.
-  @Test func serversThatAreDialedCannotConnect() throws {
-    let server = try network.node(.server(1))
-    let attacker = try attacker(with: .server(0), to: 1)
+  @Test func aServersOwnKeyCannotConnect() throws {
+    let server = try network.node(.server(0))
+    let attacker = try attacker(with: .server(0))
     attacker.send(header(.server(0), .vector(.gatherModel, step: 9, vector(5))), bytes(5))
     #expect(try run(server) { server.dropped("server-0", "unexpectedKey") > 0 })
     #expect(server.received.isEmpty && server.refused.map(\.owner) == [.server(0)])

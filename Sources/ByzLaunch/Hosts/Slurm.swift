@@ -82,6 +82,7 @@ extension Topology {
         let server = ServerAddress(host: host.address, port: firstPort + node.index)
         (place.address, place.bind) = (server.address, server.bind)
       }
+      place.proxy = nil
       places[node] = place
     }
     return placing(places, security: .curve)

@@ -1,0 +1,223 @@
+import Foundation
+import Synchronization
+
+/// Carries the connections of one link through a SOCKS5 proxy (RFC 1928), which also resolves the server's name.
+///
+/// libzmq connects to a port on the loopback interface, and threads of this process copy the bytes. libzmq's own client,
+/// ZMQ_SOCKS_PROXY, is not used: in 4.3.4 and 4.3.5 a failed attempt leaves a dangling handle
+/// (`socks_connecter_t::error`), so that closing the socket aborts the process. It also has no timeouts, and tries one
+/// address of the proxy.
+final class SocksRelay: Sendable {
+  private struct State {
+    var problem: String?
+    /// The address of the proxy that answered last.
+    var working: HostAddresses.Address?
+    /// The sockets of the newest connection.
+    var streams: [Stream] = []
+    var isEnded = false
+  }
+
+  /// The address to which libzmq connects.
+  let address: String
+  private let target: HostAndPort
+  private let proxy: HostAddresses
+  private let listener: Stream
+  private let state = Mutex(State())
+  private let connections = DispatchGroup()
+
+  /// How long the proxy may take to reach the server, in seconds.
+  static let timeout = 15
+
+  init(to target: HostAndPort, through proxy: HostAndPort) throws {
+    self.target = target
+    self.proxy = HostAddresses(of: proxy)
+    var local = sockaddr_in()
+    (local.sin_family, local.sin_addr.s_addr) = (sa_family_t(AF_INET), UInt32(0x7F00_0001).bigEndian)
+    guard let listener = Stream(family: AF_INET),
+      withUnsafeBytes(of: local, { listener.call(bind, with: $0) }), listen(listener.descriptor, 16) == 0,
+      let own = Stream.name(of: listener.descriptor, getsockname)
+    else { throw ZeroMQError("listen on 127.0.0.1 for connections to the proxy") }
+    self.listener = listener
+    address = "tcp://127.0.0.1:\(own.port)"
+    Thread.detachNewThread { self.serve() }
+  }
+
+  /// Why the last attempt failed; nil if it succeeded.
+  var problem: String? { state.withLock { $0.problem } }
+
+  /// Waits up to a second until the last messages are forwarded. Call this after libzmq has closed its connection.
+  func end() {
+    state.withLock { $0.isEnded = true }
+    listener.cut()
+    if problem == nil { _ = connections.wait(timeout: .now() + 1) }
+    replaceStreams(by: [])
+  }
+
+  private func replaceStreams(by streams: [Stream]) {
+    state.withLock {
+      for stream in $0.streams { stream.cut() }
+      $0.streams = streams
+    }
+  }
+
+  private func serve() {
+    while !state.withLock({ $0.isEnded }) {
+      guard let local = Stream(accept(listener.descriptor, nil, nil)) else {
+        usleep(100_000)
+        continue
+      }
+      guard local.comesFromThisProcess else { continue }
+      // libzmq has given up the former connection, whose threads may still wait for the proxy.
+      replaceStreams(by: [local])
+      connections.enter()
+      Thread.detachNewThread {
+        self.forward(local)
+        local.cut()
+        self.connections.leave()
+      }
+    }
+  }
+
+  private func forward(_ local: Stream) {
+    do {
+      let remote = try connectToProxy()
+      try request(over: remote)
+      remote.setTimeout(seconds: 0)
+      let isNewest = state.withLock { state in
+        guard state.streams.first === local else { return false }
+        (state.streams, state.problem) = ([local, remote], nil)
+        return true
+      }
+      guard isNewest else { return }
+      Thread.detachNewThread { remote.copy(to: local) }
+      local.copy(to: remote)
+    } catch {
+      state.withLock { $0.problem = error.description }
+      // libzmq retries immediately after a connection that was accepted.
+      usleep(500_000)
+    }
+  }
+
+  private func connectToProxy() throws(LinkFailure) -> Stream {
+    let former = state.withLock { $0.working.take() }
+    guard let address = former ?? proxy.next() else {
+      throw LinkFailure(description: "has no known address: \(proxy.problem ?? "it is being looked up")")
+    }
+    let remote = Stream(family: address.family)
+    remote?.setTimeout(seconds: 2)
+    guard let remote, address.bytes.withUnsafeBytes({ remote.call(connect, with: $0) }) else {
+      throw LinkFailure(description: "cannot be reached")
+    }
+    remote.setTimeout(seconds: Self.timeout)
+    // Version 5, with one method of authentication: none.
+    guard remote.write([5, 1, 0][...]), let choice = remote.read(2), choice[0] == 5 else {
+      throw LinkFailure(description: "does not answer in SOCKS5")
+    }
+    guard choice[1] == 0 else { throw LinkFailure(description: "demands a login, which nodes do not support") }
+    state.withLock { $0.working = address }
+    return remote
+  }
+
+  private func request(over remote: Stream) throws(LinkFailure) {
+    let name = Array(target.host.utf8.prefix(255))
+    var request: [UInt8] = [5, 1, 0]
+    request += target.numericHost.map { [$0.count == 4 ? 1 : 4] + $0 } ?? [3, UInt8(name.count)] + name
+    request += [UInt8(target.port >> 8), UInt8(target.port & 255)]
+    let unreachable = LinkFailure(description: "cannot reach the server")
+    guard remote.write(request[...]), let reply = remote.read(5), reply[0] == 5 else { throw unreachable }
+    guard reply[1] != 2 else { throw LinkFailure(description: "does not permit connections to the server") }
+    // The reply ends with an address, of which one byte is read, and a port.
+    let rests: [UInt8: Int] = [1: 3, 3: Int(reply[4]), 4: 15]
+    guard reply[1] == 0, let rest = rests[reply[3]], remote.read(rest + 2) != nil else { throw unreachable }
+  }
+}
+
+/// A blocking TCP socket.
+private final class Stream: Sendable {
+  let descriptor: Int32
+
+  init?(_ descriptor: Int32) {
+    guard descriptor >= 0 else { return nil }
+    self.descriptor = descriptor
+    _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+    var on: Int32 = 1
+    setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, 4)
+  }
+
+  convenience init?(family: Int32) { self.init(socket(family, Int32(SOCK_STREAM.rawValue), 0)) }
+
+  deinit { close(descriptor) }
+
+  /// Ends all calls that wait on other threads.
+  func cut() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+
+  /// Limits the time of each call; 0 for no limit.
+  func setTimeout(seconds: Int) {
+    var time = timeval(tv_sec: seconds, tv_usec: 0)
+    for option in [SO_SNDTIMEO, SO_RCVTIMEO] {
+      setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
+    }
+  }
+
+  func call(
+    _ function: (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32, with address: UnsafeRawBufferPointer
+  ) -> Bool {
+    function(descriptor, address.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t(address.count)) == 0
+  }
+
+  /// The IPv4 address and port that `getsockname` or `getpeername` returns; nil for other descriptors.
+  static func name(
+    of descriptor: Int32,
+    _ function: (Int32, UnsafeMutablePointer<sockaddr>?, UnsafeMutablePointer<socklen_t>?) -> Int32
+  ) -> (host: UInt32, port: UInt16)? {
+    var (name, length) = (sockaddr_in6(), socklen_t(MemoryLayout<sockaddr_in6>.size))
+    return withUnsafeMutableBytes(of: &name) { bytes in
+      guard function(descriptor, bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self), &length) == 0 else {
+        return nil
+      }
+      let short = bytes.load(as: sockaddr_in.self)
+      // libzmq's sockets have the IPv4 address at the end of an IPv6 one.
+      let host = short.sin_family == AF_INET ? short.sin_addr.s_addr : bytes.load(fromByteOffset: 20, as: UInt32.self)
+      return [AF_INET, AF_INET6].contains(Int32(short.sin_family)) ? (host, UInt16(bigEndian: short.sin_port)) : nil
+    }
+  }
+
+  /// Whether this process has the other end. All users of the host can connect to the port.
+  var comesFromThisProcess: Bool {
+    guard let peer = Self.name(of: descriptor, getpeername), let own = Self.name(of: descriptor, getsockname) else {
+      return false
+    }
+    let descriptors = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
+    return descriptors.compactMap { Int32($0) }.contains { other in
+      Self.name(of: other, getsockname).map { $0 == peer } == true
+        && Self.name(of: other, getpeername).map { $0 == own } == true
+    }
+  }
+
+  /// Exactly `count` bytes; nil if they do not arrive in time.
+  func read(_ count: Int) -> [UInt8]? {
+    var bytes = [UInt8](repeating: 0, count: count)
+    return recv(descriptor, &bytes, count, Int32(MSG_WAITALL)) == count ? bytes : nil
+  }
+
+  func write(_ bytes: ArraySlice<UInt8>) -> Bool {
+    var rest = bytes
+    while !rest.isEmpty {
+      let count = rest.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+      guard count >= 0 || errno == EINTR else { return false }
+      rest = rest.dropFirst(max(0, count))
+    }
+    return true
+  }
+
+  /// Copies bytes until one of the connections ends, and passes the end on.
+  func copy(to other: Stream) {
+    var buffer = [UInt8](repeating: 0, count: 1 << 16)
+    while true {
+      let count = recv(descriptor, &buffer, buffer.count, 0)
+      if count < 0 && errno == EINTR { continue }
+      guard count > 0, other.write(buffer[..<count]) else { break }
+    }
+    shutdown(other.descriptor, Int32(SHUT_WR))
+  }
+}

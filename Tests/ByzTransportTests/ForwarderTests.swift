@@ -1,0 +1,164 @@
+import ByzProtocol
+import Glibc
+import Testing
+
+@testable import ByzTransport
+
+/// Links through proxies and forwarders, and between servers of which one cannot be reached.
+@Suite(.timeLimit(.minutes(10))) struct ForwarderTests {
+  private let request = Message.request(.model, step: 0)
+
+  private func worker(of network: Network, proxy port: UInt16) throws -> TestNode {
+    let endpoint = Endpoint(address: "tcp://only-there.invalid:7000", proxy: "socks5://localhost:\(port)")
+    let transport = try Transport(
+      network.codec(.worker(0)), endpoints: [.server(0): endpoint], keys: network.keys(of: .worker(0)))
+    return TestNode(.worker(0), transport, in: network)
+  }
+
+  private func reports(_ node: TestNode, _ text: String) -> Bool {
+    node.transport.report(silentFor: .zero).silentPeers.contains { $0.reason.hasSuffix(text) }
+  }
+
+  private func accept(on listener: TCPSocket, from node: TestNode) throws -> TCPSocket {
+    var accepted: TCPSocket?
+    _ = try run(node) {
+      accepted = try listener.accepted()
+      return accepted != nil
+    }
+    return try #require(accepted)
+  }
+
+  private func expect(_ bytes: [UInt8], on socket: TCPSocket, from node: TestNode) throws {
+    var received: [UInt8] = []
+    _ = try run(node) {
+      received += socket.takeAll()
+      return received.count >= bytes.count
+    }
+    #expect(received == bytes)
+  }
+
+  private func connect(toFirstServerOf network: Network) throws -> TCPSocket {
+    let endpoint = try #require(network.endpoints[.server(0)])
+    return try TCPSocket(connectingTo: #require(HostAndPort(endpoint.bind ?? endpoint.address)).port)
+  }
+
+  private func forward(_ one: TCPSocket, _ other: TCPSocket) {
+    other.send(one.takeAll())
+    one.send(other.takeAll())
+  }
+
+  /// The proxy's reply has an IPv4 address, a name, or an IPv6 address.
+  @Test(arguments: [[1, 0, 0, 0, 0], [3, 2, 97, 98], [4] + [UInt8](repeating: 0, count: 16)] as [[UInt8]])
+  func theProxyResolvesTheName(bound: [UInt8]) throws {
+    let (network, proxy) = (try Network(.tcp, hasKeys: true), try TCPSocket(listeningOn: 0))
+    let (server, worker) = (try network.node(.server(0)), try worker(of: network, proxy: proxy.port()))
+    try worker.send(request, to: server.id)
+    let client = try accept(on: proxy, from: worker)
+    try expect([5, 1, 0], on: client, from: worker)
+    client.send([5, 0])
+    try expect([5, 1, 0, 3, 18] + "only-there.invalid".utf8 + [27, 88], on: client, from: worker)
+    for byte in [5, 0, 0] + bound + [0, 0] { client.send([byte]) }
+    let upstream = try connect(toFirstServerOf: network)
+    #expect(
+      try run(server, worker) {
+        forward(client, upstream)
+        return server.has(request, from: worker.id)
+      })
+  }
+
+  /// With libzmq's own SOCKS client, closing these links would abort the process.
+  @Test(
+    arguments: [
+      ([], "cannot be reached"), (Array("HTTP/1.1".utf8), "does not answer in SOCKS5"),
+      ([5, 255], "demands a login, which nodes do not support"),
+      ([5, 0, 5, 2, 0, 1, 0], "does not permit connections to the server"),
+      ([5, 0, 5, 0, 0, 9, 0], "cannot reach the server"),
+    ] as [([UInt8], String)])
+  func aFailingProxyIsNamed(answer: [UInt8], problem: String) throws {
+    let proxy = try TCPSocket(listeningOn: 0)
+    let port = answer.isEmpty ? 9 : try proxy.port()
+    let worker = try worker(of: Network(.tcp), proxy: port)
+    var clients: [TCPSocket] = []
+    #expect(
+      try run(worker) {
+        if let client = try proxy.accepted() {
+          client.send(answer)
+          clients.append(client)
+        }
+        return reports(worker, "is behind the proxy socks5://localhost:\(port), which \(problem)")
+      })
+  }
+
+  /// The forwarder keeps the connection open, but has lost the server.
+  @Test func aConnectionWithoutHeartbeatsIsReplaced() throws {
+    let forwarder = try TCPSocket(listeningOn: 0)
+    let network = try Network(.tcp, relay: forwarder.port())
+    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let link = try #require(worker.transport.dialed.first)
+    func exchange(step: Int, until condition: () -> Bool = { true }) throws -> TCPSocket {
+      let (client, upstream) = (try accept(on: forwarder, from: worker), try connect(toFirstServerOf: network))
+      try worker.send(.request(.model, step: step), to: server.id)
+      #expect(
+        try run(server, worker) {
+          forward(client, upstream)
+          return server.has(.request(.model, step: step), from: worker.id) && condition()
+        })
+      return client
+    }
+    // The server sends no message, so bytes that arrive late are a heartbeat. It does not count as a message.
+    let late = ContinuousClock.now + DialedLink.heartbeat / 2
+    let client = try exchange(step: 0) { link.connections.lastActivityAt ?? late > late }
+    #expect(worker.transport.report(silentFor: .seconds(600)).silentPeers.first?.peer == server.id)
+
+    let now = ContinuousClock.now
+    for seconds in 0...20 { try link.check(at: now + .seconds(seconds)) }
+    #expect(link.problem == nil)
+    for seconds in 21...31 { try link.check(at: now + .seconds(seconds)) }
+    #expect(reports(worker, "has stopped sending heartbeats"))
+    #expect(try run(worker) { client.hasEnded() })
+    _ = try exchange(step: 1) { worker.reconnected == [server.id] }
+  }
+
+  /// The link behind the forwarder is slow, so that it reads nothing for longer than acknowledgements may take.
+  @Test func aForwarderThatIsBackedUpKeepsItsConnection() throws {
+    let forwarder = try TCPSocket(listeningOn: 0)
+    let network = try Network(.tcp, dimension: 4_000_000, relay: forwarder.port())
+    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let (client, upstream) = (try accept(on: forwarder, from: worker), try connect(toFirstServerOf: network))
+    func deliver(_ message: Message, after pause: Duration) throws -> Bool {
+      let end = ContinuousClock.now + pause
+      try worker.send(message, to: server.id)
+      return try run(server, worker) {
+        if ContinuousClock.now > end { forward(client, upstream) }
+        return server.has(message, from: worker.id)
+      }
+    }
+    #expect(try deliver(request, after: .zero))
+    #expect(try deliver(.vector(.momentum, step: 0, vector(1, count: 4_000_000)), after: .seconds(8)))
+  }
+
+  @Test(arguments: [false, true]) func aServerThatCannotBeReachedConnectsToLaterOnes(hasKeys: Bool) throws {
+    let network = try Network(.tcp, hasKeys: hasKeys, relay: 9)
+    let (closed, open) = (try network.node(.server(0)), try network.node(.server(1)))
+    let model = Message.vector(.gatherModel, step: 9, vector(1))
+    // This copy waits in the link that never works, and must not count as in flight.
+    try open.send(model, to: closed.id)
+    #expect(
+      try run(closed, open) {
+        try closed.send(request, to: open.id)
+        return open.has(request, from: closed.id)
+      })
+    try open.send(model, to: closed.id)
+    #expect(try run(closed, open) { closed.has(model, from: open.id) })
+    #expect(closed.transport.report(silentFor: .zero).unconnectedPeers.count == 6)
+  }
+
+  @Test(
+    arguments: [
+      ("tcp://*:7001", "tcp://127.0.0.1:7001"), ("tcp://[::1]:7001", "tcp://[::1]:7001"), (nil, "tcp://192.0.2.1:443"),
+      ("tcp://eth0:7001", nil),
+    ] as [(String?, String?)])
+  func aServerOnTheSameHostIsReachedWhereItListens(bind: String?, expected: String?) {
+    #expect(Endpoint(address: "tcp://192.0.2.1:443", bind: bind).onOwnHost?.address == expected)
+  }
+}

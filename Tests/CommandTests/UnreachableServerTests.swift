@@ -1,0 +1,34 @@
+import Foundation
+import Testing
+
+@Suite struct UnreachableServerTests {
+  /// Server-0 is the hardest case: all other nodes should connect to it.
+  @Test(arguments: [false, true]) func followsTheRunAndSaysWhatItLacks(isSigned: Bool) throws {
+    let hosts = try Hosts(keys: "keys")
+    let text = try String(contentsOfFile: hosts.topology, encoding: .utf8)
+    let bind = try #require(text.firstRange(of: "\"tcp://127.0.0.1:"))
+    // Nothing listens on port 9.
+    let closed = try hosts.folder.write(
+      text.replacingCharacters(in: bind, with: "\"tcp://127.0.0.1:9\", bind: \(text[bind])"), to: "closed.yaml")
+    let nodes = try Hosts.nodes.map { node in
+      try Running(
+        [
+          "node", node, closed, "--quiet", "--run-directory", hosts.files.path, "--set", "faults={}", "--set",
+          "training.steps=200",
+        ] + (isSigned ? ["--set", "quorum.signatures=a-run"] : [])
+          + (node.hasPrefix("server") ? ["--set", "quorum.linger_ms=60000"] : []))
+    }
+    defer {
+      for node in nodes where node.process.isRunning { node.process.terminate() }
+      for node in nodes { node.process.waitUntilExit() }
+    }
+    let hasEnded = { hosts.files.log(of: "server-0").contains("server-0 ended: completed") }
+    _ = (0..<2).contains { _ in eventually(in: hosts.folder.path, hasEnded) }
+    let log = hosts.files.log(of: "server-0")
+    try #require(hasEnded(), "\(log)")
+    #expect(log.contains("step 200: loss"), "\(log)")
+    #expect(Hosts.workers.allSatisfy(log.contains), "\(log)")
+    #expect(log.contains("never reached this server at tcp://127.0.0.1:9, for which it listens at tcp://127.0.0.1:"))
+    #expect(log.contains("A step needs 5 workers, and 0 have connected"), "\(log)")
+  }
+}
