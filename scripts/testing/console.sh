@@ -3,7 +3,7 @@
 # - In blocks of the language `console`, a line such as `alpha$ byzsgd keys` is typed on the host alpha, and `$ byzsgd keys` on
 #   localhost. Other lines are output, which is not compared.
 # - In blocks of the language `sh`, every line is typed on localhost.
-# - A block of the language `python` or `yaml` is written to a file if it has a name: the one in its first line, as in `# rules.py`, or the last
+# - A block of the language `python` or `yaml` is written to a file on the laptop if it has a name: the one in its first line, as in `# rules.py`, or the last
 #   name in backticks with the right extension in the paragraph before it.
 # - A block after the paragraph `<!-- not tested: REASON -->` is skipped. Readers do not see this paragraph.
 #
@@ -82,9 +82,9 @@ type_document() {
   local document=$1 host command commands=0
   while read -r host command <&3; do
     [ "$host" != "?" ] || fail "$document: '$command' should be in a block of the language sh or console"
+    if [[ $command == "cp $work/"* ]]; then host=$laptop; else commands=$((commands + 1)); fi
     [[ " $laptop ${hosts[*]} " == *" $host "* ]] || fail "$document: '$host\$ $command' should begin with the name of a host"
     type_on "$host" "$command"
-    [[ $command == "cp $work/"* ]] || commands=$((commands + 1))
   done 3< <(commands_in "$document")
   [ $commands -gt 0 ] || fail "$document has no commands in blocks of the language sh or console"
   for host in "${!shells[@]}"; do type_on "$host" wait; done
