@@ -181,6 +181,19 @@ import Testing
     #expect(failureDetector.expectsMore(than: [here], in: 101) && !failureDetector.isSuspected(silent, in: 101))
   }
 
+  /// A peer that needs the grace period in the other rounds is worth waiting for.
+  @Test(arguments: [true, false]) func aPeerThatMissesEverySecondRound(isEarly: Bool) {
+    let (here, other) = (NodeID.worker(0), NodeID.worker(1))
+    var failureDetector = FailureDetector(of: [here, other], in: .asynchronous)
+    var waits = 0
+    for _ in 1...200 {
+      if failureDetector.expectsMore(than: [here], in: 0) { waits += 1 }
+      failureDetector.record(present: [here])
+      failureDetector.record(present: [here, other]) { _ in isEarly }
+    }
+    #expect(isEarly ? waits < 20 : waits == 200)
+  }
+
   @Test func inAnAsynchronousRunTheRoundDoesNotMatter() {
     let (here, silent) = (NodeID.worker(0), NodeID.worker(1))
     var failureDetector = FailureDetector(of: [here, silent], in: .asynchronous)

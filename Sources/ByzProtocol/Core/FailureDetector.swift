@@ -4,6 +4,8 @@
 /// row is therefore suspected, and nodes do not wait for it. One vector in time ends the suspicion.
 ///
 /// - In an asynchronous run, a peer is suspected for one round at first. Each further miss doubles that, up to 32 rounds.
+///   A momentum that is part of the quorum needs no waiting, and so does not cancel earlier misses. Otherwise a worker that is quick and
+///   silent in turns would cost the grace period in every second round.
 /// - In a synchronous run, all nodes wait for suspected peers in every 32nd round. If only some did, they would be Delta apart in the next
 ///   round.
 struct FailureDetector {
@@ -38,9 +40,16 @@ struct FailureDetector {
     return records.keys.contains { !present.contains($0) && !isSuspected($0, in: round) }
   }
 
-  mutating func record(present: [NodeID]) {
+  /// - Parameter isEarly: whether a peer's vector arrived before the grace period.
+  mutating func record(present: [NodeID], isEarly: (NodeID) -> Bool = { _ in false }) {
     let present = Set(present)
-    for peer in records.keys { record(peer, wasPresent: present.contains(peer)) }
+    for (peer, former) in records {
+      if !isSynchronous && present.contains(peer) && isEarly(peer) {
+        records[peer]?.suspectedRounds = max(0, former.suspectedRounds - 1)
+      } else {
+        record(peer, wasPresent: present.contains(peer))
+      }
+    }
   }
 
   mutating func record(_ peer: NodeID, wasPresent: Bool) {

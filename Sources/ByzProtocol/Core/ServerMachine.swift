@@ -369,7 +369,7 @@ extension ServerMachine {
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, [noise].compactMap(\.self))
     ledger.aggregate(step, contributors, selected: selected, at: now)
-    momentums.failureDetector.record(present: contributors)
+    momentums.failureDetector.record(present: contributors) { [ledger] in ledger.arrival(of: $0).timing == .early }
     let rate = Float(configuration.training.rate(at: step))
     let direction = recursion?.update(gradient: aggregate.vector) ?? aggregate.vector
     var updated = model.part(trained).adding(-rate, times: direction)
