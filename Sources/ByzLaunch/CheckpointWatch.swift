@@ -8,6 +8,8 @@ import ByzTopology
 struct CheckpointWatch {
   /// The logs of nodes without a reported failure.
   private var logs: [(node: NodeID, lines: TailReader)]
+  /// The failures of earlier launches, with their times. A log that is trimmed is read again.
+  private var earlier: Set<String> = []
   private var lastCheck = MonotonicTime.now
 
   private static let milliseconds = 2_000
@@ -18,7 +20,14 @@ struct CheckpointWatch {
     logs = topology.quorums.nodeIDs.map { node in
       (node, TailReader(path: directory.log(of: node), beneath: directory.path, atMost: limit))
     }
-    for index in logs.indices { logs[index].lines.read { _ in } }
+    var earlier: Set<String> = []
+    for index in logs.indices {
+      logs[index].lines.read { line in
+        let text = String(decoding: line, as: UTF8.self)
+        if RunDirectory.checkpointFailure(inLogLine: text) != nil { earlier.insert(text) }
+      }
+    }
+    self.earlier = earlier
   }
 
   /// A message about new failures; nil if there are none. Each node is reported once.
@@ -28,8 +37,9 @@ struct CheckpointWatch {
     var failures: [(node: NodeID, reason: String)] = []
     for index in logs.indices {
       var reason: String?
-      logs[index].lines.read { line in
-        if reason == nil { reason = RunDirectory.checkpointFailure(inLogLine: String(decoding: line, as: UTF8.self)) }
+      logs[index].lines.read { [earlier] line in
+        let text = String(decoding: line, as: UTF8.self)
+        if reason == nil && !earlier.contains(text) { reason = RunDirectory.checkpointFailure(inLogLine: text) }
       }
       if let reason { failures.append((logs[index].node, reason)) }
     }

@@ -35,7 +35,7 @@ package struct FileLock {
     defer { if !isTaken { close(descriptor) } }
     if LockClaims.isConflict(code) { return false }
     let claims = LockClaims(path: path)
-    isTaken = try code == 0 && !isAlwaysClaimed ? claims.holder == nil : claims.take()
+    isTaken = try code == 0 && !isAlwaysClaimed ? claims.confirmedHolder() == nil : claims.take()
     if isTaken && code != 0 {
       let warning =
         "warning: cannot lock \(path): \(String(cString: strerror(code))); a claim file takes the lock's place. It "
@@ -57,6 +57,12 @@ package struct FileLock {
       return LockClaims(path: path).holder
     }
     return lock.l_pid
+  }
+
+  /// As `holder != nil`, but waits until the claim of a process on another host is renewed or expires.
+  package var isHeld: Bool {
+    if holder == 0 { _ = LockClaims(path: path).confirmedHolder() }
+    return holder != nil
   }
 
   private static var wholeFile: flock {

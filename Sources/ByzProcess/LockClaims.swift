@@ -74,7 +74,7 @@ package struct LockClaims {
   }
 
   /// As `holder`, but waits until the claim of a process that is not visible is renewed or expires.
-  private func confirmedHolder() -> pid_t? {
+  func confirmedHolder() -> pid_t? {
     var renewedAt: Int?
     while let claim = claims.first(where: { $0.isHeld && $0.isLive }) {
       if claim.process > 0 || claim.renewedAt != renewedAt ?? claim.renewedAt { return claim.process }

@@ -1,3 +1,4 @@
+import CProcess
 import Foundation
 
 /// Removes the oldest lines of a file that is larger than `limit` bytes, and keeps half as many bytes. Ignores failures.
@@ -15,6 +16,8 @@ package func trimFile(at path: String, above limit: Int, firstLine: @autoclosure
     return
   }
   defer { close(file) }
+  // A hole at the start stands for lines from another host, which only the launcher has.
+  guard status.st_size - byz_next_data(file, 0) > limit / 2 else { return }
   let first = Array(firstLine().utf8)
   var buffer = [UInt8](repeating: 0, count: 1 << 16)
   var (source, target) = (Int(status.st_size) - limit / 2, first.count)

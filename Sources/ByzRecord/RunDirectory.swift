@@ -107,7 +107,7 @@ public struct RunDirectory: Sendable {
     let end = ContinuousClock.now + .seconds(2)
     var running = nodes.sorted()
     while true {
-      running.removeAll { lock(of: $0).holder == nil }
+      running.removeAll { !lock(of: $0).isHeld }
       if running.isEmpty || ContinuousClock.now > end { break }
       usleep(10_000)
     }

@@ -81,8 +81,10 @@ struct Connections {
 
   func isConnected(to peer: NodeID) -> Bool { connections.values.contains { $0.peer == peer } }
 
-  /// When a connection was last opened or received bytes; nil if none is open.
-  var lastActivityAt: ContinuousClock.Instant? { connections.values.lazy.map(\.lastActivityAt).max() }
+  /// When a connection was last opened or received bytes; nil if none is open, or the kernel does not count bytes.
+  var lastActivityAt: ContinuousClock.Instant? {
+    connections.values.filter { $0.receivedBytes > 0 }.map(\.lastActivityAt).max()
+  }
 
   /// Counts a message, whose sender is nil if it is invalid. Returns whether it is the connection's first valid one.
   mutating func received(_ frames: [ReceivedFrame], from peer: NodeID?) -> Bool {

@@ -131,7 +131,8 @@ final class DialedLink {
         problem = .rejected
       case ZMQ_EVENT_DISCONNECTED:
         _ = connections.closed(event.value)
-        isAbandoned = true
+        // A long vector before the next hello would delay the server's heartbeats.
+        (isAbandoned, isHolding) = (true, true)
         problem = problem ?? .lost
       default:
         // A connection may have opened just before the dialer left its address.
