@@ -25,7 +25,11 @@ package struct TailReader: Sendable {
   }
 
   /// Calls `body` with each line completed since the last call, without its line feed.
-  package mutating func read(_ body: (UnsafeRawBufferPointer) -> Void) {
+  ///
+  /// - Parameters:
+  ///   - portion: after about so many bytes, the rest is left for the next call.
+  ///   - body: gets the lines.
+  package mutating func read(portion: Int = .max, _ body: (UnsafeRawBufferPointer) -> Void) {
     let file: UntrustedFile
     do {
       file = try UntrustedFile(path, beneath: root)
@@ -41,13 +45,14 @@ package struct TailReader: Sendable {
     if offset == 0 { offset = max(0, file.size - last) }
     let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Self.pieceSize, alignment: 1)
     defer { buffer.deallocate() }
-    while case let room = min(buffer.count, limit - offset), room > 0,
+    let start = offset
+    while offset - start < portion, case let room = min(buffer.count, limit - offset), room > 0,
       case let count = pread(file.descriptor, buffer.baseAddress, room, off_t(offset)), count > 0
     {
       var rest = UnsafeRawBufferPointer(rebasing: buffer[..<count])
-      while let start = rest.baseAddress, let end = memchr(start, Int32(UInt8(ascii: "\n")), rest.count) {
-        let length = UnsafeRawPointer(end) - start
-        body(UnsafeRawBufferPointer(start: start, count: length))
+      while let line = rest.baseAddress, let end = memchr(line, Int32(UInt8(ascii: "\n")), rest.count) {
+        let length = UnsafeRawPointer(end) - line
+        body(UnsafeRawBufferPointer(start: line, count: length))
         rest = UnsafeRawBufferPointer(rebasing: rest[(length + 1)...])
       }
       if rest.count == buffer.count {

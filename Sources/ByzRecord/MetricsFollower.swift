@@ -26,16 +26,18 @@ struct MetricsFollower: Sendable {
   /// Reads new complete lines.
   ///
   /// - Parameters:
+  ///   - portion: see `TailReader.read`. The last step of a long run is read in any case.
   ///   - isWanted: whether to parse the rest of a line about this step, since that is slow. Lines about the last step are
   ///     always parsed.
   ///   - note: gets the event of each parsed line, and its time in seconds since the run's start.
   mutating func update(
+    portion: Int = .max,
     _ isWanted: (Int, MetricsLine.Topic) -> Bool = { _, _ in false },
     _ note: (MetricsLine.Event, Double) -> Void = { _, _ in }
   ) {
     // A copy, since the closure changes the other properties.
     var lines = lines
-    lines.read { text in
+    lines.read(portion: portion) { text in
       if let (step, topic) = MetricsLine.step(of: text) {
         guard steps ~= step else { return }
         if topic == .step { keptStep = step }

@@ -24,7 +24,8 @@ package struct RunProgress {
   }
 
   mutating func update() {
-    run.update()
+    // A launcher must watch its nodes and hosts while it reads the history of a long run.
+    run.update(portion: 2 << 20)
     if step > 0, step < began?.step ?? .max { began = (.now, step) }
   }
 

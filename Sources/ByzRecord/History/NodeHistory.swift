@@ -66,9 +66,9 @@ package struct NodeHistory: Sendable {
     noSteps = Tally(of: role, in: quorums)
   }
 
-  mutating func update() {
+  mutating func update(portion: Int) {
     var metrics = metrics
-    metrics.update({ keeps($0, for: $1) }) { note($0, at: $1) }
+    metrics.update(portion: portion, { keeps($0, for: $1) }) { note($0, at: $1) }
     self.metrics = metrics
   }
 

@@ -42,8 +42,10 @@ public struct RunHistory: Sendable {
   }
 
   /// Reads what the nodes have written since the last call.
-  public mutating func update() {
-    for node in nodes.keys { nodes[node]?.update() }
+  ///
+  /// - Parameter portion: after about so many bytes of a node's metrics, the rest is left for the next call.
+  public mutating func update(portion: Int = .max) {
+    for node in nodes.keys { nodes[node]?.update(portion: portion) }
     do {
       (summary, summaryProblem) = (try directory.findSummary(), nil)
     } catch {
