@@ -124,9 +124,9 @@ public final class Node {
   ///
   /// - Throws: what the disk or libzmq refuses.
   public func run() throws -> NodeSummary {
-    logger.info("\(id) started with topology digest \(topology.digestText) as process \(getpid())")
     let interruption = Interruption { [mailbox] in mailbox.post(.interrupted) }
     defer { interruption.cancel() }
+    logger.info("\(id) started with topology digest \(topology.digestText) as process \(getpid())")
     startWork()
     defer {
       gradients?.end()

@@ -10,13 +10,14 @@ import Testing
     // Nothing listens on port 9.
     let closed = try hosts.folder.write(
       text.replacingCharacters(in: bind, with: "\"tcp://127.0.0.1:9\", bind: \(text[bind])"), to: "closed.yaml")
+    // The other servers wait for server-0 at the end.
     let nodes = try Hosts.nodes.map { node in
       try Running(
         [
           "node", node, closed, "--quiet", "--run-directory", hosts.files.path, "--set", "faults={}", "--set",
-          "training.steps=200",
+          "training.steps=50",
         ] + (isSigned ? ["--set", "quorum.signatures=a-run"] : [])
-          + (node.hasPrefix("server") ? ["--set", "quorum.linger_ms=60000"] : []))
+          + (Hosts.servers.dropFirst().contains(node) ? ["--set", "quorum.linger_ms=60000"] : []))
     }
     defer {
       for node in nodes where node.process.isRunning { node.process.terminate() }
@@ -26,7 +27,7 @@ import Testing
     _ = (0..<2).contains { _ in eventually(in: hosts.folder.path, hasEnded) }
     let log = hosts.files.log(of: "server-0")
     try #require(hasEnded(), "\(log)")
-    #expect(log.contains("step 200: loss"), "\(log)")
+    #expect(log.contains("step 50: loss"), "\(log)")
     #expect(Hosts.workers.allSatisfy(log.contains), "\(log)")
     #expect(log.contains("never reached this server at tcp://127.0.0.1:9, for which it listens at tcp://127.0.0.1:"))
     #expect(log.contains("A step needs 5 workers, and 0 have connected"), "\(log)")

@@ -22,7 +22,12 @@ import Testing
 
   @Test func oneOfManyProcessesRunsANode() throws {
     let topology = try folder.write(
-      "model: {analytic: quadratic}\nservers: {nodes: [{id: server-0, address: ipc://socket}]}\nworkers: {count: 1}\n",
+      """
+      model: {analytic: quadratic}
+      training: {steps: 5}
+      servers: {nodes: [{id: server-0, address: ipc://socket}]}
+      workers: {count: 1}
+      """,
       to: "topology.yaml")
     let arguments = ["node", "worker-0", topology, "--run-directory", files.path]
     let rivals = try [ENOLCK, ENOSYS, EOPNOTSUPP, EINVAL].map { try start(arguments, failingWith: $0) }
@@ -36,8 +41,8 @@ import Testing
     kill(process, SIGKILL)
     let next = try start(arguments)
     #expect(next.waits(for: "worker-0 started"), "\(next.seen)")
-    next.process.interrupt()
-    #expect(try next.wait().status == 130)
+    let server = try start(["node", "server-0"] + arguments.dropFirst(2))
+    #expect(try next.wait().status == 0 && server.wait().status == 0)
     let names = try FileManager.default.contentsOfDirectory(atPath: files.folder(of: "worker-0"))
     #expect(!names.contains { $0.contains("claim") }, "\(names)")
   }
