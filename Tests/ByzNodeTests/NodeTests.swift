@@ -107,7 +107,7 @@ import Testing
     #expect(summary?.outcome == .completed && summary?.missingLines == 7)
     guard hasRoomForTheLog else { return }
     let text = try String(contentsOfFile: log, encoding: .utf8)
-    #expect(text.components(separatedBy: "cannot write \(metrics): File too large").count == 2, "\(text)")
+    #expect(text.components(separatedBy: "cannot write \(metrics): it has reached its limit").count == 2, "\(text)")
   }
 }
 

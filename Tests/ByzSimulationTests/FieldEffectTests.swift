@@ -91,6 +91,10 @@ import Testing
     "data.partition": "needs data",
     "training.evaluate_every": "says when servers measure their models, beside the run",
     "security": "protects the links of real nodes",
+    "launch.python": "is for other hosts",
+    "launch.environment": "is for other hosts",
+    "launch.files": "is for other hosts",
+    "launch.max_megabytes": "is for other hosts",
     "servers.nodes": "says where real nodes run",
     "workers.nodes": "says where real nodes run",
   ]

@@ -26,7 +26,10 @@ import Testing
     var gap = 0
     for event in events where topology.faults[event.node] == nil {
       guard case .reported(.updated(let step, _, let contributors, _, _)) = event.what else { continue }
-      #expect(contributors.contains(.worker(0)) && contributors.contains(.worker(1)), "\(pull), step \(step)")
+      // Without lockstep, a worker that needs the lagging server for its quorum can be late.
+      if servers <= 4 * byzantine {
+        #expect(contributors.contains(.worker(0)) && contributors.contains(.worker(1)), "\(pull), step \(step)")
+      }
       steps[event.node.index] = step
       gap = max(gap, step - (steps.min() ?? 0))
     }
