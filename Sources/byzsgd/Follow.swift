@@ -65,7 +65,10 @@ struct Follow: Command {
       return ExitStatus.interrupted
     }
     let status = try terminal.report(summary, directory)
-    if remove { try nodeGroup(for: .remove).remove() }
+    if remove {
+      try nodeGroup(for: .remove).remove()
+      display.show("removed the run from its hosts")
+    }
     return status
   }
 }

@@ -15,9 +15,23 @@ extension RunLaunch {
     // A program shows which files it needs by opening them.
     let opened = "\(scratch.path)/opened"
     PythonNeeds.recordOpenedFiles(in: opened)
-    let topology = try prepareTopology()
-    // It may fail here for lack of a module or of data, and still work on the hosts.
-    _ = try? (topology.model as? PythonModel)?.redescribed(seed: topology.seed)
+    let topology: Topology
+    do {
+      topology = try prepareTopology()
+    } catch let failure as UsageFailure where failure.description.contains("lacks the module") {
+      throw UsageFailure(
+        description:
+          "\(failure)\nlaunch runs the program here to learn its model; if only the hosts have that module, run "
+          + "byzsgd describe on one of them, and launch the topology that it has completed")
+    }
+    do {
+      _ = try (topology.model as? PythonModel)?.redescribed(seed: topology.seed)
+    } catch  where topology.launch.files == nil {
+      // It may lack a module or data here, and still work on the hosts.
+      note(
+        "warning: the program does not run here, so hosts get only the files that its source names: \("\(error)".harmless)"
+      )
+    } catch {}
     topology.model.release()
     PythonNeeds.recordOpenedFiles(in: nil)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }

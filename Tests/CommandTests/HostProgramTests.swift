@@ -15,9 +15,10 @@ import Testing
       "main.py": """
       import byzsgd, numpy as np, os, model, rarity
       from text import words
+      goal = None
       for task in byzsgd.tasks(model.start(len(words.read()))):
           node = task.worker or task.server
-          goal = np.loadtxt(f"{node.path}/goal.csv") * float(os.environ["GOAL_SCALE"]) if node else 0
+          if goal is None: goal = np.loadtxt(f"{node.path}/goal.csv") * float(os.environ["GOAL_SCALE"])
           if task.gradient: task.gradient["w"][...] = task.parameters["w"] - goal
           task.answer(loss=abs(task.parameters["w"].sum() - 18))
       """,

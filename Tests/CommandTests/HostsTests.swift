@@ -42,17 +42,6 @@ import Testing
     #expect(!processes.contains(where: isRunning))
   }
 
-  /// The command for a host has quotes and several lines if it copies this program there.
-  @Test(arguments: ["tcsh", "fish", "zsh"]) func loginShellsOfAllKinds(shell: String) throws {
-    let hosts = try Hosts(hostile: "exec \(shell) -c \"$3\"")
-    defer { hosts.cleanUp() }
-    let program = "\(hosts.folder.path)/it's \\ odd!\nbyzsgd"
-    #expect(symlink(Program.path, program) == 0)
-    let result = try hosts.launch("--program", program, "--set", "training.steps=5", "--set", "quorum.linger_ms=60000")
-      .wait()
-    #expect(try result.status == 0 && hosts.files.summary().lost.isEmpty, "\(result.errors)")
-  }
-
   @Test func missingDataAndUsedPortsAreNamedBeforeTheStart() throws {
     let hosts = try Hosts()
     let port = try HostilePeer.freePort()
@@ -88,6 +77,11 @@ import Testing
     ).wait()
     #expect(result.status == 1)
     #expect(try hosts.files.summary().reasons.first?.hasPrefix("lost server-3, server-4: more servers than") == true)
+    // Also hosts that had not started their nodes let the run be removed.
+    let script = try String(contentsOfFile: hosts.ssh, encoding: .utf8)
+    try Data(script.replacing("unreachable)", with: "none)").utf8).write(to: URL(filePath: hosts.ssh))
+    let removed = try hosts.follow("--remove").wait()
+    #expect(removed.errors.contains("removed the run from its hosts"), "\(removed.errors)")
   }
 
   /// Each host runs a program of its own, here one that needs no more than NumPy.

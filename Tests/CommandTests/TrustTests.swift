@@ -50,9 +50,10 @@ import Testing
       servers:
         byzantine: 1
         nodes: [\(nodes("server", 5, "address: 'ipc://\(home)/precious#', bind: 'ipc://\(home)/precious', bus: 'ipc://\(home)/bus#'"))]
-      workers: {nodes: [\(nodes("worker", 3, "bus: null"))]}
+      workers: {nodes: [\(nodes("worker", 3, "bus: null, proxy: 'socks5://trap:1'"))]}
       quorum: {signatures: trap}
       faults: {worker-0: "python:\(home)/evil.py:f"}
+      launch: {python: \(home)/python3, files: ["*"], environment: [PATH]}
       simulation: {cuts: [{nodes: [worker-0], to_ms: 1}], restarts: [{node: worker-1, at_ms: 1}], outages: [{at_ms: 1, joining: [worker-2]}]}
 
       """

@@ -21,7 +21,8 @@ package final class HostSession {
   private var hasSentRunning = false
   private var hasMoreToSend = false
   private var isStopping = false
-  private var isRemoved = false
+  /// Whether nothing is left to do.
+  private var isOver = false
   private var (lastReceived, lastSent) = (MonotonicTime.now, MonotonicTime.now)
 
   private enum SessionEnd: Error {
@@ -121,6 +122,8 @@ extension HostSession {
         try follow(order.nodeNames, lengths: lengths, restarting: order.launchedAt)
       case .follow(let names, let lengths, let launchedAt, let isStopping):
         if isStopping { stop() }
+        // A host that never got its order has nothing to stop or to send.
+        if isStopping && folder.launchedAt == nil { return isOver = true }
         try follow(names, lengths: lengths, restarting: launchedAt)
       case .stop:
         endTrial()
@@ -129,7 +132,7 @@ extension HostSession {
       case .remove:
         endTrial()
         try folder.remove()
-        isRemoved = true
+        isOver = true
       case .alive:
         break
       }
@@ -246,18 +249,18 @@ extension HostSession {
 extension HostSession {
   /// Returns whether the session is over.
   private func sendChanges() throws -> Bool {
-    if isRemoved {
+    if isOver {
       try send(.over)
       return true
     }
     guard stream != nil else { return false }
     supervisor?.process.reap()
     // Checked before files are sent: once the supervisor has ended, the files of the nodes are complete.
-    let isOver = supervisor?.process.isRunning != true && folder.lock.holder == nil
+    let hasEnded = supervisor?.process.isRunning != true && folder.lock.holder == nil
     let isRunning = folder.supervisor != nil
     hasMoreToSend = try stream?.sendChanges { event, bytes in try send(event, bytes) } == false
     if hasMoreToSend { return false }
-    if isOver {
+    if hasEnded {
       let hasFailed = !isStopping && !folder.wasStarted && supervisor != nil
       // The launcher connects again after a pause, and has the nodes started then.
       if !hasFailed && !holdsNodes && folder.hasOrder { throw SessionEnd.disconnected }

@@ -63,8 +63,8 @@ package struct Trial {
           _ = try topology.initialParameters()
         }
         guard model is PythonModel else { continue }
-        // A program with its own loop serves one node.
-        if model.hasOwnLoop { model.release() }
+        // Each node has its own process. A program may load its data only once.
+        defer { model.release() }
         let (start, run) = (try model.initialParameters(seed: topology.seed), topology.run(of: node))
         if node.role == .server {
           _ = try model.evaluator(in: run).evaluate(start)
@@ -73,8 +73,6 @@ package struct Trial {
         }
       } catch {
         if !errors.contains("\(error)") { errors.append("\(error)") }
-        // Its process has ended.
-        model.release()
       }
     }
     return errors
@@ -89,6 +87,10 @@ package struct Trial {
       if let module = error.firstMatch(of: #/lacks the module ([^\s:]+)/#).map({ String($0.1) }) {
         if !modules.contains(module) { modules.append(module) }
         return nil
+      }
+      if error.contains(#/KeyError: '[A-Z][A-Z0-9_]+'/#) {
+        return
+          "\(error.replacing(folder.files, with: "")); if that is an environment variable, add it to launch.environment"
       }
       // The error names a file that may be on the launcher's host.
       let isUnsent =

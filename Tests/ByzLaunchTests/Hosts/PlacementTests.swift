@@ -55,12 +55,15 @@ import Testing
     #expect(labels == ["_..", "a_b", "a_b-2", "a_b-3", "__"])
   }
 
-  @Test func wordsAreQuotedForTheShell() throws {
-    let words = ["plain", "two words", "it's", "'\u{301};x", "$HOME `x` \"y\"", "", "*", "~", "a\nb", "-n"]
+  /// The command that copies this program to a host has quotes and several lines.
+  @Test(arguments: ["sh", "tcsh", "fish", "zsh"]) func wordsAreQuotedForEveryLoginShell(shell: String) throws {
+    let words = [
+      "plain", "two words", "it's", "'\u{301};x", "$HOME `x` \"y\"", "", "*", "~", "a\nb", "-n", "a!b", "a\\",
+    ]
     let process = Process()
     let output = Pipe()
-    process.executableURL = URL(filePath: "/bin/sh")
-    process.arguments = ["-c", "printf '%s|' " + words.map(\.shellQuoted).joined(separator: " ")]
+    process.executableURL = URL(filePath: "/usr/bin/env")
+    process.arguments = [shell, "-c", RemoteShell.line(running: ["printf", "%s|"] + words)]
     process.standardOutput = output
     try process.run()
     let data = try output.fileHandleForReading.readToEnd() ?? Data()
