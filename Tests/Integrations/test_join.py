@@ -1,4 +1,4 @@
-"""Training scripts of Hugging Face, Accelerate and Lightning in a run, with the real packages. A worker is killed and continues."""
+"""Training scripts of Hugging Face, Accelerate and Lightning in a run, with the real packages. Workers are killed and continue."""
 import os
 import re
 import subprocess
@@ -6,10 +6,12 @@ import sys
 import tempfile
 import unittest
 
-# In its 50th step, worker-1 kills its node once.
+# In their 42nd step, two workers kill their nodes once. worker-1 has last saved its state at the end of an epoch, and worker-2 in the middle of one.
 BEGINNING = """
+import math
 import os
 import torch
+from byzsgd import _join
 from torch import nn
 from torch.optim.optimizer import register_optimizer_step_post_hook
 from torch.utils.data import DataLoader, TensorDataset
@@ -21,13 +23,15 @@ def examples(count, seed):
 
 train, valid = examples(640, 0), examples(200, 1)
 net = nn.Sequential(nn.Linear(8, 32), nn.ReLU(), nn.Dropout(0.1), nn.Linear(32, 4))
-steps = 0
+node, steps, _join.SAVING_SHARE = os.environ.get("BYZSGD_NODE"), 0, math.inf
 
 def count(*_):
     global steps
     steps += 1
-    if steps == 50 and os.environ.get("BYZSGD_NODE") == "worker-1" and not os.path.exists("killed"):
-        open("killed", "w").close()
+    if steps == 28 and node == "worker-2":
+        _join.SAVING_SHARE = 1e-9
+    if steps == 42 and node in ("worker-1", "worker-2") and not os.path.exists(node):
+        open(node, "w").close()
         os.kill(os.getppid(), 9)
 
 register_optimizer_step_post_hook(count)
@@ -143,7 +147,8 @@ class Scripts(unittest.TestCase):
             command, cwd=folder, env={**os.environ, "BYZSGD_PYTHON": sys.executable}, capture_output=True, text=True)
         output = process.stderr + process.stdout
         self.assertEqual(process.returncode, 0, output)
-        self.assertIn("worker-1 was killed by signal 9", output)
+        for worker in (1, 2):
+            self.assertIn(f"worker-{worker} was killed by signal 9", output)
         accuracy = float(re.search(r"completed: .* accuracy ([0-9.]+)", output)[1])
         self.assertGreater(accuracy, 0.9, output)
         models = set()

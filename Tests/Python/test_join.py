@@ -225,6 +225,45 @@ class Restarts(unittest.TestCase):
         self.assertEqual([(epoch, *rest) for epoch, _, *rest in after], [(epoch, *rest) for epoch, _, *rest in seen[14:]])
         np.testing.assert_allclose(last, whole, rtol=1e-5)
 
+    def test_takes_each_step_once(self):
+        """Also if it is killed after an epoch's last batch. This schedule fails after a step too many, and the script ends each epoch with work of its own."""
+        def program(has_epochs):
+            _join.SAVING_SHARE = math.inf
+            model = nn.Linear(4, 1)
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, total_steps=12)
+            ends = torch.optim.lr_scheduler.StepLR(torch.optim.SGD(model.parameters(), 0.1), 1)
+            loader = DataLoader(examples(), 10, shuffle=True, generator=torch.Generator().manual_seed(1))
+            run = byzsgd.join(model)
+            if not has_epochs:
+                run.keep(loader, optimizer, scheduler, ends)
+            for epoch in run.epochs(3, loader, optimizer, scheduler, ends) if has_epochs else range(ends.last_epoch, 3):
+                for x, _ in loader:
+                    print("batch", epoch, ends.last_epoch, scheduler.last_epoch, *rows(x))
+                    scheduler.step()
+                    run.step()
+                ends.step()
+            run.finish()
+
+        def train(has_epochs, state, steps):
+            with Node(lambda: program(has_epochs), local_steps=2, state=state) as node:
+                for step in steps:
+                    node.gradient(np.zeros(5, np.float32), step)
+                return batches(node)
+
+        for has_epochs in (True, False):
+            with tempfile.TemporaryDirectory() as folder:
+                whole = train(has_epochs, None, range(8))
+                self.assertEqual(len(whole), 12)
+                for killed in range(1, 8):
+                    with self.subTest(has_epochs=has_epochs, killed=killed):
+                        state = os.path.join(folder, str(killed))
+                        train(has_epochs, state, range(killed))
+                        after = train(has_epochs, state, range(killed, killed + 8))
+                        # The state is that of the last exchange, or of the one before.
+                        self.assertEqual(after, whole[-len(after):])
+                        self.assertLessEqual(len(after), 12 - 2 * (min(killed, 6) - 2))
+
     def test_a_part_that_is_kept_later(self):
         """It must not set back the epoch of a restarted worker."""
         def program():

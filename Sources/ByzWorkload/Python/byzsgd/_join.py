@@ -1,4 +1,5 @@
 """A training loop of the user's own in a run."""
+import contextlib
 import itertools
 import math
 import os
@@ -35,7 +36,8 @@ class JoinedRun:
         self._bridge, self._task, self._test = Bridge.opened(), None, test
         # What a restarted worker continues with: the objects with a state, their saved states, and the number of completed epochs.
         self._kept, self._saved, self._epoch = [], None, 0
-        self._save_after = 0
+        # When to save next, whether a save waits for the end of an epoch, and the position of the loader that gave the last batch.
+        self._save_after, self._is_postponed, self._position = 0, False, None
         if self._bridge is None:
             return
         if not isinstance(model, torch.nn.Module):
@@ -67,7 +69,11 @@ class JoinedRun:
             self._losses.append(loss.detach() if isinstance(loss, torch.Tensor) else loss)
         if self._count >= self._task.local_steps:
             self._send()
+            # The node has its answer, so other nodes do not wait for this.
+            self._save_if_due()
             self._take()
+        elif self._is_postponed:
+            self._save()
         return not self.ended
 
     @property
@@ -85,6 +91,12 @@ class JoinedRun:
         while self._epoch < count and not self.ended:
             yield self._epoch
             self._epoch += 1
+            for part in self._kept:
+                if isinstance(part, Position):
+                    part.rewind()
+            # Not after the last epoch, since scripts use the last loss after their loop.
+            if self._is_postponed and self._epoch < count and not self.ended:
+                self._save()
         self._end(sends_rest=True)
 
     def keep(self, *parts):
@@ -144,9 +156,6 @@ class JoinedRun:
         if task.draw == 0:
             self._network.check(task, moved=True)
         task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
-        # The node has its answer, so other nodes do not wait for this.
-        if task.state and not task.draw and self._kept and time.monotonic() >= self._save_after:
-            self._save()
         self._count, self._losses = 0, []
 
     def _take(self):
@@ -176,9 +185,19 @@ class JoinedRun:
 
     # A worker's state
 
+    def _save_if_due(self):
+        if not (self._task.state and not self._task.draw and self._kept and time.monotonic() >= self._save_after):
+            return
+        # After a loader's last batch, a restarted script could neither repeat that batch, which is one step too many for a schedule, nor skip the rest of the
+        # epoch. So the state is saved when the next epoch begins, or without `epochs` after the next step.
+        self._is_postponed = not self._is_postponed and self._position is not None and self._position.is_at_end
+        if not self._is_postponed:
+            self._save()
+
     def _save(self):
-        start = time.monotonic()
-        parts = [part.state_dict() for part in self._kept]
+        start, self._is_postponed = time.monotonic(), False
+        # The script makes functions again, such as those in the state of OneCycleLR.
+        parts = [{name: value for name, value in part.state_dict().items() if not callable(value)} for part in self._kept]
         state = {"parts": parts, "epoch": self._epoch, "random": torch.get_rng_state()}
         limit = max_state_size(self._network.trained.values())
         self._task.save(lambda file: _safetensors.write_state(file, state, limit))
@@ -199,6 +218,7 @@ class JoinedRun:
             saved, now = self._saved["parts"][number], part.state_dict()
             # It can be large.
             self._saved["parts"][number] = None
+            saved = {**{name: value for name, value in now.items() if callable(value)}, **saved}
             # A scheduler can need a special dictionary, such as a Counter.
             part.load_state_dict({
                 name: type(now[name])(value) if isinstance(now.get(name), dict) and type(now[name]) is not dict else value for name, value in saved.items()})
@@ -210,33 +230,44 @@ class Position:
     """Tracks the position in a DataLoader, and changes the loader: after a restart it continues at the saved position, and it stops when the run has ended."""
 
     def __init__(self, loader, run):
-        self.run, self.batches, self.skipped, self.random = run, 0, 0, None
-        self.later = self.own = None
+        # The number of batches to skip after a restart, and PyTorch's random state behind them.
+        self.run, self.skipped, self.later = run, None, None
         # Accelerate wraps the loader, and fetches a batch in advance.
         self.ahead = int(hasattr(loader, "base_dataloader"))
         loader = getattr(loader, "base_dataloader", loader)
+        self.generator, self.length = getattr(loader, "generator", None), math.inf
+        self.rewind()
         kind = type(loader)
         # A subclass, because a loader cannot get another sampler after it was made.
         loader.__class__ = type(kind.__name__, (kind,), {"__iter__": lambda loader: self.iterate(loader, kind)})
 
+    @property
+    def is_at_end(self):
+        return self.batches - self.ahead >= self.length
+
+    def rewind(self):
+        """Goes to the beginning of a pass, whose order the current random states determine."""
+        self.batches, self.random, self.own = 0, torch.get_rng_state(), self.generator and self.generator.get_state()
+
     def iterate(self, loader, kind):
-        if self.skipped and not isinstance(loader.dataset, IterableDataset):
-            # At least one batch is left, since scripts use the last loss after their loop.
-            self.skipped = min(self.skipped, max(0, len(loader) - 1))
-        skipped, self.skipped = self.skipped, 0
-        generator = getattr(loader, "generator", None)
+        # A sampler need not have a length.
+        with contextlib.suppress(TypeError):
+            self.length = math.inf if isinstance(loader.dataset, IterableDataset) else len(loader)
+        if self.skipped is not None and self.generator and self.own is not None:
+            self.generator.set_state(self.own)
+        # At least one batch is left, since scripts use the last loss after their loop.
+        skipped, self.skipped = min(self.skipped or 0, max(0, self.length - 1)), None
         if skipped:
             # The order of the examples is drawn now.
             torch.set_rng_state(self.random)
-            if generator and self.own is not None:
-                generator.set_state(self.own)
-        self.random, self.own, self.batches = torch.get_rng_state(), generator and generator.get_state(), skipped
+        self.rewind()
+        self.batches = skipped
         # Afterwards, the script may use all examples again.
         is_training = not self.run.ended
         for number, batch in enumerate(skipping(loader, kind, skipped)):
             if number == 0 and skipped:
                 torch.set_rng_state(self.later)
-            self.batches += 1
+            self.batches, self.run._position = self.batches + 1, self
             yield batch
             if self.run.ended and is_training:
                 return
