@@ -15,11 +15,18 @@ struct LocalSteps: GradientSource {
 
   func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
   {
+    let descent = Descent(rate: training.localRate(at: step), decay: training.weightDecay, clip: training.gradientClip)
+    if let sample = try (source as? any DescendingSource)?.meanGradient(
+      at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work,
+      localSteps: training.localSteps, along: descent)
+    {
+      return sample
+    }
     var single = training
     single.momentum = nil
     var clipping = MomentumEstimator(single, statistics: statistics)
     let count = work?.localSteps ?? training.localSteps
-    let rate = Float(training.localRate(at: step))
+    let rate = Float(descent.rate)
     let trained = 0..<parameters.count - statistics
     var (position, sum, statistic, loss, skippedExamples) = (parameters, nil as Vector?, nil as Vector?, 0.0, 0)
     var (validation, ignoresWork) = (nil as Evaluation?, false)

@@ -233,6 +233,8 @@ struct PythonRequest: Encodable {
   var fullBatch, fullLocalSteps: Int?
   /// The number of the program's steps in the whole run, including local steps.
   var steps: Int?
+  /// Set if the program has no optimiser, and must take `localSteps` steps itself.
+  var descent: Descent?
   var flipsLabels: Bool?
   /// Whether to measure the model on the worker's validation data first.
   var validates: Bool?
@@ -248,7 +250,7 @@ struct PythonRequest: Encodable {
   var parameters, result: Int?
 }
 
-private final class PythonGradientSource: GradientSource {
+private final class PythonGradientSource: DescendingSource {
   let model: PythonModel
   let worker: Int
   let run: WorkloadRun
@@ -275,6 +277,13 @@ private final class PythonGradientSource: GradientSource {
     enum CodingKeys: String, CodingKey {
       case loss, examples, validation, unread, skippedExamples = "left_out", hasEnded = "ended"
     }
+
+    func sample(of gradient: Vector, by program: String) throws -> GradientSample {
+      GradientSample(
+        gradient: gradient, loss: loss ?? .nan, skippedExamples: max(0, skippedExamples ?? 0),
+        isLast: hasEnded ?? false,
+        validation: try validation?.evaluation(by: program), ignoresWork: unread?.isEmpty == false)
+    }
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) throws -> GradientSample
@@ -288,16 +297,31 @@ private final class PythonGradientSource: GradientSource {
         .joined(with: gradient.part(trained.upperBound..<gradient.count))
     }
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
-    return GradientSample(
-      gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
-      isLast: answer.hasEnded ?? false, validation: try answer.validation?.evaluation(by: model.program.path),
-      ignoresWork: answer.unread?.isEmpty == false)
+    return try answer.sample(of: gradient, by: model.program.path)
+  }
+
+  func meanGradient(
+    at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?, localSteps: Int,
+    along descent: Descent
+  ) throws -> GradientSample? {
+    guard model.program.descends else { return nil }
+    // Validation and saving count gradients, and the step's last one stands for all.
+    var request = request(step: (step + 1) * localSteps - 1, draw: draw, flippingLabels: flippingLabels, work: work)
+    (request.step, request.descent) = (step, descent)
+    (request.localSteps, request.fullLocalSteps) = (work?.localSteps ?? localSteps, localSteps)
+    let (answer, gradient): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)
+    return try answer.sample(of: gradient, by: model.program.path)
   }
 
   func compute(
     at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work? = nil
   ) throws -> (answer: Answer, vector: Vector) {
-    let request = PythonRequest(
+    let request = request(step: step, draw: draw, flippingLabels: flippingLabels, work: work)
+    return try process(for: draw).perform(request, seed: run.seed, at: parameters)
+  }
+
+  private func request(step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> PythonRequest {
+    PythonRequest(
       task: .gradient, threads: run.threads, worker: worker, workers: run.workers, batch: work?.batch ?? run.batch,
       step: step,
       draw: draw, localSteps: work?.localSteps ?? run.localSteps, fullBatch: run.batch, fullLocalSteps: run.localSteps,
@@ -306,7 +330,6 @@ private final class PythonGradientSource: GradientSource {
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
       partitionValue: model.partition.value)
-    return try process(for: draw).perform(request, seed: run.seed, at: parameters)
   }
 
   func awaitEnd(unless isCancelled: () -> Bool) throws {

@@ -11,6 +11,8 @@ final class PythonProcess {
   private let socket: Int32
   private let process: ChildProcess
   private var received = Data()
+  /// Whether the program accepts requests with a `Descent`. That may differ between the nodes of a run.
+  private(set) var descends = false
 
   private struct Greeting: Encodable {
     let version = 1
@@ -19,12 +21,25 @@ final class PythonProcess {
 
   private struct Failure: Decodable { let error: String }
 
+  private struct Introduction: Decodable {
+    let trained: PythonDescription
+    let descends: Bool
+
+    private enum Key: CodingKey { case descends }
+
+    init(from decoder: any Decoder) throws {
+      trained = try PythonDescription(from: decoder)
+      descends = try decoder.container(keyedBy: Key.self).decodeIfPresent(Bool.self, forKey: .descends) ?? false
+    }
+  }
+
   /// Starts the program at `path`, and waits for its description, which takes some seconds.
   static func start(_ path: String, seed: UInt64) throws -> (PythonProcess, PythonDescription) {
     let process = try PythonProcess(path)
-    let trained: PythonDescription = try process.ask(Greeting(seed: seed))
-    if let problem = trained.problem { throw process.error("its tensors \(problem)") }
-    return (process, trained)
+    let answer: Introduction = try process.ask(Greeting(seed: seed))
+    if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
+    process.descends = answer.descends
+    return (process, answer.trained)
   }
 
   static func startForFunctions() throws -> PythonProcess {

@@ -26,6 +26,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     try lock.withLock { try retrying(hasSucceeded: false) { try start(seed: seed).description } }
   }
 
+  /// Whether the program accepts requests with a `Descent`; false if it has not been started.
+  var descends: Bool { lock.withLock { running?.process.descends ?? false } }
+
   /// Whether the process runs.
   var isRunning: Bool { lock.withLock { running?.process.isRunning ?? false } }
 
@@ -55,6 +58,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         let running = try start(seed: seed)
         if let difference = description.difference(from: running.description) {
           throw PythonError(program: path, problem: difference)
+        }
+        if request.descent != nil, !running.process.descends {
+          throw PythonError(program: path, problem: "its parameters have other types than before its restart")
         }
         let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
         succeeded.insert(request.task)

@@ -271,6 +271,29 @@ extension GradientSource {
   }
 }
 
+/// The settings of a worker's local steps in one step of the protocol.
+package struct Descent: Encodable, Equatable {
+  /// The local learning rate.
+  package let rate: Double
+  /// The weight decay.
+  package let decay: Double
+  /// The norm to which each gradient is clipped; nil for none.
+  package let clip: Double?
+
+  package init(rate: Double, decay: Double, clip: Double?) { (self.rate, self.decay, self.clip) = (rate, decay, clip) }
+}
+
+/// A source that may take all local steps of a step itself, which saves copying a model and a gradient for each.
+package protocol DescendingSource: GradientSource {
+  /// The mean of the clipped gradients along the local steps; nil if the caller must take these. Other parameters are those of `gradient`.
+  ///
+  /// - Parameter localSteps: the run's local steps, which `work` may reduce.
+  func meanGradient(
+    at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?, localSteps: Int,
+    along descent: Descent
+  ) throws -> GradientSample?
+}
+
 /// The quality of a model on a test set, or by a formula.
 public struct Evaluation: Equatable, Sendable {
   /// The share of correctly classified examples, from 0 to 1. Nil if the model does not classify.

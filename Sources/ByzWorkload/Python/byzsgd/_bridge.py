@@ -141,7 +141,7 @@ class Task:
             self.result = bridge.vector(request["result"])
             self.gradient = self.result.tensors
             self.step, self.draw = request["step"], request["draw"]
-            self.flips_labels = request["flips_labels"]
+            self.flips_labels, self.descent = request["flips_labels"], request.get("descent")
             self.steps = request["steps"]
             self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
             self.is_last = (self.step + 1) * self.full_local_steps >= self.steps
@@ -240,6 +240,8 @@ class Connection:
 
 class Bridge:
     _opened = None
+    # Whether the node may request all local steps at once.
+    may_descend = True
 
     @classmethod
     def open(cls, *arguments):
@@ -307,8 +309,13 @@ class Bridge:
             self.node.vectors[offset] = Vector(map_memory(self.node.memory, length, offset), self._shapes)
         return self.node.vectors[offset]
 
-    def tasks(self, initial, statistics, loss, moves, save=None, joins=False):
-        """Like the function `tasks`. save(vector, path) saves a model in a directory. `joins`: whether the program has its own training loop."""
+    def tasks(self, initial, statistics, loss, moves, save=None, joins=False, descends=False):
+        """Like the function `tasks`.
+
+        save       save(vector, path) saves a model in a directory
+        joins      whether the program has its own training loop
+        descends   whether it can take the local steps of a task with `descent`
+        """
         start = {name: np.asarray(value) for name, value in {**initial, **statistics}.items()}
         if not initial or any(size(value.shape) == 0 for value in start.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
@@ -316,7 +323,7 @@ class Bridge:
         self.description = {
             "tensors": [[name, list(start[name].shape)] for name in initial],
             "statistics": [[name, list(start[name].shape)] for name in statistics], "loss": loss,
-            "moves": moves, "joins": joins}
+            "moves": moves, "joins": joins, "descends": descends and self.may_descend}
         self.answer(self.description)
         while True:
             request = self.receive()

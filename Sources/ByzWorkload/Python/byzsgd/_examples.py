@@ -66,6 +66,10 @@ class Examples:
             self.data = each(parts, lambda part: part if is_text(part) or is_sparse(part) else tensor_of(part))
         if self.count == 0:
             raise ProgramError(f"{origin} returned no examples")
+        # Whether batches need no check for infinite numbers and NaN. Large arrays may be on a disk.
+        self.is_finite = self.is_whole and all(
+            isinstance(part, torch.Tensor) and (not part.is_floating_point() or part.numel() <= 1 << 27 and math.isfinite(part.sum()))
+            for part in listing(self.data))
 
     def __len__(self):
         return self.count
@@ -156,7 +160,7 @@ class Examples:
         batch, used = self.at(rows, replaces)
         if batch is None:
             return 0, None
-        nonfinite = nonfinite_rows(batch, len(used))
+        nonfinite = {} if self.is_finite else nonfinite_rows(batch, len(used))
         result = function(batch)
         if not nonfinite or is_good(result):
             return len(used), result

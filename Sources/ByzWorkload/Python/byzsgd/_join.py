@@ -154,7 +154,7 @@ class JoinedRun:
             for optimizer in optimizers:
                 optimizer.state.clear()
         if task.draw == 0:
-            self._network.check(task, moved=True)
+            self._network.check(task)
         task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
         self._count, self._losses = 0, []
 

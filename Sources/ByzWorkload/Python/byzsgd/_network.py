@@ -52,11 +52,13 @@ class Network:
                 tensors[key].data = there[same].data
         self.frozen = {FROZEN + name: sampled for name, sampled in self.sampled().items()}
         self.has_doubles = any(tensor.dtype in SINGLE for tensor in module.parameters())
-        # The number of gradients, for `check`.
+        # The number of tasks, for `check`.
         self.checks = 0
         # A batch with the module's output and state before the training; () after the first check.
         self.probe = None
         self.takes_integers = True
+        # Whether the last call of `module.train` or `module.eval` was for training. These visit all parts.
+        self.is_training = None
 
     @property
     def statistics(self):
@@ -76,6 +78,8 @@ class Network:
     def load(self, vector):
         """Copies the parameters in `vector` into the module. Some modules, such as an embedding with `max_norm`, change their parameters when they compute."""
         self.put(views(vector))
+        # A module can change the mode of its parts, which must not affect the next task.
+        self.is_training = None
 
     def put(self, tensors):
         """Like `load`, with tensors like those of `views`."""
@@ -154,7 +158,7 @@ class Network:
     def differentiate(self, batch, flips_labels):
         """Stores the gradient of the loss in the parameters, and returns the loss. If the batch contains infinite numbers or NaN and the loss is not finite, the
         statistics do not change, because the batch is repeated without these examples."""
-        self.module.train()
+        self.set_mode(is_training=True)
         former = [tensor.clone() for tensor in self.statistics.values()]
         self.forget_gradients()
         value = self.apply(batch, flips_labels)[2]
@@ -182,13 +186,18 @@ class Network:
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")
         return found
 
+    def set_mode(self, is_training):
+        if is_training != self.is_training:
+            self.is_training = is_training
+            self.module.train() if is_training else self.module.eval()
+
     def measured(self, batch):
-        self.module.eval()
+        self.set_mode(is_training=False)
         return self.apply(batch)
 
     def predict(self, batch):
         """The module's floating-point outputs for a batch in evaluation mode; None if the evaluation fails."""
-        self.module.eval()
+        self.set_mode(is_training=False)
         try:
             with torch.no_grad():
                 output = seeded(0, self.apply, batch)[0]
@@ -211,17 +220,21 @@ class Network:
         self.probe = batch, output, values
         self.load(vector)
 
-    def check(self, task, moved):
-        """Raises an error if training has changed state that is not sent to other nodes. Checks after 1, 2, 4, 8... gradients."""
+    def check_parameters(self, task):
+        """Raises an error if a task's first gradient has changed a parameter. Checks in the same tasks as `check`, which must follow."""
+        if self.checks & (self.checks + 1):
+            return
+        for (name, tensor), view in zip(self.trained.items(), views(task.vector)):
+            if not torch.equal(real(tensor.detach()), view.to(real(tensor.detach()))):
+                raise ProgramError(
+                    f"the model changes its parameter {name} while it computes, which a gradient does not include: use your own optimiser, such as "
+                    "optimizer=lambda parameters: torch.optim.SGD(parameters, lr=0.1) in byzsgd.train")
+
+    def check(self, task):
+        """Raises an error if training has changed state that is not sent to other nodes. Checks after 1, 2, 4, 8... tasks."""
         self.checks += 1
         if self.checks & (self.checks - 1):
             return
-        if not moved:
-            for (name, tensor), view in zip(self.trained.items(), views(task.vector)):
-                if not torch.equal(real(tensor.detach()), view.to(real(tensor.detach()))):
-                    raise ProgramError(
-                        f"the model changes its parameter {name} while it computes, which a gradient does not include: use your own optimiser, such as "
-                        "optimizer=lambda parameters: torch.optim.SGD(parameters, lr=0.1) in byzsgd.train")
         changed = [name for name, sampled in self.sampled().items() if not torch.equal(sampled, self.frozen[FROZEN + name])]
         if changed:
             self.reject(changed)

@@ -15,6 +15,9 @@ MAP_FIXED = 0x10
 class SharedBridge(Bridge):
     """Serves its own node, and in turns those whose processes connect to `listener`."""
 
+    # Workers take turns after each gradient, so that they finish a step together.
+    may_descend = False
+
     def __init__(self, listener):
         self._listener, self._queue = listener, []
         super().__init__()

@@ -9,6 +9,7 @@ import torch
 
 from . import _safetensors
 from ._bridge import Bridge
+from ._descent import Descent
 from ._errors import ProgramError
 from ._examples import Examples, describe, seed_all, seeded
 from ._network import FROZEN, Network, plain, real, samples
@@ -62,8 +63,31 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
         network.load(vector)
         network.module.save_pretrained(path)
 
+    def optimize(network, batches, task):
+        """Like `differentiate`, but writes how far the user's optimiser moves the parameters."""
+        # Each worker has an optimiser, and so has each extra batch of an attack.
+        key = task.worker.index, task.draw
+        if key not in optimizers:
+            make_scheduler = scheduler and (lambda made: scheduler(made, *[task.steps] * takes_steps))
+            optimizers[key] = Optimizer(optimizer, make_scheduler, list(network.trained.values()), None if task.draw else task.state)
+        losses = [seeded(batch.seed, optimizers[key].step, batch.differentiate, batch.number) for batch in batches]
+        for omitted in range(task.local_steps, task.full_local_steps):
+            optimizers[key].advance(task.step * task.full_local_steps + omitted)
+        # The optimiser has skipped steps with another loss.
+        losses = [each for each in losses if math.isfinite(each)]
+        network.write(task.result, moved_from=task.vector)
+        if not np.isfinite(task.result.flat).all():
+            # The optimiser's state is invalid, too.
+            del optimizers[key]
+        elif task.saves_state:
+            optimizers[key].save(task)
+        if not losses:
+            task.result.flat[:] = math.nan
+        return sum(losses) / len(losses) if losses else math.nan
+
     trained, others = networks[""].start()
-    for task in bridge.tasks(trained, others, getattr(loss, "__name__", type(loss).__name__), optimizer is not None, save):
+    descends = optimizer is None and Descent.suits(networks[""])
+    for task in bridge.tasks(trained, others, getattr(loss, "__name__", type(loss).__name__), optimizer is not None, save, descends=descends):
         if torch.get_num_threads() != task.threads:
             torch.set_num_threads(task.threads)
         if task.worker:
@@ -77,31 +101,13 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
                 if task.validates and held_out is not None:
                     task.validated(**network.measure(held_out, metrics, task.full_batch, bridge.seed))
                     network.load(task.vector)
-            # Each worker has an optimiser, and so has each extra batch of an attack.
-            key = worker.index, task.draw
-            if optimizer and key not in optimizers:
-                make_scheduler = scheduler and (lambda made: scheduler(made, *[task.steps] * takes_steps))
-                optimizers[key] = Optimizer(optimizer, make_scheduler, list(network.trained.values()), None if task.draw else task.state)
-            losses = []
-            for local_step in range(task.local_steps):
-                batch = Batch(network, own, task, local_step, make_network)
-                losses.append(optimizers[key].step(batch.differentiate, batch.number) if optimizer else batch.differentiate())
-            for omitted in range(task.local_steps, task.full_local_steps):
-                optimizers[key].advance(task.step * task.full_local_steps + omitted)
-            # The optimiser has skipped steps with another loss.
-            losses = [loss for loss in losses if math.isfinite(loss)]
-            network.write(task.result, moved_from=task.vector if optimizer else None)
+            # All at once, since that is much quicker than between the gradients, which fill the caches.
+            batches = [Batch(network, own, task, local_step, make_network) for local_step in range(task.local_steps)]
+            loss_of_task = (optimize if optimizer else descend if task.descent else differentiate)(network, batches, task)
             network.forget_gradients()
-            if optimizer and not np.isfinite(task.result.flat).all():
-                # The optimiser's state is invalid, too.
-                del optimizers[key]
-            elif optimizer and task.saves_state:
-                optimizers[key].save(task)
-            if optimizer and not losses:
-                task.result.flat[:] = math.nan
             task.left_out = len(own.skipped)
-            network.check(task, moved=optimizer is not None)
-            task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
+            network.check(task)
+            task.answer(loss=loss_of_task)
         elif test is None:
             task.answer(loss=math.nan)
         else:
@@ -109,6 +115,23 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
             network = network_of("servers")
             network.load(task.vector)
             task.answer(**network.measure(tested, metrics, task.batch, bridge.seed))
+
+
+def differentiate(network, batches, task):
+    """Writes the gradient of a task's only batch, and returns the loss."""
+    (batch,) = batches
+    loss = seeded(batch.seed, batch.differentiate)
+    network.write(task.result)
+    network.check_parameters(task)
+    return loss
+
+
+def descend(network, batches, task):
+    """Like `differentiate`, but writes the mean gradient of local steps."""
+    descent = Descent(network, task)
+    losses = [seeded(batch.seed, descent.step, batch.differentiate, batch is batches[0]) for batch in batches]
+    descent.write(task.result)
+    return sum(losses) / len(losses)
 
 
 class Batch:
@@ -125,7 +148,6 @@ class Batch:
             # A random part, since a DataLoader may have the same order in every epoch.
             rows = task.random.permutation(rows)[:max(2, len(rows) * task.batch // task.full_batch)]
         self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
-        seed_all(self.seed)
 
     def differentiate(self):
         """Stores the gradient of the loss in the parameters, and returns the loss. Both are NaN if no example can be used."""

@@ -1,0 +1,63 @@
+"""The local steps of a program without an optimiser of its own.
+
+`LocalSteps` in the node defines them, and can take them itself. But then parameters and gradients are copied for each step, and leave their device.
+"""
+import math
+
+import torch
+
+from ._network import views
+
+
+class Descent:
+    """Takes the local steps of a task with the network's own parameters, and sums their gradients."""
+
+    def __init__(self, network, task):
+        self.network, self.task, self.steps, self.used = network, task, task.local_steps, 0
+        self.parameters = [tensor.detach() for tensor in network.trained.values()]
+        self.sums = [torch.zeros_like(tensor) for tensor in self.parameters]
+
+    @staticmethod
+    def suits(network):
+        """Whether the parameters have the precision of the node's vectors, and one device."""
+        trained = network.trained.values()
+        return {tensor.dtype for tensor in trained} == {torch.float32} and len({tensor.device for tensor in trained}) == 1
+
+    def step(self, differentiate, is_first):
+        """Takes a step with the gradient that `differentiate` stores, and returns the loss. Skips a gradient that is not finite, and returns NaN."""
+        network, settings = self.network, self.task.descent
+        former = [tensor.clone() for tensor in network.statistics.values()]
+        loss = differentiate()
+        if is_first:
+            network.check_parameters(self.task)
+        gradients = [torch.zeros_like(tensor) if tensor.grad is None else tensor.grad.to_dense() for tensor in network.trained.values()]
+        if settings["decay"]:
+            # Not in place, since parameters can have the same gradient.
+            gradients = torch._foreach_add(gradients, self.parameters, alpha=settings["decay"])
+        length = norm(gradients)
+        if not (math.isfinite(length) and all(tensor.isfinite().all() for tensor in network.statistics.values())):
+            for tensor, kept in zip(network.statistics.values(), former):
+                tensor.copy_(kept)
+            return math.nan
+        limit = settings.get("clip") or math.inf
+        scale = limit / length if length > limit else 1
+        torch._foreach_add_(self.sums, gradients, alpha=scale / self.steps)
+        torch._foreach_add_(self.parameters, gradients, alpha=-scale * settings["rate"])
+        self.used += 1
+        return loss
+
+    def write(self, result):
+        """Writes the mean of the gradients and the statistics; NaN if no gradient was finite."""
+        self.network.forget_gradients()
+        self.network.write(result)
+        for view, tensor in zip(views(result), self.sums):
+            view.copy_(tensor)
+        if not self.used:
+            result.flat[:] = math.nan
+
+
+def norm(tensors):
+    """The Euclidean norm of all elements. It is finite if they are."""
+    length = math.hypot(*torch.stack(torch._foreach_norm(tensors)).tolist())
+    # Squares can overflow in 32 bits.
+    return length if math.isfinite(length) else math.hypot(*(float(tensor.cpu().double().norm()) for tensor in tensors))
