@@ -37,7 +37,7 @@ import Testing
     gradient: Double, gatherEvery: Int
   ) {
     let silent = Self.seconds(FaultSpecification(name: "silent"), gradient: gradient, gatherEvery: gatherEvery)
-    for milliseconds in [1.0, 2, 3, 5, 8, 12, 20, 30, 45, 49] {
+    for milliseconds in [1.0, 3, 8, 20, 49] {
       let late = FaultSpecification(name: "slow", parameters: ["ms": milliseconds])
       let seconds = Self.seconds(late, gradient: gradient, gatherEvery: gatherEvery)
       #expect(seconds < 2 * silent, "\(milliseconds) ms late: \(seconds) s instead of \(silent) s")

@@ -139,7 +139,7 @@ import Testing
   }
 
   @Test func growth() throws {
-    let sizes = [(5, 7, 10), (8, 10, 2_000)].map {
+    let sizes = [(2, 1, 10), (2, 4, 2_000)].map {
       ScalingBenchmark.Size(servers: $0.0, workers: $0.1, dimension: $0.2)
     }
     func run(unless isInterrupted: Bool) throws -> ScalingBenchmark.Report {

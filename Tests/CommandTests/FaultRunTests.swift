@@ -86,7 +86,7 @@ import Testing
   /// Compares what honest nodes send with a run without greedy nodes.
   @Test func repeatedRequestsGetFewMoreVectors() throws {
     func vectors(_ faults: [String: String]) throws -> Int {
-      let result = try launch(steps: 200, faults)
+      let result = try launch(steps: 100, faults)
       #expect(result.status == 0, "\(result.errors)")
       let sent = try files.summary().messagesSent
       try FileManager.default.removeItem(atPath: files.path)

@@ -4,21 +4,6 @@ import Foundation
 
 /// A peer that can connect to a server, and sends invalid messages.
 enum HostilePeer {
-  /// A TCP port on loopback that nothing listens on at the moment.
-  static func freePort() throws -> Int {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-    defer { close(descriptor) }
-    var address = loopback(port: 0)
-    var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-    let bound = withUnsafeMutablePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        bind(descriptor, $0, length) == 0 && getsockname(descriptor, $0, &length) == 0
-      }
-    }
-    guard bound else { throw POSIXError(.EADDRNOTAVAIL) }
-    return Int(UInt16(bigEndian: address.sin_port))
-  }
-
   /// Connects to `port` and sends `count` random bytes, until the peer closes the connection.
   static func sendRandomBytes(to port: Int, count: Int, generator: inout SeededGenerator) {
     let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)

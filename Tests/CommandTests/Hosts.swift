@@ -1,5 +1,6 @@
 import ByzKeys
 import Foundation
+import Synchronization
 import Testing
 
 /// Simulated hosts: directories, a script in place of ssh, and a topology for them.
@@ -116,24 +117,25 @@ func isRunning(_ process: pid_t) -> Bool {
   FileManager.default.contents(atPath: "/proc/\(process)/cmdline")?.isEmpty == false
 }
 
-/// Ports without a listener.
+/// Consecutive ports without a listener, which no other test gets. They are below those that the kernel gives to connections.
 func freePorts(_ count: Int) throws -> [Int] {
-  let sockets = (0..<count).map { _ in socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0) }
-  defer { for socket in sockets { close(socket) } }
-  return sockets.map { socket in
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_addr.s_addr = inet_addr("127.0.0.1")
-    var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-    withUnsafeMutablePointer(to: &address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer in
-        _ = bind(socket, pointer, length)
-        _ = getsockname(socket, pointer, &length)
-      }
+  func isFree(_ port: Int) -> Bool { listen(at: "0.0.0.0", port: port).map(close) != nil }
+  return try nextPort.withLock { next in
+    for _ in 0..<100 {
+      if next + count > 32_000 { next = 20_000 }
+      let ports = Array(next..<next + count)
+      next += count
+      if ports.allSatisfy(isFree) { return ports }
     }
-    return Int(UInt16(bigEndian: address.sin_port))
+    throw POSIXError(.EADDRNOTAVAIL)
   }
 }
+
+/// Random, since several processes may run tests.
+private let nextPort = Mutex(Int.random(in: 20_000..<32_000))
+
+/// A free port for `--metrics`, with those that the nodes of the default job use above it.
+func freeMetricsPort() throws -> Int { try freePorts(107)[0] }
 
 /// A socket that listens at an IPv4 address; nil if that is in use.
 func listen(at address: String, port: Int) -> Int32? {

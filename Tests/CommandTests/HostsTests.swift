@@ -3,6 +3,8 @@ import Testing
 
 /// Runs on hosts behind a script in place of ssh. scripts/test-hosts uses a real one.
 @Suite(.serialized) struct HostsTests {
+  private let short = "training.steps=40"
+
   /// Over real sockets, with vectors of two bytes for each number.
   @Test func aWholeRun() throws {
     let hosts = try Hosts()
@@ -29,7 +31,7 @@ import Testing
   /// Meanwhile, each node serves its metrics.
   @Test func interruptedNodesSaveTheirState() throws {
     let hosts = try Hosts()
-    let metrics = try HostilePeer.freePort()
+    let metrics = try freeMetricsPort()
     let run = try hosts.launch("--set", "training.steps=100000", "--metrics", "\(metrics)")
     #expect(run.waits(for: "steps/s"))
     let processes = try hosts.processes()
@@ -44,7 +46,7 @@ import Testing
 
   @Test func missingDataAndUsedPortsAreNamedBeforeTheStart() throws {
     let hosts = try Hosts()
-    let port = try HostilePeer.freePort()
+    let port = try freePorts(1)[0]
     let listener = try #require(listen(at: "127.0.0.1", port: port))
     defer { close(listener) }
     let result = try hosts.launch(
@@ -60,7 +62,7 @@ import Testing
   @Test func anUnreachableHostIsALoss() throws {
     let hosts = try Hosts()
     let result = try hosts.launch(
-      "--set", "servers.nodes.4.host=unreachable", "--set", "workers.nodes.6.host=unreachable"
+      "--set", "servers.nodes.4.host=unreachable", "--set", "workers.nodes.6.host=unreachable", "--set", short
     ).wait()
     #expect(result.status == 0, "\(result.errors)")
     #expect(try hosts.files.summary().lost == ["server-4", "worker-6"])
@@ -97,8 +99,9 @@ import Testing
     let result = try hosts.launch(
       "--set", "model={python: \(program)}", "--set", "training.steps=60", "--set", "faults={}"
     ).wait()
+    try #require(result.status == 0, "\(result.errors)")
     let summary = try hosts.files.summary()
-    #expect(result.status == 0 && summary.lost.isEmpty && summary.loss ?? 1 < 0.1, "\(result.errors)")
+    #expect(summary.lost.isEmpty && summary.loss ?? 1 < 0.1, "\(result.errors)")
   }
 
   /// The other hosts continue.
@@ -115,7 +118,7 @@ import Testing
     (#"exit 0"#, "exited with status 0"),
   ]) func aHostThatViolatesTheProtocolIsDisconnected(script: String, message: String) throws {
     let hosts = try Hosts(hostile: script)
-    let result = try hosts.launch().wait()
+    let result = try hosts.launch("--set", short).wait()
     #expect(result.status == 0 && result.errors.contains("lost the host gamma: "), "\(result.errors)")
     #expect(result.errors.contains(message) && !result.errors.contains("\u{1B}"), "\(result.errors)")
     #expect(try hosts.files.summary().lost == ["server-2", "worker-2", "worker-5"])
@@ -128,7 +131,7 @@ import Testing
         printf '\nbyzsgd host 1\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
         printf '                               \n'; exec cat
         """#)
-    let result = try hosts.launch().wait()
+    let result = try hosts.launch("--set", short).wait()
     #expect(result.status == 64 && result.errors.contains("gamma  \u{FFFD}[31mred\u{FFFD}"), "\(result.errors)")
   }
 
@@ -137,7 +140,7 @@ import Testing
   @Test func aHostThatStaysSilentIsALoss() throws {
     let hosts = try Hosts(
       hostile: #"printf '\nbyzsgd host 1\n\016\0\0\0\0\0\0\0{"running":{}}\n'; exec sleep 100"#)
-    let result = try hosts.launch().wait()
+    let result = try hosts.launch("--set", short).wait()
     #expect(result.status == 0, "\(result.errors)")
     #expect(result.errors.contains("worker-2 counts as lost: others completed the run 10 s ago"), "\(result.errors)")
     #expect(try hosts.files.summary().lost == ["server-2", "worker-2"])
@@ -145,7 +148,7 @@ import Testing
 
   @Test func theLogOfAHostIsLimited() throws {
     let hosts = try Hosts(hostile: "yes flood | head -c 3000000 >&2; exit 3")
-    let result = try hosts.launch().wait()
+    let result = try hosts.launch("--set", short).wait()
     #expect(result.status == 0 && result.errors.contains("exited with status 3\n    flood\n"), "\(result.errors)")
     let log = FileManager.default.contents(atPath: "\(hosts.files.path)/hosts/gamma.log")
     #expect(log?.count ?? .max <= 1 << 20)

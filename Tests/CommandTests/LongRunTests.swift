@@ -22,7 +22,7 @@ import Testing
       model: {python: \(program)}
       training: {steps: 4403, aggregation: average}
       security: none
-      servers: {nodes: [{id: server-0, host: alpha, address: "tcp://127.0.0.1:\(try HostilePeer.freePort())"}]}
+      servers: {nodes: [{id: server-0, host: alpha, address: "tcp://127.0.0.1:\(try freePorts(1)[0])"}]}
       workers: {nodes: [{id: worker-0, host: beta}]}
       """, to: "long.yaml")
     let launched = try Program.run(

@@ -149,7 +149,7 @@ import Testing
     try succeed(
       "launch", file, "--set", "initial_model=\(model)", "--set", "training.learning_rate=1e-20", "--run-directory",
       next.path)
-    #expect(try #require(next.summary().loss) == files.summary().loss)
+    #expect(try next.summary().loss != nil && next.summary().loss == files.summary().loss)
     for (field, message) in [
       ("model.dimension=6", "is no checkpoint of this model"), ("initial_model=absent", "cannot read"),
     ] {

@@ -25,11 +25,12 @@ import Testing
     return try #require(children.first)
   }
 
-  /// The convolutional network, with the Byzantine nodes of the default job. The Python process of an honest worker
+  /// The convolutional network, with a Byzantine server and worker. The Python process of an honest worker
   /// is killed. PyTorch can load the trained model.
   @Test func digitsWithAProgramKilled() throws {
     let run = try Running([
       "launch", "\(digits).yaml", "--set", "training.steps=100", "--set", "training.evaluate_every=100",
+      "--set", "workers={count: 4, byzantine: 1}", "--set", "faults={server-4: reversed, worker-3: little-is-enough}",
       // Long enough to wait for the worker whose program restarts, even on a busy host.
       "--set", "quorum.linger_ms=60000",
       "--run-directory", files.path,
@@ -67,7 +68,7 @@ import Testing
       run = byzsgd.Run("\(files.path)")
       print(len(run.nodes), run.summary["steps"], run.evaluations()[0]["step"], max(step["step"] for step in run.steps()))
       """)
-    #expect(figures == "12 100 100 100")
+    #expect(figures == "9 100 100 100")
     // A program that only the run directory names is not started.
     let unnamed = try Program.run("evaluate", files.path)
     #expect(unnamed.status == 64 && unnamed.errors.contains("name the Python program"))

@@ -8,7 +8,7 @@ import Testing
   @Test func aRunIsShownDuringTheRunAndAfterwards() throws {
     let folder = try TemporaryFolder()
     let run = "\(folder.path)/run"
-    let metrics = try HostilePeer.freePort()
+    let metrics = try freeMetricsPort()
     let launch = try Running([
       "launch", topology, "--run-directory", run, "--page", "--metrics", "\(metrics)", "--tensorboard", folder.path,
     ])

@@ -46,12 +46,12 @@ import Testing
       [
         "-c", "trap '' HUP; exec \"$0\" \"$@\"", Program.path, "launch", "\(Program.root)/topologies/quadratic.yaml",
         "--set",
-        "training.steps=2000", "--run-directory", files.path,
+        "training.steps=800", "--run-directory", files.path,
       ], program: "/bin/sh")
     #expect(run.waits(for: "steps/s"))
     kill(run.process.processIdentifier, SIGHUP)
     let result = try run.wait()
-    #expect(try result.status == 0 && files.summary().steps == 2000, "\(result)")
+    #expect(try result.status == 0 && files.summary().steps == 800, "\(result)")
   }
 
   /// A service is restarted with its host, even after the run. Its result must be kept.

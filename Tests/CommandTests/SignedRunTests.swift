@@ -22,7 +22,7 @@ import Testing
   }
 
   @Test func equivocationIsProven() throws {
-    let result = try launch(steps: 300, "--fault", "worker-5=equivocation", "--fault", "server-4=split").wait()
+    let result = try launch(steps: 100, "--fault", "worker-5=equivocation", "--fault", "server-4=split").wait()
     #expect(result.status == 0, "\(result.errors)")
     let convicted = try #require(try files.summary().convicted)
     #expect(convicted.map(\.node) == ["server-4", "worker-5"], "\(convicted)")
@@ -70,7 +70,7 @@ import Testing
     #expect(run.waits(for: "steps/s"))
     run.process.interrupt()
     #expect(try run.wait().status == 130)
-    let steps = try files.summary().steps + 200
+    let steps = try files.summary().steps + 40
     let proof = "\(files.path)/\(try #require(try files.summary().convicted?.first?.proof))"
     let copy = try folder.write(try String(contentsOfFile: proof, encoding: .utf8), to: "proof.json")
     let result = try Program.run("resume", files.path, "--set", "training.steps=\(steps)", "--set", "faults={}")

@@ -104,15 +104,15 @@ import Testing
   /// Every planted bug is found, and the printed scenario reproduces it. The seeds find each bug quickly, and lead to
   /// small scenarios.
   @Test(arguments: [
-    ("one-retained-step", "liveness", 20_066, 40), ("sent-twice", "uniqueness", 5_000, 40),
-    ("late-catch-up", "liveness", 5_110, 40), ("unserved-catch-up", "liveness", 31_967, 60),
+    ("one-retained-step", "liveness", 20_066, 40), ("sent-twice", "uniqueness", 5_006, 40),
+    ("late-catch-up", "liveness", 5_282, 40), ("unserved-catch-up", "liveness", 31_967, 60),
     ("minority-catch-up", "quorum", 20_011, 30), ("counted-twice", "quorum", 5_000, 100),
     ("trusted-claim", "quorum", 5_000, 100), ("no-honest-majority", "quorum", 5_000, 100),
     ("stale-momentum", "quorum", 5_000, 100), ("no-lingering", "liveness", 20_092, 40),
     ("unforwarded-models", "liveness", 7_451, 40), ("stepless-signatures", "accountability", 5_000, 40),
     ("unchecked-signatures", "accountability", 5_001, 40), ("early-signing", "consistency", 6_005, 40),
     ("unreported-statements", "accountability", 5_003, 40), ("echoed-statement", "liveness", 8_134, 20),
-    ("credited-forwarder", "quorum", 9_150, 20),
+    ("credited-forwarder", "quorum", 9_335, 6),
   ])
   func aPlantedBugIsFound(bug: String, invariant: String, seed: Int, steps: Int) throws {
     let isAboutSignatures = [

@@ -12,7 +12,7 @@ import Testing
     let loss = try #require(RunFiles(path: run).summary().loss)
     let report = "\(folder.path)/report.html"
     #expect(try Program.run("report", run, "--output", report).status == 0)
-    let port = try HostilePeer.freePort()
+    let port = try freePorts(1)[0]
     let page = try Running(["page", run, "--port", "\(port)"])
     defer { page.process.terminate() }
     #expect(page.waits(for: "http://localhost:\(port)/"))
@@ -30,7 +30,7 @@ import Testing
 
   @Test func prometheusAcceptsTheFigures() throws {
     let folder = try TemporaryFolder()
-    let port = try HostilePeer.freePort()
+    let port = try freeMetricsPort()
     let launch = try Running([
       "launch", topology, "--set", "training.steps=100000", "--run-directory", "\(folder.path)/run", "--metrics",
       "\(port)",
