@@ -106,6 +106,7 @@ import Testing
             self.layers = nn.Sequential(nn.BatchNorm1d(3), nn.Dropout(0.2), nn.Linear(3, 2))
 
         def forward(self, x, words, weights):
+            self.one.data = self.one.data.clamp(-100, 100)
             return self.layers(x * (self.one + self.other) + self.words(words)), weights.max()
 
     def data(worker):
@@ -128,7 +129,7 @@ import Testing
     let start = try topology.initialParameters()
     var (skipped, huge, rounded) = (0, 0, 0)
     for step in 0..<24 {
-      let work = step % 3 == 0 ? Work(batch: 6, localSteps: 4) : nil
+      let work = step % 3 == 0 ? Work(batch: 6, localSteps: 3) : nil
       let (found, expected) = (
         try own.gradient(at: start, step: step, draw: step % 2, flippingLabels: false, work: work),
         try node.gradient(at: start, step: step, draw: step % 2, flippingLabels: false, work: work)

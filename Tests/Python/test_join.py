@@ -261,8 +261,39 @@ class Restarts(unittest.TestCase):
                         train(has_epochs, state, range(killed))
                         after = train(has_epochs, state, range(killed, killed + 8))
                         # The state is that of the last exchange, or of the one before.
-                        self.assertEqual(after, whole[-len(after):])
+                        self.assertEqual(after, whole[len(whole) - len(after):])
                         self.assertLessEqual(len(after), 12 - 2 * (min(killed, 6) - 2))
+
+    def test_two_loaders_and_a_state_that_is_a_list(self):
+        class Steps:
+            count = 0
+
+            def state_dict(self):
+                return [self.count]
+
+            def load_state_dict(self, state):
+                (self.count,) = state
+
+        def program():
+            _join.SAVING_SHARE = math.inf
+            steps, loaders = Steps(), [DataLoader(examples(), 20) for _ in range(2)]
+            run = byzsgd.join(nn.Linear(4, 1))
+            for epoch in run.epochs(2, *loaders, steps):
+                for loader in loaders:
+                    for _ in loader:
+                        steps.count += 1
+                        print("batch", epoch, steps.count)
+                        run.step()
+
+        for killed in range(3, 8):
+            with self.subTest(killed), tempfile.TemporaryDirectory() as folder:
+                for steps in range(killed), range(killed, killed + 9):
+                    with Node(program, state=os.path.join(folder, "state")) as node:
+                        for step in steps:
+                            node.gradient(np.zeros(5, np.float32), step)
+                        seen = batches(node)
+                self.assertEqual(seen, [(step // 4, step + 1) for step in range(8 - len(seen), 8)])
+                self.assertLess(len(seen), 8 if killed < 5 else 5)
 
     def test_a_part_that_is_kept_later(self):
         """It must not set back the epoch of a restarted worker."""

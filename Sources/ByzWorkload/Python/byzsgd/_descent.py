@@ -14,7 +14,7 @@ class Descent:
 
     def __init__(self, network, task):
         self.network, self.task, self.steps, self.used = network, task, task.local_steps, 0
-        self.parameters = [tensor.detach() for tensor in network.trained.values()]
+        self.parameters = list(network.trained.values())
         self.sums = [torch.zeros_like(tensor) for tensor in self.parameters]
 
     @staticmethod
@@ -25,26 +25,34 @@ class Descent:
 
     def step(self, differentiate, is_first):
         """Takes a step with the gradient that `differentiate` stores, and returns the loss. Skips a gradient that is not finite, and returns NaN."""
-        network, settings = self.network, self.task.descent
+        network = self.network
         former = [tensor.clone() for tensor in network.statistics.values()]
         loss = differentiate()
         if is_first:
             network.check_parameters(self.task)
-        gradients = [torch.zeros_like(tensor) if tensor.grad is None else tensor.grad.to_dense() for tensor in network.trained.values()]
+        with torch.no_grad():
+            is_used = all(tensor.isfinite().all() for tensor in network.statistics.values()) and self.move()
+        if not is_used:
+            for tensor, kept in zip(network.statistics.values(), former):
+                tensor.copy_(kept)
+        return loss if is_used else math.nan
+
+    def move(self):
+        """Decays, clips and uses the stored gradient. Returns whether it is finite."""
+        settings = self.task.descent
+        gradients = [torch.zeros_like(tensor) if tensor.grad is None else tensor.grad.to_dense() for tensor in self.parameters]
         if settings["decay"]:
             # Not in place, since parameters can have the same gradient.
             gradients = torch._foreach_add(gradients, self.parameters, alpha=settings["decay"])
         length = norm(gradients)
-        if not (math.isfinite(length) and all(tensor.isfinite().all() for tensor in network.statistics.values())):
-            for tensor, kept in zip(network.statistics.values(), former):
-                tensor.copy_(kept)
-            return math.nan
+        if not math.isfinite(length):
+            return False
         limit = settings.get("clip") or math.inf
         scale = limit / length if length > limit else 1
         torch._foreach_add_(self.sums, gradients, alpha=scale / self.steps)
         torch._foreach_add_(self.parameters, gradients, alpha=-scale * settings["rate"])
         self.used += 1
-        return loss
+        return True
 
     def write(self, result):
         """Writes the mean of the gradients and the statistics; NaN if no gradient was finite."""

@@ -36,8 +36,8 @@ class JoinedRun:
         self._bridge, self._task, self._test = Bridge.opened(), None, test
         # What a restarted worker continues with: the objects with a state, their saved states, and the number of completed epochs.
         self._kept, self._saved, self._epoch = [], None, 0
-        # When to save next, whether a save waits for the end of an epoch, and the position of the loader that gave the last batch.
-        self._save_after, self._is_postponed, self._position = 0, False, None
+        # When to save next, whether a save waits for the next epoch, and whether the script uses `epochs`.
+        self._save_after, self._is_postponed, self._has_epochs = 0, False, False
         if self._bridge is None:
             return
         if not isinstance(model, torch.nn.Module):
@@ -67,13 +67,11 @@ class JoinedRun:
         self._count += 1
         if loss is not None:
             self._losses.append(loss.detach() if isinstance(loss, torch.Tensor) else loss)
+        if self._is_postponed and not self._has_epochs:
+            self._save()
         if self._count >= self._task.local_steps:
             self._send()
-            # The node has its answer, so other nodes do not wait for this.
-            self._save_if_due()
             self._take()
-        elif self._is_postponed:
-            self._save()
         return not self.ended
 
     @property
@@ -88,14 +86,13 @@ class JoinedRun:
         `keep`.
         """
         self.keep(*parts)
+        self._has_epochs = True
         while self._epoch < count and not self.ended:
             yield self._epoch
             self._epoch += 1
-            for part in self._kept:
-                if isinstance(part, Position):
-                    part.rewind()
-            # Not after the last epoch, since scripts use the last loss after their loop.
-            if self._is_postponed and self._epoch < count and not self.ended:
+            for position in self._positions:
+                position.rewind()
+            if self._is_postponed and not self.ended:
                 self._save()
         self._end(sends_rest=True)
 
@@ -156,6 +153,13 @@ class JoinedRun:
         if task.draw == 0:
             self._network.check(task)
         task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
+        # The node has its answer, so other nodes do not wait for this.
+        if task.state and not task.draw and self._kept and time.monotonic() >= self._save_after:
+            # After a loader's last batch, a restarted script could neither repeat that batch, which is one step too many for a schedule, nor skip the rest
+            # of the epoch. So the state is saved when the next epoch begins, or without `epochs` after the next step.
+            self._is_postponed = any(position.is_at_end for position in self._positions)
+            if not self._is_postponed:
+                self._save()
         self._count, self._losses = 0, []
 
     def _take(self):
@@ -185,19 +189,13 @@ class JoinedRun:
 
     # A worker's state
 
-    def _save_if_due(self):
-        if not (self._task.state and not self._task.draw and self._kept and time.monotonic() >= self._save_after):
-            return
-        # After a loader's last batch, a restarted script could neither repeat that batch, which is one step too many for a schedule, nor skip the rest of the
-        # epoch. So the state is saved when the next epoch begins, or without `epochs` after the next step.
-        self._is_postponed = not self._is_postponed and self._position is not None and self._position.is_at_end
-        if not self._is_postponed:
-            self._save()
+    @property
+    def _positions(self):
+        return [part for part in self._kept if isinstance(part, Position)]
 
     def _save(self):
         start, self._is_postponed = time.monotonic(), False
-        # The script makes functions again, such as those in the state of OneCycleLR.
-        parts = [{name: value for name, value in part.state_dict().items() if not callable(value)} for part in self._kept]
+        parts = [without_functions(part.state_dict()) for part in self._kept]
         state = {"parts": parts, "epoch": self._epoch, "random": torch.get_rng_state()}
         limit = max_state_size(self._network.trained.values())
         self._task.save(lambda file: _safetensors.write_state(file, state, limit))
@@ -218,12 +216,19 @@ class JoinedRun:
             saved, now = self._saved["parts"][number], part.state_dict()
             # It can be large.
             self._saved["parts"][number] = None
-            saved = {**{name: value for name, value in now.items() if callable(value)}, **saved}
-            # A scheduler can need a special dictionary, such as a Counter.
-            part.load_state_dict({
-                name: type(now[name])(value) if isinstance(now.get(name), dict) and type(now[name]) is not dict else value for name, value in saved.items()})
+            if isinstance(now, Mapping):
+                # A scheduler can need a special dictionary, such as a Counter.
+                saved = {
+                    name: type(now[name])(value) if isinstance(now.get(name), dict) and type(now[name]) is not dict else value for name, value in saved.items()}
+                saved.update((name, value) for name, value in now.items() if callable(value))
+            part.load_state_dict(saved)
         except Exception as error:
             log(f"{describe(part)} is reset, because the saved state does not fit it ({type(error).__name__}: {error})")
+
+
+def without_functions(state):
+    """A state without the functions that the script makes again, such as that of OneCycleLR."""
+    return {name: value for name, value in state.items() if not callable(value)} if isinstance(state, Mapping) else state
 
 
 class Position:
@@ -267,7 +272,7 @@ class Position:
         for number, batch in enumerate(skipping(loader, kind, skipped)):
             if number == 0 and skipped:
                 torch.set_rng_state(self.later)
-            self.batches, self.run._position = self.batches + 1, self
+            self.batches += 1
             yield batch
             if self.run.ended and is_training:
                 return

@@ -57,8 +57,8 @@ class Network:
         # A batch with the module's output and state before the training; () after the first check.
         self.probe = None
         self.takes_integers = True
-        # Whether the last call of `module.train` or `module.eval` was for training. These visit all parts.
-        self.is_training = None
+        # The parts, and their modes after `module.train`, which takes as long as a small layer.
+        self.parts, self.modes = list(module.modules()), None
 
     @property
     def statistics(self):
@@ -78,8 +78,6 @@ class Network:
     def load(self, vector):
         """Copies the parameters in `vector` into the module. Some modules, such as an embedding with `max_norm`, change their parameters when they compute."""
         self.put(views(vector))
-        # A module can change the mode of its parts, which must not affect the next task.
-        self.is_training = None
 
     def put(self, tensors):
         """Like `load`, with tensors like those of `views`."""
@@ -158,7 +156,9 @@ class Network:
     def differentiate(self, batch, flips_labels):
         """Stores the gradient of the loss in the parameters, and returns the loss. If the batch contains infinite numbers or NaN and the loss is not finite, the
         statistics do not change, because the batch is repeated without these examples."""
-        self.set_mode(is_training=True)
+        if [part.training for part in self.parts] != self.modes:
+            self.module.train()
+            self.modes = [part.training for part in self.parts]
         former = [tensor.clone() for tensor in self.statistics.values()]
         self.forget_gradients()
         value = self.apply(batch, flips_labels)[2]
@@ -186,18 +186,13 @@ class Network:
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")
         return found
 
-    def set_mode(self, is_training):
-        if is_training != self.is_training:
-            self.is_training = is_training
-            self.module.train() if is_training else self.module.eval()
-
     def measured(self, batch):
-        self.set_mode(is_training=False)
+        self.module.eval()
         return self.apply(batch)
 
     def predict(self, batch):
         """The module's floating-point outputs for a batch in evaluation mode; None if the evaluation fails."""
-        self.set_mode(is_training=False)
+        self.module.eval()
         try:
             with torch.no_grad():
                 output = seeded(0, self.apply, batch)[0]

@@ -101,8 +101,10 @@ def train(model, loss, data, test, metrics, optimizer, scheduler, collate, valid
                 if task.validates and held_out is not None:
                     task.validated(**network.measure(held_out, metrics, task.full_batch, bridge.seed))
                     network.load(task.vector)
+            # Reduced work omits the batches that the node would omit.
+            first = task.full_local_steps - task.local_steps if task.descent else 0
             # All at once, since that is much quicker than between the gradients, which fill the caches.
-            batches = [Batch(network, own, task, local_step, make_network) for local_step in range(task.local_steps)]
+            batches = [Batch(network, own, task, first + local_step, make_network) for local_step in range(task.local_steps)]
             loss_of_task = (optimize if optimizer else descend if task.descent else differentiate)(network, batches, task)
             network.forget_gradients()
             task.left_out = len(own.skipped)
