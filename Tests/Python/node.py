@@ -42,11 +42,14 @@ class Node:
     workers, batch, seed   as in a topology
     path                   the data directory
     state                  the path of a worker's state, which is saved after each gradient
+    descent                the rate and the decay of local steps that the program takes without an optimiser
     """
 
-    def __init__(self, program, seed=1, workers=1, batch=8, local_steps=1, path="data", state=None, partition=("equal", 0)):
+    def __init__(self, program, seed=1, workers=1, batch=8, local_steps=1, path="data", state=None, partition=("equal", 0), descent=None):
         self.facts = dict(workers=workers, batch=batch, path=path, threads=1, partition=partition[0], partition_value=partition[1])
         self.gradient_facts = dict(local_steps=local_steps, full_local_steps=local_steps, full_batch=batch, steps=40, state=state, saves_state=state is not None)
+        if descent:
+            self.gradient_facts["descent"] = descent
         self.memory = os.memfd_create("vectors")
         self.log = tempfile.TemporaryFile("w+")
         own, other = socket.socketpair()

@@ -77,6 +77,23 @@ class Modules(unittest.TestCase):
         with Node(program(CASES[CHANGING])) as node, self.assertRaisesRegex(Failed, "changes its parameter words.weight while it computes.*optimizer="):
             node.train(1)
 
+    def test_a_module_that_changes_its_parameters_in_a_later_local_step(self):
+        class Bounded(torch.nn.Linear):
+            def forward(self, inputs):
+                self.bias.data.clamp_(max=1)
+                return super().forward(inputs)
+
+        def bias_grows():
+            examples = torch.utils.data.TensorDataset(torch.zeros(8, 4), torch.full((8, 1), 10.0))
+            byzsgd.train(lambda: Bounded(4, 1), functional.mse_loss, lambda worker: examples)
+
+        # The bias starts at 0.5 at most, and a step adds about 2.
+        descent = {"rate": 0.1, "decay": 0}
+        with Node(bias_grows, local_steps=1, descent=descent) as node:
+            node.gradient(node.start())
+        with Node(bias_grows, local_steps=2, descent=descent) as node, self.assertRaisesRegex(Failed, "changes its parameter bias while it computes"):
+            node.gradient(node.start())
+
 
 if __name__ == "__main__":
     unittest.main()

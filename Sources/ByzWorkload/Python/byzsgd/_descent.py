@@ -23,13 +23,17 @@ class Descent:
         trained = network.trained.values()
         return {tensor.dtype for tensor in trained} == {torch.float32} and len({tensor.device for tensor in trained}) == 1
 
-    def step(self, differentiate, is_first):
+    def step(self, differentiate):
         """Takes a step with the gradient that `differentiate` stores, and returns the loss. Skips a gradient that is not finite, and returns NaN."""
         network = self.network
         former = [tensor.clone() for tensor in network.statistics.values()]
+        if network.is_checked:
+            # The result's memory is free until the last step.
+            for view, tensor in zip(views(self.task.result), self.parameters):
+                view.copy_(tensor.detach())
         loss = differentiate()
-        if is_first:
-            network.check_parameters(self.task)
+        if network.is_checked:
+            network.check_parameters(self.task.result)
         with torch.no_grad():
             is_used = all(tensor.isfinite().all() for tensor in network.statistics.values()) and self.move()
         if not is_used:

@@ -215,20 +215,24 @@ class Network:
         self.probe = batch, output, values
         self.load(vector)
 
-    def check_parameters(self, task):
-        """Raises an error if a task's first gradient has changed a parameter. Checks in the same tasks as `check`, which must follow."""
-        if self.checks & (self.checks + 1):
-            return
-        for (name, tensor), view in zip(self.trained.items(), views(task.vector)):
+    @property
+    def is_checked(self):
+        """Whether the current task is one of those that are checked: the first, second, fourth, eighth..."""
+        return not self.checks & (self.checks + 1)
+
+    def check_parameters(self, vector):
+        """Raises an error if a gradient has changed a parameter. `vector` has the parameters from before."""
+        for (name, tensor), view in zip(self.trained.items(), views(vector)):
             if not torch.equal(real(tensor.detach()), view.to(real(tensor.detach()))):
                 raise ProgramError(
                     f"the model changes its parameter {name} while it computes, which a gradient does not include: use your own optimiser, such as "
                     "optimizer=lambda parameters: torch.optim.SGD(parameters, lr=0.1) in byzsgd.train")
 
     def check(self, task):
-        """Raises an error if training has changed state that is not sent to other nodes. Checks after 1, 2, 4, 8... tasks."""
+        """Raises an error if training has changed state that is not sent to other nodes. Call it at the end of every task."""
+        is_checked = self.is_checked
         self.checks += 1
-        if self.checks & (self.checks - 1):
+        if not is_checked:
             return
         changed = [name for name, sampled in self.sampled().items() if not torch.equal(sampled, self.frozen[FROZEN + name])]
         if changed:

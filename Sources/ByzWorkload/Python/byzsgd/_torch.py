@@ -124,14 +124,15 @@ def differentiate(network, batches, task):
     (batch,) = batches
     loss = seeded(batch.seed, batch.differentiate)
     network.write(task.result)
-    network.check_parameters(task)
+    if network.is_checked:
+        network.check_parameters(task.vector)
     return loss
 
 
 def descend(network, batches, task):
     """Like `differentiate`, but writes the mean gradient of local steps."""
     descent = Descent(network, task)
-    losses = [seeded(batch.seed, descent.step, batch.differentiate, batch is batches[0]) for batch in batches]
+    losses = [seeded(batch.seed, descent.step, batch.differentiate) for batch in batches]
     descent.write(task.result)
     return sum(losses) / len(losses)
 
