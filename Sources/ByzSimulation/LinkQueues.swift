@@ -1,13 +1,12 @@
-/// Limits how many messages are in flight on each link.
-///
-/// A real node sends 2 R messages to a peer that does not read. Of later messages it keeps only the newest in each
-/// place (see `Message.place` and `Message.mostInPlace`). Here, too, a message beyond 2 R replaces the oldest one in
-/// its place.
-struct LinkQueues {
+import ByzProtocol
+
+/// The capacity of each link. Further messages wait in an `Outbox`, as they do in a real node whose socket is full.
+struct LinkQueues<Item> {
   private let nodes: Int
   private let capacity: Int
   private var inFlight: [Int]
-  private var waiting: [Int: [Int: [EventQueue<Simulation.SimulationEvent>.Ticket]]] = [:]
+  /// The message of a ticket may have arrived already.
+  private var outboxes: [Int: Outbox<Int, EventQueue<Item>.Ticket>] = [:]
 
   init(nodes: Int, capacity: Int) {
     self.nodes = nodes
@@ -15,26 +14,25 @@ struct LinkQueues {
     inFlight = Array(repeating: 0, count: nodes * nodes)
   }
 
-  /// The message that a new one in `place` must replace, if any. It may have arrived already.
-  mutating func waiting(
-    _ sender: Int, _ receiver: Int, in place: Int, atMost most: Int = 1
-  ) -> EventQueue<Simulation.SimulationEvent>.Ticket? {
+  /// Puts a message on a link, so that it arrives at `time` in `queue`.
+  ///
+  /// - Returns: the message in `place` that it replaces, if any. It then arrives at that one's time.
+  mutating func send(
+    _ item: Item, from sender: Int, to receiver: Int, in place: Int, atMost most: Int = 1, arrivingAt time: VirtualTime,
+    in queue: inout EventQueue<Item>
+  ) -> Item? {
     let link = sender * nodes + receiver
-    guard inFlight[link] > capacity, let tickets = waiting[link]?[place], tickets.count == most else { return nil }
-    if most > 1 { waiting[link]?[place] = tickets.dropFirst() + [tickets[0]] }
-    return tickets[0]
-  }
-
-  mutating func join(
-    _ sender: Int, _ receiver: Int, in place: Int, atMost most: Int = 1,
-    as ticket: EventQueue<Simulation.SimulationEvent>.Ticket
-  ) {
-    let link = sender * nodes + receiver
+    if inFlight[link] > capacity, let ticket = outboxes[link]?.makeRoom(in: place, atMost: most),
+      let former = queue.replace(ticket, with: item)
+    {
+      outboxes[link]?.put(ticket, in: place, atMost: most)
+      return former
+    }
+    let ticket = queue.insert(item, at: time)
     inFlight[link] += 1
-    guard inFlight[link] > capacity else { return }
-    // If the place was full, its last message has already arrived.
-    waiting[link, default: [:]][place] = (waiting[link]?[place] ?? []).prefix(most - 1) + [ticket]
+    if inFlight[link] > capacity { outboxes[link, default: Outbox()].put(ticket, in: place, atMost: most) }
+    return nil
   }
 
-  mutating func leave(_ sender: Int, _ receiver: Int) { inFlight[sender * nodes + receiver] -= 1 }
+  mutating func arrive(from sender: Int, at receiver: Int) { inFlight[sender * nodes + receiver] -= 1 }
 }

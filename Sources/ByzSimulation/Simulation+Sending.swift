@@ -53,15 +53,11 @@ extension Simulation {
       from: sender, to: receiver, at: now, bytes: bytes, hold: hold(from: sender, to: receiver),
       isRushing: isRushing)
     guard let arrival else { return try lose(delivery) }
-    let place = message.place(retaining: configuration.timeouts.retainedSteps)
-    if let waiting = links.waiting(sender, receiver, in: place, atMost: message.mostInPlace),
-      case .delivery(let former)? = queue.replace(waiting, with: .delivery(delivery))
-    {
-      try lose(former)
-    } else {
-      let ticket = queue.insert(.delivery(delivery), at: arrival)
-      links.join(sender, receiver, in: place, atMost: message.mostInPlace, as: ticket)
-    }
+    let replaced = links.send(
+      .delivery(delivery), from: sender, to: receiver,
+      in: message.place(retaining: configuration.timeouts.retainedSteps),
+      atMost: message.mostInPlace, arrivingAt: arrival, in: &queue)
+    if case .delivery(let former)? = replaced { try lose(former) }
   }
 
   mutating func lose(_ delivery: Delivery) throws {

@@ -91,7 +91,7 @@ public struct Simulation {
   var queue = EventQueue<SimulationEvent>()
   var now = VirtualTime.start
   var network: Network
-  var links: LinkQueues
+  var links: LinkQueues<SimulationEvent>
   var checker: Checker
   var digest = TraceDigest()
   var lastProgress = VirtualTime.start
@@ -259,7 +259,7 @@ public struct Simulation {
   }
 
   private mutating func deliver(_ delivery: Delivery) throws {
-    links.leave(delivery.sender, delivery.receiver)
+    links.arrive(from: delivery.sender, at: delivery.receiver)
     // When faulty nodes fall silent, their messages in flight are lost.
     let isWithheld = areFaultyNodesSilent && !isHonest[delivery.sender]
     guard nodes[delivery.receiver].incarnation == delivery.incarnation, !isWithheld,
@@ -269,7 +269,7 @@ public struct Simulation {
     duplicateDetector?.arrive(envelope, from: delivery.sender, to: node)
     let (sender, claimed) = (roster.id(delivery.sender), roster.id(delivery.claimed))
     let owner = bug == .trustedClaim ? claimed : sender
-    // If the link rejects the claimed sender, the message counts for the real one.
+    // If the link drops the false claim, the attacker repeats the message under its own name. So trying costs it nothing.
     let speaker = nodes[node].session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
     guard case .success(let event) = nodes[node].session.receive(envelope, from: speaker) else {
       return try lose(delivery)

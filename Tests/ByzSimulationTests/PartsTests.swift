@@ -130,29 +130,27 @@ import Testing
 }
 
 @Suite struct LinkQueuesTests {
-  private typealias Queue = EventQueue<Simulation.SimulationEvent>
+  private var queue = EventQueue<Int>()
+  private var links = LinkQueues<Int>(nodes: 3, capacity: 2)
 
-  @Test func onAFullLinkANewMessageReplacesTheOlderOne() {
-    var (queue, links) = (Queue(), LinkQueues(nodes: 3, capacity: 2))
-    func plan(_ ticket: Queue.Ticket?) -> Int? {
-      guard let ticket, case .stop(let plan)? = queue.replace(ticket, with: .stop(9)) else { return nil }
-      return plan
-    }
-    for plan in 0..<2 {
-      #expect(links.waiting(0, 1, in: 5) == nil)
-      links.join(0, 1, in: 5, as: queue.insert(.stop(plan), at: .start))
-    }
+  /// Returns the message that is replaced.
+  private mutating func send(_ item: Int, over link: (Int, Int) = (0, 1), in place: Int = 5, atMost most: Int = 1)
+    -> Int?
+  {
+    links.send(item, from: link.0, to: link.1, in: place, atMost: most, arrivingAt: .start, in: &queue)
+  }
+
+  @Test mutating func onAFullLinkANewMessageReplacesTheOlderOne() {
     // The capacity is 2. The third message is the first that can be replaced.
-    #expect(links.waiting(0, 1, in: 5) == nil)
-    links.join(0, 1, in: 5, as: queue.insert(.stop(2), at: .start))
-    #expect(plan(links.waiting(0, 1, in: 5)) == 2)
-    #expect(links.waiting(0, 1, in: 6) == nil)
+    #expect((0..<5).map { send($0) } == [nil, nil, nil, 2, 3])
     // Other links are independent.
-    for (sender, receiver) in [(1, 0), (0, 2), (2, 1), (0, 0)] {
-      #expect(links.waiting(sender, receiver, in: 5) == nil)
-    }
-    links.leave(0, 1)
-    #expect(links.waiting(0, 1, in: 5) == nil)
+    #expect([(1, 0), (0, 2), (2, 1), (0, 0)].compactMap { send(9, over: $0) } == [])
+    links.arrive(from: 0, at: 1)
+    #expect([send(5), send(6, in: 6), send(7)] == [nil, nil, 5])
+  }
+
+  @Test mutating func aPlaceForSeveralMessagesLosesItsOldest() {
+    #expect((0..<8).map { send($0, atMost: 3) } == [nil, nil, nil, nil, nil, 2, 3, 4])
   }
 
   /// At most 2 R messages and one more in each place.
@@ -161,18 +159,16 @@ import Testing
     for seed in 0..<100 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [1])
       let (capacity, places) = (generator.index(below: 5), 1 + generator.index(below: 4))
-      var (queue, links) = (Queue(), LinkQueues(nodes: 2, capacity: capacity))
+      var (queue, links) = (EventQueue<Int>(), LinkQueues<Int>(nodes: 2, capacity: capacity))
       var (inFlight, most) = (0, 0)
       for now in 0..<500 {
         if generator.index(below: 3) == 0, queue.next() != nil {
-          links.leave(0, 1)
+          links.arrive(from: 0, at: 1)
           inFlight -= 1
         }
         let place = generator.index(below: places)
-        if let ticket = links.waiting(0, 1, in: place), queue.replace(ticket, with: .stop(now)) != nil { continue }
         let arrival = VirtualTime(microseconds: now + generator.index(below: 100))
-        links.join(0, 1, in: place, as: queue.insert(.stop(now), at: arrival))
-        inFlight += 1
+        if links.send(now, from: 0, to: 1, in: place, arrivingAt: arrival, in: &queue) == nil { inFlight += 1 }
         most = max(most, inFlight)
       }
       #expect(most <= capacity + places, "seed \(seed)")

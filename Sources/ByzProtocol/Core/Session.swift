@@ -100,12 +100,11 @@ public struct Session: Sendable {
   /// - Parameters:
   ///   - message: the message; nil for the greeting of a new connection.
   ///   - claimed: the node that the message claims to be from.
-  ///   - owner: the authenticated owner of the link; nil where links are not protected.
-  public func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID?) -> NodeID? {
+  ///   - owner: the node at the other end of the link.
+  public func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID) -> NodeID? {
     // A forwarded vector claims to be from its author.
-    if case .forwarded? = message, let owner { return owner }
-    // Only nodes after this one connect to it. It connects to earlier ones itself.
-    return owner.map { $0 == claimed } ?? (claimed > node) ? claimed : nil
+    if case .forwarded? = message { return owner }
+    return claimed == owner ? owner : nil
   }
 
   /// Checks an envelope from `peer`, and returns the event for the machine.
