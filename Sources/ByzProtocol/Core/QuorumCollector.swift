@@ -1,18 +1,32 @@
 /// Collects a quorum of vectors of one kind in each step.
 struct QuorumCollector {
+  private let kind: VectorKind
+  private let quorums: Quorums
   let peers: [NodeID]
   var inbox: Inbox
   var failureDetector: FailureDetector
   /// The peers proven to have equivocated. `failureDetector` excludes them.
   private(set) var convicted: Set<NodeID> = []
 
-  init(by peers: [NodeID], wanting step: Int, in mode: TrainingMode) {
+  init(of kind: VectorKind, by peers: [NodeID], wanting step: Int, in configuration: ProtocolConfiguration) {
+    self.kind = kind
+    quorums = configuration.quorums
     self.peers = peers
     inbox = Inbox(wanting: step)
-    failureDetector = FailureDetector(of: peers, in: mode)
+    failureDetector = FailureDetector(of: peers, in: configuration.training.mode)
   }
 
   var wanted: Int { inbox.wanted }
+
+  /// How many vectors of `step` are needed.
+  func quorum(of step: Int) -> Int {
+    switch kind {
+    case .momentum: quorums.momentumQuorum(besides: missingConvicted(at: step))
+    // The quorum of a gather includes the server's own model.
+    case .gatherModel: quorums.servers.quorum - 1
+    case .model, .checkpoint: quorums.servers.quorum
+    }
+  }
 
   /// The peers whose vector of `step` is missing and may still arrive.
   func missing(_ step: Int) -> [NodeID] { peers.filter { !inbox.holds(step, from: $0) && !convicted.contains($0) } }

@@ -1,6 +1,6 @@
 /// Requests for the vectors that a server lacks.
 extension ServerMachine {
-  var missing: [NodeID] { awaited?.collector.missing(step) ?? [] }
+  var missing: [NodeID] { awaited?.missing(step) ?? [] }
 
   func ask(_ peers: [NodeID]) -> [Action] {
     peers.isEmpty ? [] : [.send(.request(wait.kind, step: step), to: peers)]

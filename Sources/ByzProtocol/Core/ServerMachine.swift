@@ -89,10 +89,10 @@ public struct ServerMachine: Machine {
     waitPolicy = WaitPolicy(configuration)
     if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
     wait = waitPolicy.wait(for: .momentum, step: 0)
-    momentums = QuorumCollector(by: workers, wanting: 0, in: configuration.training.mode)
+    momentums = QuorumCollector(of: .momentum, by: workers, wanting: 0, in: configuration)
     ledger = MomentumLedger(workers: workers.count)
     gatherModels = QuorumCollector(
-      by: others, wanting: configuration.nextGather(from: 0), in: configuration.training.mode)
+      of: .gatherModel, by: others, wanting: configuration.nextGather(from: 0), in: configuration)
     sentModels = Retention(steps: configuration.timeouts.retainedSteps)
     sentGatherModels = Retention(steps: configuration.timeouts.retainedSteps)
     peerModels = PeerHistory(
@@ -246,7 +246,7 @@ public struct ServerMachine: Machine {
 
   private mutating func receive(momentum: Vector, of step: Int, from sender: NodeID) -> [Action] {
     waitPolicy.vectorArrived(.momentum, step: step, during: wait)
-    let isQuorumComplete = step == self.step && momentums.inbox.senders(of: step).count >= momentumQuorum
+    let isQuorumComplete = step == self.step && momentums.inbox.senders(of: step).count >= momentums.quorum(of: step)
     let rejection = momentums.inbox.take(momentum, step: step, from: sender)
     if rejection == nil || rejection == .late {
       ledger.receive(step, from: sender, at: now, isQuorumComplete: isQuorumComplete)
@@ -314,7 +314,7 @@ extension ServerMachine {
     replies.forget(before: oldestKept)
   }
 
-  private var isCutOffFromWorkers: Bool { heardWorkers.count < momentumQuorum }
+  private var isCutOffFromWorkers: Bool { heardWorkers.count < momentums.quorum(of: step) }
 
   var oldestKept: Int { step - configuration.timeouts.retainedSteps + 1 }
 
@@ -324,9 +324,8 @@ extension ServerMachine {
   }
 
   private mutating func advance() -> [Action] {
-    guard let awaited else { return [] }
-    let (collector, quorum) = awaited
-    let present = collector.inbox.senders(of: step)
+    guard let collector = awaited else { return [] }
+    let (present, quorum) = (collector.inbox.senders(of: step), collector.quorum(of: step))
     if case .collecting = phase, present.count >= quorum, let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) {
       return actions
     }
@@ -341,17 +340,12 @@ extension ServerMachine {
     }
   }
 
-  var awaited: (collector: QuorumCollector, quorum: Int)? {
+  var awaited: QuorumCollector? {
     switch phase {
-    case .collecting: (momentums, momentumQuorum)
-    // The quorum of a gather includes this server's own model.
-    case .gathering: (gatherModels, configuration.quorums.servers.quorum - 1)
+    case .collecting: momentums
+    case .gathering: gatherModels
     case .resuming, .lingering, .ended: nil
     }
-  }
-
-  private var momentumQuorum: Int {
-    configuration.quorums.momentumQuorum(besides: momentums.missingConvicted(at: step))
   }
 
   private mutating func update(with inputs: [(sender: NodeID, vector: Vector)]) -> [Action] {

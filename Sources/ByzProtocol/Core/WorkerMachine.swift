@@ -82,7 +82,7 @@ public struct WorkerMachine: Machine {
     saved = checkpoints
     self.configuration = configuration
     servers = configuration.quorums.serverIDs
-    models = QuorumCollector(by: servers, wanting: 0, in: configuration.training.mode)
+    models = QuorumCollector(of: .model, by: servers, wanting: 0, in: configuration)
     waitPolicy = WaitPolicy(configuration)
     workPolicy = WorkPolicy(configuration, limit: workShare)
     wait = waitPolicy.wait(for: .model, step: 0)
@@ -269,7 +269,7 @@ extension WorkerMachine {
 
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
-    let quorum = configuration.quorums.servers.quorum
+    let quorum = models.quorum(of: models.wanted)
     if let step = models.inbox.newestStep(heldFrom: quorum), step > models.wanted {
       // Waiting for more models of an old step would make the worker fall further behind.
       return estimate(at: step)
@@ -332,7 +332,7 @@ extension WorkerMachine {
   /// These are too few to catch up from, so the others need this worker's momentums of the steps between.
   private mutating func catchUp() -> [Action] {
     let newest = servers.compactMap(models.inbox.newestStep).sorted(by: >)
-    let (byzantine, quorum) = (configuration.quorums.servers.byzantine, configuration.quorums.servers.quorum)
+    let (byzantine, quorum) = (configuration.quorums.servers.byzantine, models.quorum(of: models.wanted))
     let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
     let reached = max(usesFirstRule ? newest[byzantine] - 1 : 0, newest.count >= quorum ? newest[quorum - 1] : 0)
     if reached > models.wanted {

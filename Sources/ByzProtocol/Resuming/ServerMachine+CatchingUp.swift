@@ -159,7 +159,7 @@ extension ServerMachine {
     guard let awaited else { return false }
     if !configuration.training.mode.isSynchronous { return true }
     let timeouts = configuration.timeouts
-    return awaited.collector.inbox.vectors(of: step).count < awaited.quorum
+    return awaited.inbox.vectors(of: step).count < awaited.quorum(of: step)
       && wait.requestCount * timeouts.retryMilliseconds >= timeouts.delay.milliseconds
       && wait.requestCount > 0
   }
