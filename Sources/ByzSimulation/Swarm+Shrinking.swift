@@ -74,17 +74,19 @@ extension Topology {
     schedule: Schedule? = nil
   ) -> Topology {
     let quorums = quorums ?? self.quorums
-    var training = training
-    training.steps = steps ?? training.steps
-    training.evaluateEvery = training.steps
-    var left = (faults ?? self.faults).filter { quorums.contains($0.key) }
+    var copy = self
+    copy.seed = seed ?? self.seed
+    copy.training.steps = steps ?? training.steps
+    copy.training.evaluateEvery = copy.training.steps
+    copy.quorums = quorums
+    copy.nodes = nodes.filter { quorums.contains($0.key) }
+    copy.schedule = (schedule ?? self.schedule).among(quorums)
+    copy.faults = (faults ?? self.faults).filter { quorums.contains($0.key) }
     for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
-      for node in left.keys.filter({ $0.role == role }).sorted().dropFirst(group.byzantine) { left[node] = nil }
+      let faulty = copy.faults.keys.filter { $0.role == role }.sorted()
+      for node in faulty.dropFirst(group.byzantine) { copy.faults[node] = nil }
     }
-    return Topology(
-      name: name, seed: seed ?? self.seed, model: model, training: training, quorums: quorums,
-      timeouts: timeouts, faults: left,
-      schedule: (schedule ?? self.schedule).among(quorums), rule: rule)
+    return copy
   }
 }
 

@@ -79,7 +79,12 @@ extension SweepDirectory {
     let evaluations = honest.map { server in
       (made.read(made.metrics(of: server), atMost: NodeFile.metrics.limit(in: topology)) ?? Data())
         .split(separator: UInt8(ascii: "\n"))
-        .filter { line in ["\"started\"", "\"evaluated\""].contains { line.range(of: Data($0.utf8)) != nil } }
+        .filter { line in
+          switch MetricsLine(line)?.event {
+          case .started, .evaluated: true
+          default: false
+          }
+        }
     }
     // Keys were made for this run only.
     for name in ["nodes", "keys"] { try? FileManager.default.removeItem(atPath: "\(made.path)/\(name)") }

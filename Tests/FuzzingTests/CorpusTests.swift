@@ -17,7 +17,9 @@ import Testing
     // A crash ends all tests. Then this file has the last input.
     let lastInput = URL(filePath: NSTemporaryDirectory()).appending(path: "byzsgd-fuzzed-\(name)-\(getpid())")
     defer { try? FileManager.default.removeItem(at: lastInput) }
-    var generator = SeededGenerator(seed: .random(in: .min ... .max))
+    let seed = UInt64.random(in: .min ... .max)
+    print("The changes of the inputs of \(name) have the seed \(seed).")
+    var generator = SeededGenerator(seed: seed)
     let drawn = (0..<500).map { _ in changed(known, by: &generator) }
     for input in known + drawn {
       try Data(input).write(to: lastInput)
