@@ -190,7 +190,11 @@ where ["ByzTopology", "ByzRecord", "ByzLaunch", "ByzReport", "ByzSweep", "byzsgd
   target.swiftSettings = [.unsafeFlags(["-Onone"])]
 }
 
-// Tests are not worth optimising either.
+// Tests are not worth optimising either. A single compiler process for a target needs the least processor time, but CommandTests is built
+// last, when processors would be idle.
 for target in package.targets where target.type == .test {
-  target.swiftSettings = [.unsafeFlags(["-Onone", "-no-whole-module-optimization", "-enable-batch-mode"])]
+  let mode =
+    target.name == "CommandTests"
+    ? ["-no-whole-module-optimization", "-enable-batch-mode"] : ["-no-emit-module-separately-wmo"]
+  target.swiftSettings = [.unsafeFlags(["-Onone"] + mode)]
 }
