@@ -18,7 +18,8 @@ import Testing
     let lastInput = URL(filePath: NSTemporaryDirectory()).appending(path: "byzsgd-fuzzed-\(name)-\(getpid())")
     defer { try? FileManager.default.removeItem(at: lastInput) }
     let seed = UInt64.random(in: .min ... .max)
-    print("The changes of the inputs of \(name) have the seed \(seed).")
+    // Not `print`, whose buffer a crash would lose.
+    FileHandle.standardError.write(Data("The changes of the inputs of \(name) have the seed \(seed).\n".utf8))
     var generator = SeededGenerator(seed: seed)
     let drawn = (0..<500).map { _ in changed(known, by: &generator) }
     for input in known + drawn {
