@@ -64,6 +64,13 @@ import Testing
     #expect(worker.batch(after: 96, early, full: 100) == 100)
   }
 
+  @Test(arguments: [(125, 1, 72), (125, 0, 100), (99, 5, 100)])
+  func aWorkerThatIsSometimesLateReducesItsWorkIfItIsSlow(full: Int, lateSteps: Int, batch: Int) {
+    var worker = Worker()
+    _ = worker.batch(after: lateSteps, late, full: full)
+    #expect(worker.batch(after: 8 - lateSteps, [.grace, .grace, .grace], full: full) == batch)
+  }
+
   @Test func timeOnTheLinkIsNotAvailable() {
     var (near, far) = (Worker(), Worker())
     _ = near.batch(after: 8, late, link: 30)

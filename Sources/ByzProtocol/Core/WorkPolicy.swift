@@ -5,7 +5,8 @@ import ByzNumerics
 /// Servers report each step's ``Arrival``. The worker decides when 2 f_ps + 1 servers have reported eight steps, and uses medians over these
 /// servers. So every figure is between those of honest servers.
 ///
-/// 1. If three quarters of the momentums were late, the worker takes the share that fits into 0.9 of the quorum's time.
+/// 1. If three quarters of the momentums were late, the worker takes the share that fits into 0.9 of the quorum's time. One late momentum is
+///    enough if its computation alone takes longer than the quorum: it then arrives near the end of the grace period.
 /// 2. If three quarters were early, the share rises by a tenth, as far as it fits into the quorum's time and half of the grace period.
 /// 3. A worker with a reduced share does half of it after a late step. It got the model late, and would otherwise stay behind.
 ///
@@ -84,11 +85,11 @@ struct WorkPolicy {
     // Short computations are late because of the scheduler or the network.
     guard adapts, configuration.adaptsWork(taking: full) else { return restart(with: limit) }
     func median(_ figure: ([Arrival]) -> Int) -> Int { reports.map(figure).sorted()[reports.count / 2] }
-    func isUsual(_ timing: Arrival.Timing) -> Bool {
-      4 * median { $0.count { $0.timing == timing } } >= 3 * Self.window
-    }
+    func count(_ timing: Arrival.Timing) -> Int { median { $0.count { $0.timing == timing } } }
+    func isUsual(_ timing: Arrival.Timing) -> Bool { 4 * count(timing) >= 3 * Self.window }
     let quorumTime = Duration.microseconds(median { $0[Self.window - 1].quorumMicroseconds })
-    if isUsual(.late) {
+    let rounded = configuration.work.reduced(to: share).share(of: configuration.work)
+    if isUsual(.late) || count(.late) > 0 && full * rounded > quorumTime {
       let fitting = (quorumTime * 0.9 - roundTrip) / full
       // If the link alone takes too long, less work does not help.
       restart(with: fitting > 0 ? min(share, fitting) : share)
@@ -96,7 +97,6 @@ struct WorkPolicy {
       // The round trip is unknown here, since an early worker waits for the others.
       let grace = min(
         quorumTime * configuration.timeouts.graceShare, .milliseconds(configuration.timeouts.graceMilliseconds))
-      let rounded = configuration.work.reduced(to: share).share(of: configuration.work)
       restart(with: max(share, min(limit, 1.1 * max(share, rounded), (quorumTime + grace / 2) / full)))
     } else {
       restart(with: share)
