@@ -10,13 +10,19 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
 
   private static let signals = [SIGINT, SIGTERM, SIGHUP]
 
+  /// A signal that arrived while its dispatch source was being registered, which happens on another thread; 0 for none.
+  private static let early = Atomic<Int32>(0)
+
   /// Whether SIGHUP was ignored when this process started, as under `nohup`. It stays ignored then.
   ///
-  /// Also disables the default action of the other signals, which would end the process before a dispatch source runs.
+  /// Also replaces the default action of the other signals, which would end the process before a dispatch source runs.
   /// Evaluated once: calling `signal` again would replace the handlers of existing sources.
   private static let isHangupIgnored: Bool = {
     let former = signal(SIGHUP, SIG_IGN)
-    for number in [SIGINT, SIGTERM, SIGPIPE] { signal(number, SIG_IGN) }
+    signal(SIGPIPE, SIG_IGN)
+    // A handler must not be the first to use a static property.
+    early.store(0, ordering: .releasing)
+    for number in [SIGINT, SIGTERM] { signal(number) { Interruption.early.store($0, ordering: .releasing) } }
     return unsafeBitCast(former, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
   }()
 
@@ -36,10 +42,16 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
     self.raised = raised
     sources = Self.signals.filter { $0 != SIGHUP || !ignoresHangup }.map { number in
       let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
-      source.setEventHandler {
+      let react: @Sendable () -> Void = {
         if number == SIGINT { raised.isByUser.store(true, ordering: .releasing) }
         raised.flag.store(true, ordering: .releasing)
         handle()
+      }
+      source.setEventHandler(handler: react)
+      source.setRegistrationHandler {
+        if Self.early.compareExchange(expected: number, desired: 0, ordering: .acquiringAndReleasing).exchanged {
+          react()
+        }
       }
       source.resume()
       return source
