@@ -317,11 +317,30 @@ class Restarts(unittest.TestCase):
             self.assertEqual(printed, [[0, 1, 2], [2, 3, 4]])
 
     def test_a_state_of_another_program(self):
+        """PyTorch loads the state of another optimiser without an error, and fails in the next step."""
+        def sgd(parameters):
+            return torch.optim.SGD(parameters, 0.1, momentum=0.9)
+
+        def train(state, optimizer):
+            with Node(Script(optimizer=optimizer), state=state) as node:
+                start = node.start()
+                node.gradient(start)
+                # The state of the last step is saved before the script answers.
+                node.evaluate(start)
+                return [line.partition(", because")[0] for line in node.printed().splitlines() if "is reset" in line]
+
+        def adam(parameters):
+            return torch.optim.Adam(parameters, 0.1)
+
+        for first, second, reset in [(sgd, sgd, None), (sgd, adam, "Adam"), (adam, sgd, "SGD"), (sgd, lambda parameters: sgd(list(parameters)[::-1]), "SGD")]:
+            with self.subTest(reset), tempfile.TemporaryDirectory() as folder:
+                state = os.path.join(folder, "state")
+                self.assertEqual(train(state, first), [])
+                self.assertEqual(train(state, second), [f"an object of type {reset} is reset"] if reset else [])
+
+    def test_a_file_that_is_no_state(self):
         with tempfile.TemporaryDirectory() as folder:
             state = os.path.join(folder, "state")
-            for program in (Script(), Script(optimizer=lambda parameters: torch.optim.Adam(parameters, 0.1)), Script(epochs=1)):
-                with Node(program, state=state) as node:
-                    node.gradient(node.start())
             with open(state, "wb") as file:
                 file.write(b"no state")
             with Node(Script(), state=state) as node:

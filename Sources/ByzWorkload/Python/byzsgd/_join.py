@@ -196,7 +196,7 @@ class JoinedRun:
     def _save(self):
         start, self._is_postponed = time.monotonic(), False
         parts = [without_functions(part.state_dict()) for part in self._kept]
-        state = {"parts": parts, "epoch": self._epoch, "random": torch.get_rng_state()}
+        state = {"parts": parts, "kinds": [kind_of(part) for part in self._kept], "epoch": self._epoch, "random": torch.get_rng_state()}
         limit = max_state_size(self._network.trained.values())
         self._task.save(lambda file: _safetensors.write_state(file, state, limit))
         now = time.monotonic()
@@ -216,6 +216,8 @@ class JoinedRun:
             saved, now = self._saved["parts"][number], part.state_dict()
             # It can be large.
             self._saved["parts"][number] = None
+            if self._saved["kinds"][number] != kind_of(part):
+                raise ValueError("it belongs to another type of object, or to other parameters")
             if isinstance(now, Mapping):
                 # A scheduler can need a special dictionary, such as a Counter.
                 saved = {
@@ -224,6 +226,14 @@ class JoinedRun:
             part.load_state_dict(saved)
         except Exception as error:
             log(f"{describe(part)} is reset, because the saved state does not fit it ({type(error).__name__}: {error})")
+
+
+def kind_of(part):
+    """What a saved state must have in common with the part that loads it. Optimisers and schedulers load the state of any other one without an error."""
+    if isinstance(part, torch.optim.Optimizer):
+        # Accelerate and Lightning wrap optimisers.
+        return [type(getattr(part, "optimizer", part)).__name__, [[list(tensor.shape) for tensor in group["params"]] for group in part.param_groups]]
+    return [type(getattr(part, "scheduler", part)).__name__]
 
 
 def without_functions(state):
