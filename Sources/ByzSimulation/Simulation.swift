@@ -72,7 +72,7 @@ public struct Simulation {
     var signed = 0
     /// If vectors are signed, a restarted node sends none at first.
     var hasSentVector = false
-    /// Whether the worker's own training loop has ended.
+    /// Whether a worker's own training loop has ended, or a server has sent `stop`.
     var hasStopped = false
   }
 
@@ -305,11 +305,16 @@ public struct Simulation {
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
       checker.report(.state, node, flaw)
     }
-    // While a node may not sign, its progress is invisible: see `SigningGuard.mayRepeat`, too.
-    let isMute =
-      !nodes[node].hasSentVector
-      || configuration.canEndEarly && nodes[node].diskLosses > 0 && nodes[node].step >= configuration.training.steps - 2
-    if !configuration.areVectorsSigned || !isMute { checker.settle(node, at: now) }
+    if !isMute(node) { checker.settle(node, at: now) }
+  }
+
+  /// Whether the node may be unable to sign, so that its progress is invisible. See `SigningGuard.mayRepeat`, too.
+  private func isMute(_ number: Int) -> Bool {
+    guard configuration.areVectorsSigned else { return false }
+    let node = nodes[number]
+    // A server that has sent `stop` can skip to the last gather from any step, and reports that only after the gather.
+    let isNearEnd = node.step >= configuration.training.steps - 2 || roster.isServer(number) && node.hasStopped
+    return !node.hasSentVector || configuration.canEndEarly && node.diskLosses > 0 && isNearEnd
   }
 
   private mutating func perform(_ action: Action, of node: Int) throws {
@@ -318,6 +323,7 @@ public struct Simulation {
       if case .vector(let kind, let step, _) = message, kind != .checkpoint {
         nodes[node].signed = max(nodes[node].signed, step + 1)
       }
+      if case .stop = message { nodes[node].hasStopped = true }
       try send(message, from: node, to: receivers)
     case .forward(let message, let signed, let receivers):
       try send(message, signed, from: node, to: receivers)
