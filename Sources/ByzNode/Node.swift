@@ -340,7 +340,7 @@ extension Node {
       if case .vector(let kind, let step, _) = message, kind != .checkpoint {
         updateSigningRecord { try $0.note(signing: step) }
       }
-      if ending == nil { try links.send(message, to: receivers) }
+      if ending == nil { try links.send(message, nil, to: receivers) }
     case .computeGradient(let step, let draw, let flippingLabels, let work, let parameters):
       compute(step: step, draw: draw, flippingLabels: flippingLabels, work: work, at: parameters)
     case .schedule(let timer, let milliseconds):

@@ -38,7 +38,7 @@ public final class LinkHost {
     self.transport = transport
     self.codec = codec
     // A few bursts from and to each peer may be queued or partly received.
-    let messages = 4 * (codec.longestBurst + 2) * codec.peerCount
+    let messages = 4 * (codec.longestBurst + 2) * (codec.configuration.quorums.nodeIDs.count - 1)
     maxMemory = (256 << 20) + messages * codec.largestFrame
   }
 

@@ -31,10 +31,6 @@ public protocol Links: AnyObject {
   var linkProcessorSeconds: Double { get }
 }
 
-extension Links {
-  public func send(_ message: Message, to receivers: [NodeID]) throws { try send(message, nil, to: receivers) }
-}
-
 /// Called for each event of the links.
 public typealias LinkHandler = (LinkEvent) throws -> Void
 

@@ -16,7 +16,9 @@ final class OutgoingMessage {
     var header = codec.header(of: message, number: number) + signature
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
     if let vector = message.vector, let payloadBytes, payloadBytes < 4 * vector.count {
-      let memory = SharedBytes(count: payloadBytes) { vector.writeHalf(to: $0, keeping: codec.encoding.statistics) }
+      let memory = SharedBytes(count: payloadBytes) {
+        vector.writeHalf(to: $0, keeping: codec.configuration.statistics)
+      }
       try self.init(header: header, payload: memory)
     } else {
       try self.init(header: header, payload: message.payload)

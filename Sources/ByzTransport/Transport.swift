@@ -87,13 +87,13 @@ public final class Transport: Links {
         return link
       }
     let signer = codec.areVectorsSigned ? keys.map { KeySigner($0, run: codec.digest) } : nil
-    session = codec.session(signingBy: signer, isHonest: isHonest)
+    session = Session(of: codec.node, in: codec.configuration, signingBy: signer, isHonest: isHonest)
     accepted = AcceptedLinks(knowing: host?.isRestart == true ? Array(admitted) : [])
     // The queues have room for the momentums of two steps.
-    bus = try BusSockets(
-      place, in: context, keys: keys,
-      limits: SocketLimits(
-        largestFrame: codec.largestFrame, queuedMessages: 2 * codec.workerCount, isProtected: keys != nil))
+    let busLimits = SocketLimits(
+      largestFrame: codec.largestFrame, queuedMessages: 2 * codec.configuration.quorums.workers.count,
+      isProtected: keys != nil)
+    bus = try BusSockets(place, in: context, keys: keys, limits: busLimits)
     sockets =
       dialed.flatMap { [$0.socket, $0.monitor.socket] } + (listener.map { [$0.socket, $0.monitor.socket] } ?? [])
       + bus.subscriptions + (authenticator.map { [$0.socket] } ?? [])
@@ -131,7 +131,7 @@ extension Transport {
 // MARK: - Sending
 
 extension Transport {
-  public func send(_ message: Message, _ signed: SignedStatement?, to receivers: [NodeID]) throws {
+  public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
     var links: [NodeID: DialedLink] = [:]
     // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
     let connected = try receivers.filter { peer in
@@ -143,7 +143,7 @@ extension Transport {
     let place = message.place(retaining: codec.retainedSteps)
     var encodings = Encodings(place: place, codec: codec, vectorWriter: vectorWriter)
     for (peer, envelope) in session.send(message, signed, to: connected) {
-      let payloadBytes = codec.encoding.payloadBytes(of: envelope.message, to: peer.role)
+      let payloadBytes = codec.configuration.encoding.payloadBytes(of: envelope.message, to: peer.role)
       counters.countSent(envelope.message, payloadBytes: payloadBytes)
       if let link = links[peer] {
         try link.send(

@@ -118,7 +118,7 @@ final class TestNode {
     self.links = links
   }
 
-  func send(_ message: Message, to receivers: NodeID...) throws { try links.send(message, to: receivers) }
+  func send(_ message: Message, to receivers: NodeID...) throws { try links.send(message, nil, to: receivers) }
 
   func poll() throws {
     try links.poll(atMost: 1) { event in

@@ -90,7 +90,7 @@ import Testing
     #expect(try run(behind, attacker) { behind.received.count == 1 })
     let keys = try #require(network.keys(of: attacker.id))
     let signer = KeySigner(keys, run: Network.digest)
-    var own = network.codec(attacker.id).session(signingBy: signer, isHonest: false)
+    var own = Session(of: attacker.id, in: network.configuration, signingBy: signer, isHonest: false)
     let checkpoint = Message.forwarded(.checkpoint, step: 7, vector(1), of: attacker.id)
     let envelope = try #require(own.send(checkpoint, to: [behind.id]).first?.envelope)
     #expect(envelope.signed == behind.witnessed.first && envelope.signed != nil)
@@ -105,7 +105,7 @@ import Testing
   private func takes(
     _ message: Message, _ signature: [UInt8], from peer: NodeID, _ signer: KeySigner, in network: Network
   ) -> Bool {
-    var session = network.codec(.server(0)).session(signingBy: signer, isHonest: true)
+    var session = Session(of: .server(0), in: network.configuration, signingBy: signer, isHonest: true)
     let envelope = Envelope(message, signature: signature, sentBy: peer, number: 1)
     if case .success = session.receive(envelope, from: peer) { return true }
     return false

@@ -7,7 +7,7 @@ public struct Codec: Sendable {
   public let node: NodeID
   /// The digest of the node's topology.
   public let digest: [UInt8]
-  private let configuration: ProtocolConfiguration
+  let configuration: ProtocolConfiguration
 
   public init(node: NodeID, digest: [UInt8], configuration: ProtocolConfiguration) {
     precondition(digest.count == WireFormat.digestLength, "a topology digest has 32 bytes")
@@ -32,16 +32,10 @@ public struct Codec: Sendable {
   }
 
   /// Whether vectors are signed.
-  public var areVectorsSigned: Bool { configuration.timeouts.areVectorsSigned }
+  public var areVectorsSigned: Bool { configuration.areVectorsSigned }
 
   /// The number of parameters, d.
   public var dimension: Int { configuration.dimension }
-
-  /// The number of other nodes in the run.
-  public var peerCount: Int { configuration.quorums.nodeIDs.count - 1 }
-
-  /// The number of workers, n_w.
-  public var workerCount: Int { configuration.quorums.workers.count }
 
   /// The nodes that connect to this one if it is a server.
   public var connectingPeers: [NodeID] {
@@ -50,11 +44,6 @@ public struct Codec: Sendable {
 
   /// The number of steps for which nodes keep vectors, R.
   public var retainedSteps: Int { configuration.timeouts.retainedSteps }
-
-  /// The link rules of the codec's node.
-  public func session(signingBy signer: (any Signer)?, isHonest: Bool) -> Session {
-    Session(of: node, in: configuration, signingBy: signer, isHonest: isHonest)
-  }
 
   /// The codec of another node of the same run.
   public func with(node: NodeID) -> Codec { Codec(node: node, digest: digest, configuration: configuration) }
@@ -89,9 +78,6 @@ extension Codec {
   public func number(in header: UnsafeRawBufferPointer) -> UInt32 {
     UInt32(littleEndian: header.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
   }
-
-  /// How vectors are encoded.
-  public var encoding: VectorEncoding { configuration.encoding }
 
   /// The hello, which is a single frame.
   public var hello: [UInt8] { header(.hello) }
@@ -293,6 +279,7 @@ extension Codec {
     guard fields.elements == UInt64(configuration.dimension) else { throw .dimension(fields.elements) }
     let count = configuration.dimension
     guard let payload else { throw .payloadLength(0) }
+    let encoding = configuration.encoding
     if encoding.precision == .bfloat16, count > encoding.statistics,
       payload.count == encoding.halvedByteCount(elements: count)
     {
