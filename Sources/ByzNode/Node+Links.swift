@@ -130,9 +130,8 @@ public func hostLinks() {
   let hasEndedNormally = LinkHost.run(on: STDIN_FILENO) { bytes in
     let setUp = try JSONDecoder().decode(LinkSetUp.self, from: Data(bytes))
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
-    let transport = try topology.transport(
+    return try topology.transport(
       of: setUp.node, setUp.secretKey.flatMap { SecretKey($0) }, host: HostedLinks(isRestart: setUp.isAgain))
-    return (transport, topology.codec(of: setUp.node))
   }
   // Exits without waiting for libzmq, so that peers see immediately that the links are closed.
   if !hasEndedNormally { exitAsCrashed() }

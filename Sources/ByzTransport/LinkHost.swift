@@ -21,25 +21,26 @@ public final class LinkHost {
 
   private let channel: Channel
   private let transport: Transport
-  private let codec: Codec
+  private var codec: Codec { transport.codec }
   private var outbox = Outbox<Place, Record>()
   /// The places of records that the node may not have handled yet, oldest first.
   private var delivered: [Place] = []
   /// Only a flood of messages exceeds this limit. Vectors beyond it may be requested twice.
   private static let maxDelivered = 1024
   private var otherCount = 0
-  private let maxMemory: Int
   private let memory: () throws -> Int
   private var lastReportAt = ContinuousClock.now
 
-  private init(_ channel: Channel, _ transport: Transport, _ codec: Codec, memory: @escaping () throws -> Int) {
+  private init(_ channel: Channel, _ transport: Transport, memory: @escaping () throws -> Int) {
     self.memory = memory
     self.channel = channel
     self.transport = transport
-    self.codec = codec
+  }
+
+  private var maxMemory: Int {
     // A few bursts from and to each peer may be queued or partly received.
     let messages = 4 * (codec.longestBurst + 2) * (codec.configuration.quorums.nodeIDs.count - 1)
-    maxMemory = (256 << 20) + messages * codec.largestFrame
+    return (256 << 20) + messages * codec.largestFrame
   }
 
   /// Serves a node until it ends the session or exits.
@@ -51,14 +52,14 @@ public final class LinkHost {
   /// - Returns: whether the node ended the session. Releasing the transport then sends what is queued.
   public static func run(
     on descriptor: Int32, memory: @escaping () throws -> Int = residentBytes,
-    open: (UnsafeRawBufferPointer) throws -> (Transport, Codec)
+    open: (UnsafeRawBufferPointer) throws -> Transport
   ) -> Bool {
     let channel = Channel(descriptor)
     do {
       guard let setUp = try firstRecord(of: channel).payload else { return false }
-      let (transport, codec) = try open(setUp.bytes)
+      let transport = try open(setUp.bytes)
       _ = try channel.write(Record(kind: .ready))
-      return try LinkHost(channel, transport, codec, memory: memory).serve()
+      return try LinkHost(channel, transport, memory: memory).serve()
     } catch is Channel.End {
       return false
     } catch {

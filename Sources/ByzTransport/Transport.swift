@@ -15,7 +15,7 @@ public final class Transport: Links {
   public let waker: Waker
   public private(set) var counters = TrafficCounters()
 
-  private let codec: Codec
+  let codec: Codec
   private let vectorWriter: SharedVectorWriter?
   private let vectorReader: SharedVectorReader?
   private let listener: Listener?

@@ -10,7 +10,7 @@ private final class HostThread: LinkProcess {
   private let socket: Int32
   private let ended = DispatchSemaphore(value: 0)
 
-  init(on socket: Int32, open: @escaping @Sendable (UnsafeRawBufferPointer) throws -> (Transport, Codec)) {
+  init(on socket: Int32, open: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Transport) {
     // `LinkHost` closes its descriptor, and so does the test.
     let host = dup(socket)
     self.socket = dup(socket)
@@ -63,7 +63,7 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       start: { [hosts] socket in
         let thread = HostThread(on: socket) { bytes in
           let host = HostedLinks(isRestart: bytes[0] == 1)
-          return (try Transport(codec, endpoints: network.endpoints, keys: keys, host: host), codec)
+          return try Transport(codec, endpoints: network.endpoints, keys: keys, host: host)
         }
         hosts.current = thread
         return thread
