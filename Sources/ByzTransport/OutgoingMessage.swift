@@ -37,7 +37,7 @@ final class OutgoingMessage {
       { _, hold in if let hold { Unmanaged<SharedBytes>.fromOpaque(hold).release() } }, hold.toOpaque())
     guard result == 0 else {
       hold.release()
-      throw ZeroMQError("prepare a message")
+      throw LinkFailure(cannot: "prepare a message")
     }
   }
 
@@ -59,7 +59,7 @@ final class OutgoingMessage {
     defer { zmq_msg_close(&reference) }
     while zmq_msg_send(&reference, socket, ZMQ_DONTWAIT) < 0 {
       if zmq_errno() == EINTR { continue }
-      guard zmq_errno() == EAGAIN else { throw ZeroMQError("send a payload") }
+      guard zmq_errno() == EAGAIN else { throw LinkFailure(cannot: "send a payload") }
       return
     }
   }

@@ -70,11 +70,6 @@ public final class RemoteLinks: Links {
   }
 }
 
-/// Why links could not be opened, or were lost.
-public struct LinkFailure: Error, CustomStringConvertible {
-  public let description: String
-}
-
 // MARK: - Links
 
 extension RemoteLinks {
@@ -206,7 +201,7 @@ extension RemoteLinks {
   private func connect(isRestart: Bool) throws {
     var ends: [Int32] = [0, 0]
     guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0 else {
-      throw LinkFailure(description: "cannot make a socket pair: \(String(cString: strerror(errno)))")
+      throw LinkFailure(cannot: "make a socket pair")
     }
     let channel = Channel(ends[0])
     defer { close(ends[1]) }

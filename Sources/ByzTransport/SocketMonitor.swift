@@ -11,7 +11,9 @@ final class SocketMonitor {
   ///     changes `errno`, by which libzmq then decides whether to close the connection: it stays open forever.
   init(of watched: ZeroMQSocket, named name: String, in context: ZeroMQContext, events: Int32) throws {
     let address = "inproc://monitor-\(name)"
-    guard zmq_socket_monitor(watched.raw, address, events) == 0 else { throw ZeroMQError("watch the links of \(name)") }
+    guard zmq_socket_monitor(watched.raw, address, events) == 0 else {
+      throw LinkFailure(cannot: "watch the links of \(name)")
+    }
     socket = try ZeroMQSocket(ZMQ_PAIR, in: context)
     try socket.set(ZMQ_LINGER, to: Int32(0))
     // If this queue is full, libzmq's thread blocks, and with it every link.

@@ -36,7 +36,7 @@ final class SocksRelay: Sendable {
     guard let listener = Stream(family: AF_INET),
       withUnsafeBytes(of: local, { listener.call(bind, with: $0) }), listen(listener.descriptor, 16) == 0,
       let own = Stream.name(of: listener.descriptor, getsockname)
-    else { throw ZeroMQError("listen on 127.0.0.1 for connections to the proxy") }
+    else { throw LinkFailure(cannot: "listen on 127.0.0.1 for connections to the proxy") }
     self.listener = listener
     address = "tcp://127.0.0.1:\(own.port)"
     Thread.detachNewThread { self.serve() }

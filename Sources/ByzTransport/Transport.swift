@@ -50,7 +50,7 @@ public final class Transport: Links {
   ///   - place: the node's part on the channel between Byzantine nodes.
   ///   - isHonest: whether the node has no fault. A faulty node may resend vectors that are in flight.
   ///   - host: settings of a process that only runs links (`LinkHost`); nil in the node's own process.
-  /// - Throws: `ZeroMQError`, which names the address that cannot be bound or connected to.
+  /// - Throws: `LinkFailure`, which names the address that cannot be bound or connected to.
   public init(
     _ codec: Codec, endpoints: [NodeID: Endpoint], keys: LinkKeys? = nil, bus place: AdversaryBus = .none,
     isHonest: Bool = true, host: HostedLinks? = nil
@@ -296,7 +296,7 @@ extension Transport {
     var items = descriptors + (other.map { [$0] } ?? [])
     let timeout = ready.contains(true) ? 0 : milliseconds.map { Int32(clamping: max(0, $0)) } ?? -1
     guard Glibc.poll(&items, nfds_t(items.count), timeout) >= 0 else {
-      guard errno == EINTR else { throw ZeroMQError("wait for messages") }
+      guard errno == EINTR else { throw LinkFailure(cannot: "wait for messages") }
       return ready
     }
     if items[sockets.count].revents != 0 { waker.drain() }

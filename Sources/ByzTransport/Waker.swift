@@ -7,7 +7,7 @@ public final class Waker: Sendable {
 
   init() throws {
     var ends: [Int32] = [0, 0]
-    guard pipe(&ends) == 0 else { throw ZeroMQError("create a pipe") }
+    guard pipe(&ends) == 0 else { throw LinkFailure(cannot: "create a pipe") }
     for end in ends {
       _ = fcntl(end, F_SETFL, O_NONBLOCK)
       _ = fcntl(end, F_SETFD, FD_CLOEXEC)

@@ -10,13 +10,13 @@ final class ZeroMQContext {
 
   /// - Parameter linkCount: how many links need sockets beyond libzmq's default of 1023.
   init(linkCount: Int = 0) throws {
-    guard let raw = zmq_ctx_new() else { throw ZeroMQError("create a ZeroMQ context") }
+    guard let raw = zmq_ctx_new() else { throw LinkFailure(cannot: "create a ZeroMQ context") }
     self.raw = raw
     // Otherwise a message of 40 bytes keeps its receive buffer of 8 kB. Large ones are never copied.
     guard zmq_ctx_set(raw, Self.receivesWithoutCopies, 0) == 0,
       // A link needs a socket, and two for its monitor.
       zmq_ctx_set(raw, ZMQ_MAX_SOCKETS, ZMQ_MAX_SOCKETS_DFLT + 3 * Int32(linkCount)) == 0
-    else { throw ZeroMQError("set up a ZeroMQ context") }
+    else { throw LinkFailure(cannot: "set up a ZeroMQ context") }
   }
 
   /// Waits until queued messages are sent, up to the ZMQ_LINGER of each socket.
@@ -44,12 +44,14 @@ final class ZeroMQSocket {
   private let context: ZeroMQContext
 
   init(_ type: Int32, in context: ZeroMQContext, under limits: SocketLimits? = nil) throws {
-    guard let raw = zmq_socket(context.raw, type) else { throw ZeroMQError("create a ZeroMQ socket") }
+    guard let raw = zmq_socket(context.raw, type) else { throw LinkFailure(cannot: "create a ZeroMQ socket") }
     self.raw = raw
     self.context = context
     var descriptor: Int32 = -1
     var size = MemoryLayout<Int32>.size
-    guard zmq_getsockopt(raw, ZMQ_FD, &descriptor, &size) == 0 else { throw ZeroMQError("watch a ZeroMQ socket") }
+    guard zmq_getsockopt(raw, ZMQ_FD, &descriptor, &size) == 0 else {
+      throw LinkFailure(cannot: "watch a ZeroMQ socket")
+    }
     self.descriptor = descriptor
     try limits?.apply(to: self)
   }
@@ -59,7 +61,7 @@ final class ZeroMQSocket {
     var events: Int32 = 0
     var size = MemoryLayout<Int32>.size
     while zmq_getsockopt(raw, ZMQ_EVENTS, &events, &size) < 0 {
-      guard zmq_errno() == EINTR else { throw ZeroMQError("look at a ZeroMQ socket") }
+      guard zmq_errno() == EINTR else { throw LinkFailure(cannot: "look at a ZeroMQ socket") }
     }
     mayBeReadable = false
     return events
@@ -73,20 +75,22 @@ final class ZeroMQSocket {
 
   /// - Throws: an error without the bytes: they may be a key.
   func set(_ option: Int32, to bytes: [UInt8]) throws {
-    guard zmq_setsockopt(raw, option, bytes, bytes.count) == 0 else { throw ZeroMQError("set ZeroMQ option \(option)") }
+    guard zmq_setsockopt(raw, option, bytes, bytes.count) == 0 else {
+      throw LinkFailure(cannot: "set ZeroMQ option \(option)")
+    }
   }
 
   func subscribeToAll() throws {
-    guard zmq_setsockopt(raw, ZMQ_SUBSCRIBE, "", 0) == 0 else { throw ZeroMQError("subscribe") }
+    guard zmq_setsockopt(raw, ZMQ_SUBSCRIBE, "", 0) == 0 else { throw LinkFailure(cannot: "subscribe") }
   }
 
   func bind(to address: String) throws {
-    guard zmq_bind(raw, address) == 0 else { throw ZeroMQError("listen on \(address)") }
+    guard zmq_bind(raw, address) == 0 else { throw LinkFailure(cannot: "listen on \(address)") }
   }
 
   func connect(to address: String) throws {
     mayBeReadable = true
-    guard zmq_connect(raw, address) == 0 else { throw ZeroMQError("connect to \(address)") }
+    guard zmq_connect(raw, address) == 0 else { throw LinkFailure(cannot: "connect to \(address)") }
   }
 
   /// Messages that libzmq still has for `address` are lost.
@@ -95,7 +99,7 @@ final class ZeroMQSocket {
     try set(ZMQ_LINGER, to: Int32(0))
     // libzmq may have forgotten the address together with the connection.
     guard zmq_disconnect(raw, address) == 0 || zmq_errno() == ENOENT else {
-      throw ZeroMQError("disconnect from \(address)")
+      throw LinkFailure(cannot: "disconnect from \(address)")
     }
     try set(ZMQ_LINGER, to: SocketLimits.lingerMilliseconds)
   }
@@ -122,7 +126,7 @@ final class ZeroMQSocket {
   private func send(bytes: [UInt8], flags: Int32) throws -> Bool {
     while zmq_send(raw, bytes, bytes.count, flags | ZMQ_DONTWAIT) < 0 {
       if zmq_errno() == EINTR { continue }
-      guard [EAGAIN, EHOSTUNREACH].contains(zmq_errno()) else { throw ZeroMQError("send") }
+      guard [EAGAIN, EHOSTUNREACH].contains(zmq_errno()) else { throw LinkFailure(cannot: "send") }
       return false
     }
     return true
@@ -140,7 +144,7 @@ final class ZeroMQSocket {
       while zmq_msg_recv(frame.message, raw, ZMQ_DONTWAIT) < 0 {
         // Returning would lose the frames so far, and take the next frame for the first of a message.
         if zmq_errno() == EINTR { continue }
-        guard zmq_errno() == EAGAIN else { throw ZeroMQError("receive") }
+        guard zmq_errno() == EAGAIN else { throw LinkFailure(cannot: "receive") }
         // From now on, the descriptor announces the next message.
         mayBeReadable = false
         return nil

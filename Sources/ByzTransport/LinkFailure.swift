@@ -1,0 +1,14 @@
+import CZeroMQ
+
+/// Why links could not be opened, or were lost.
+public struct LinkFailure: Error, CustomStringConvertible {
+  public let description: String
+}
+
+extension LinkFailure {
+  /// The error of the last call of libzmq or the system, which failed to do `action`.
+  init(cannot action: String) {
+    let code = zmq_errno()
+    description = "cannot \(action): \(String(cString: zmq_strerror(code)))"
+  }
+}
