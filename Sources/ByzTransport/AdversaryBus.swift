@@ -12,40 +12,34 @@ public enum AdversaryBus: Sendable {
 
 /// The sockets of an `AdversaryBus`. Messages on it are not authenticated, and slow subscribers miss some.
 struct BusSockets {
-  private let publisher: ZeroMQSocket?
-  let subscriptions: [ZeroMQSocket]
-  private var dialers: [(dialer: Dialer, monitor: SocketMonitor)] = []
+  private var publisher: ZeroMQSocket?
+  private(set) var subscriptions: [Dialer] = []
 
   init(_ bus: AdversaryBus, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits) throws {
     switch bus {
     case .none:
-      (publisher, subscriptions) = (nil, [])
+      break
     case .publishing(let address):
       let socket = try ZeroMQSocket(ZMQ_PUB, in: context, under: limits)
       try keys?.protect(listening: socket, as: .bus)
       try socket.set(ZMQ_LINGER, to: Int32(0))
       try Self.bind(socket, to: address)
-      (publisher, subscriptions) = (socket, [])
+      publisher = socket
     case .subscribing(let addresses, let proxy):
-      publisher = nil
-      var dialers: [(dialer: Dialer, monitor: SocketMonitor)] = []
       subscriptions = try addresses.sorted { $0.key < $1.key }.map { server, address in
         let socket = try ZeroMQSocket(ZMQ_SUB, in: context, under: limits)
         try keys?.protect(dialing: server, socket)
         try socket.subscribeToAll()
-        let monitor = try SocketMonitor(of: socket, named: "bus-\(server)", in: context, events: Dialer.events)
-        dialers.append((try Dialer(socket, to: Endpoint(address: address, proxy: proxy), in: context), monitor))
-        return socket
+        return try Dialer(socket, named: "bus-\(server)", to: Endpoint(address: address, proxy: proxy), in: context)
       }
-      self.dialers = dialers
       try check(at: .now)
     }
   }
 
   /// Turns to a server's next address if an attempt has failed.
   func check(at now: ContinuousClock.Instant) throws {
-    for (dialer, monitor) in dialers {
-      while let event = try monitor.next() { dialer.note(event.number) }
+    for dialer in subscriptions {
+      while try dialer.nextEvent() != nil {}
       try dialer.update(at: now)
     }
   }

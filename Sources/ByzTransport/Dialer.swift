@@ -4,13 +4,14 @@ import CZeroMQ
 ///
 /// libzmq retries one address by itself. This object gives it another one after an attempt has failed.
 final class Dialer {
-  /// The monitor's events that `note` needs.
-  static let events =
+  /// The monitor's events that `nextEvent` needs.
+  private static let events =
     ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED
   /// The least time for each address. It limits the rate of attempts.
   private static let turn = Duration.milliseconds(250)
 
-  private let socket: ZeroMQSocket
+  let socket: ZeroMQSocket
+  let monitor: SocketMonitor
   private let endpoint: Endpoint
   /// Nil unless the server's host is a name that this node resolves.
   private let addresses: HostAddresses?
@@ -22,8 +23,14 @@ final class Dialer {
   private var failures = 0
   private var isConnected = false
 
-  init(_ socket: ZeroMQSocket, to endpoint: Endpoint, in context: ZeroMQContext) throws {
+  /// - Parameters:
+  ///   - name: that of the socket's monitor.
+  ///   - events: further events for the caller of `nextEvent`.
+  init(_ socket: ZeroMQSocket, named name: String, to endpoint: Endpoint, in context: ZeroMQContext, events: Int32 = 0)
+    throws
+  {
     self.socket = socket
+    monitor = try SocketMonitor(of: socket, named: name, in: context, events: Self.events | events)
     self.endpoint = endpoint
     let target = HostAndPort(endpoint.address)
     guard let target, let proxy = endpoint.proxy.flatMap({ HostAndPort($0, scheme: "socks5") }) else {
@@ -45,15 +52,17 @@ final class Dialer {
     return relay?.problem.map { "is behind the proxy \(endpoint.proxy ?? ""), which \($0)" }
   }
 
-  /// Records an event of the socket's monitor.
-  func note(_ event: Int32) {
-    switch event {
+  /// Records and returns the next event of the socket's monitor; nil if there is none.
+  func nextEvent() throws -> (number: Int32, value: Int32)? {
+    let event = try monitor.next()
+    switch event?.number {
     case ZMQ_EVENT_CONNECTED: isConnected = true
     case ZMQ_EVENT_HANDSHAKE_SUCCEEDED: failures = -1
     case ZMQ_EVENT_DISCONNECTED: isConnected = false
     case ZMQ_EVENT_CONNECT_RETRIED: (failures, isConnected) = (failures + 1, false)
     default: break
     }
+    return event
   }
 
   /// Makes the first attempt, or turns to the next address if it is time.

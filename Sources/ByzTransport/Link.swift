@@ -27,11 +27,10 @@ final class DialedLink {
   /// Nil while the link works.
   private(set) var problem: Problem? = .unreachable
   var connections: Connections
-  let monitor: SocketMonitor
   /// Whether the link has begun to connect.
   private(set) var isOpen = false
   private let hello: OutgoingMessage
-  private let dialer: Dialer
+  let dialer: Dialer
   private var outbox = Outbox<Int, OutgoingMessage>()
   private var wasConnected: Bool
   /// Whether the connection ended, and libzmq has not announced that it will reconnect.
@@ -58,9 +57,7 @@ final class DialedLink {
     connections = Connections(under: limits, from: 1)
     socket = try ZeroMQSocket(ZMQ_DEALER, in: context, under: limits)
     try keys?.protect(dialing: peer, socket)
-    monitor = try SocketMonitor(
-      of: socket, named: "\(peer)", in: context, events: Dialer.events | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
-    dialer = try Dialer(socket, to: endpoint, in: context)
+    dialer = try Dialer(socket, named: "\(peer)", to: endpoint, in: context, events: ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
     isHolding = dialer.mayChangeAddress
   }
 
@@ -114,8 +111,7 @@ final class DialedLink {
   /// Reads libzmq's events. Returns whether a lost link works again.
   func updateStatus(at now: ContinuousClock.Instant) throws -> Bool {
     var reconnected = false
-    while let event = try monitor.next() {
-      dialer.note(event.number)
+    while let event = try dialer.nextEvent() {
       switch event.number {
       case ZMQ_EVENT_CONNECTED:
         isAbandoned = false

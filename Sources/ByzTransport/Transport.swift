@@ -95,8 +95,9 @@ public final class Transport: Links {
       isProtected: keys != nil)
     bus = try BusSockets(place, in: context, keys: keys, limits: busLimits)
     sockets =
-      dialed.flatMap { [$0.socket, $0.monitor.socket] } + (listener.map { [$0.socket, $0.monitor.socket] } ?? [])
-      + bus.subscriptions + (authenticator.map { [$0.socket] } ?? [])
+      dialed.flatMap { [$0.socket, $0.dialer.monitor.socket] }
+      + (listener.map { [$0.socket, $0.monitor.socket] } ?? [])
+      + bus.subscriptions.map(\.socket) + (authenticator.map { [$0.socket] } ?? [])
     descriptors = (sockets.map(\.descriptor) + [waker.readEnd]).map {
       pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
     }
@@ -255,8 +256,8 @@ extension Transport {
     for (index, link) in dialed.enumerated() where ready[2 * index] { try serve(link, handle) }
     if let listener, ready[2 * dialed.count] { try serveAccepted(listener, at: now, handle) }
     let firstSubscription = 2 * dialed.count + (listener == nil ? 0 : 2)
-    for (index, socket) in bus.subscriptions.enumerated() where ready[firstSubscription + index] {
-      try serveBus(socket, handle)
+    for (index, subscription) in bus.subscriptions.enumerated() where ready[firstSubscription + index] {
+      try serveBus(subscription.socket, handle)
     }
     // Updated just before `check`, which could otherwise shut down a reused descriptor.
     if let listener { try updateConnections(of: listener, at: now) }
