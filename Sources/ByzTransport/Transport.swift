@@ -244,21 +244,18 @@ extension Transport {
 
   /// - Parameter other: another descriptor to wait for. The caller checks it afterwards.
   func poll(atMost milliseconds: Int?, or other: pollfd?, _ handle: LinkHandler) throws {
-    let ready = try waitForSockets(atMost: min(milliseconds ?? .max, Connections.checkMilliseconds), or: other)
+    try waitForSockets(atMost: min(milliseconds ?? .max, Connections.checkMilliseconds), or: other)
     let now = ContinuousClock.now
-    for (index, link) in dialed.enumerated() where ready[2 * index + 1] {
+    for link in dialed where link.dialer.monitor.socket.isReady {
       guard try link.updateStatus(at: now) else { continue }
       session.reconnect(link.peer)
       try handle(.status(.reconnected(link.peer)))
     }
-    if let listener, ready[2 * dialed.count + 1] { try updateConnections(of: listener, at: now) }
-    if let authenticator, ready[sockets.count - 1] { try authenticator.serve(at: now) { try report($0, handle) } }
-    for (index, link) in dialed.enumerated() where ready[2 * index] { try serve(link, handle) }
-    if let listener, ready[2 * dialed.count] { try serveAccepted(listener, at: now, handle) }
-    let firstSubscription = 2 * dialed.count + (listener == nil ? 0 : 2)
-    for (index, subscription) in bus.subscriptions.enumerated() where ready[firstSubscription + index] {
-      try serveBus(subscription.socket, handle)
-    }
+    if let listener, listener.monitor.socket.isReady { try updateConnections(of: listener, at: now) }
+    if let authenticator, authenticator.socket.isReady { try authenticator.serve(at: now) { try report($0, handle) } }
+    for link in dialed where link.socket.isReady { try serve(link, handle) }
+    if let listener, listener.socket.isReady { try serveAccepted(listener, at: now, handle) }
+    for dialer in bus.subscriptions where dialer.socket.isReady { try serveBus(dialer.socket, handle) }
     // Updated just before `check`, which could otherwise shut down a reused descriptor.
     if let listener { try updateConnections(of: listener, at: now) }
     let cut = dialed.flatMap { $0.connections.check(at: now) } + (listener?.connections.check(at: now) ?? [])
@@ -285,25 +282,22 @@ extension Transport {
     try handle(.status(.rejected(rejection.key, of: rejection.owner, address: address)))
   }
 
-  /// Waits until a socket is ready, and returns which ones are.
+  /// Waits until a socket is ready, and sets `isReady` of all.
   ///
   /// `zmq_poll` would make two system calls for each socket and message, most of the cost of the links. But `events`
   /// can change only if the socket was used or its descriptor is readable.
-  private func waitForSockets(atMost milliseconds: Int?, or other: pollfd?) throws -> [Bool] {
-    var ready = try sockets.map { try $0.mayBeReadable && $0.events() & ZMQ_POLLIN != 0 }
-    for (index, link) in dialed.enumerated() where link.hasUnsentMessages {
-      ready[2 * index] = try link.socket.events() != 0
-    }
+  private func waitForSockets(atMost milliseconds: Int, or other: pollfd?) throws {
+    for socket in sockets { socket.isReady = try socket.mayBeReadable && socket.events() & ZMQ_POLLIN != 0 }
+    for link in dialed where link.hasUnsentMessages { link.socket.isReady = try link.socket.events() != 0 }
     var items = descriptors + (other.map { [$0] } ?? [])
-    let timeout = ready.contains(true) ? 0 : milliseconds.map { Int32(clamping: max(0, $0)) } ?? -1
+    let timeout = sockets.contains(where: \.isReady) ? 0 : Int32(clamping: max(0, milliseconds))
     guard Glibc.poll(&items, nfds_t(items.count), timeout) >= 0 else {
       guard errno == EINTR else { throw LinkFailure(cannot: "wait for messages") }
-      return ready
+      return
     }
     if items[sockets.count].revents != 0 { waker.drain() }
     // Serving a socket also sends the messages that wait for it.
-    for index in sockets.indices where items[index].revents != 0 { ready[index] = true }
-    return ready
+    for (socket, item) in zip(sockets, items) where item.revents != 0 { socket.isReady = true }
   }
 
   private func serve(_ link: DialedLink, _ handle: LinkHandler) throws {

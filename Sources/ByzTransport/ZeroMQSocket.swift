@@ -41,6 +41,8 @@ final class ZeroMQSocket {
   /// Whether messages may wait although `descriptor` is not readable. Using the socket can reset the descriptor, until
   /// `events` is called or nothing more is received.
   private(set) var mayBeReadable = true
+  /// Whether the last wait of `Transport` found that the socket has to be served.
+  var isReady = false
   private let context: ZeroMQContext
 
   init(_ type: Int32, in context: ZeroMQContext, under limits: SocketLimits? = nil) throws {
