@@ -26,21 +26,15 @@ public struct Endpoint: Hashable, Sendable {
   }
 }
 
-/// Which of its two links to each other server a server last used.
+/// Which of its two links to each other server a server last used in one direction.
 ///
 /// `InFlight` assumes that messages to a peer take one link. So a change of the link counts as a reconnection, at the
 /// sender and at the receiver.
 struct LinkChoices {
-  private var sending: [NodeID: Bool] = [:]
-  private var receiving: [NodeID: Bool] = [:]
+  private var wasDialed: [NodeID: Bool] = [:]
 
-  /// Returns whether the last message to `peer` took the other link.
-  mutating func noteSending(to peer: NodeID, overDialedLink isDialed: Bool) -> Bool {
-    sending.updateValue(isDialed, forKey: peer) == !isDialed
-  }
-
-  /// Returns whether the last message from `peer` took the other link.
-  mutating func noteReceiving(from peer: NodeID, overDialedLink isDialed: Bool) -> Bool {
-    receiving.updateValue(isDialed, forKey: peer) == !isDialed
+  /// Returns whether the last message to or from `peer` took the other link.
+  mutating func note(_ peer: NodeID, overDialedLink isDialed: Bool) -> Bool {
+    wasDialed.updateValue(isDialed, forKey: peer) == !isDialed
   }
 }

@@ -174,9 +174,5 @@ struct AcceptedLinks {
     guard let route = routes[peer]?.first else { return }
     peers[route] = nil
     routes[peer]?.removeFirst()
-    if routes[peer]?.isEmpty == true {
-      routes[peer] = nil
-      outboxes[peer] = nil
-    }
   }
 }

@@ -29,7 +29,8 @@ public final class Transport: Links {
   /// The nodes that may connect to this one.
   private let admitted: Set<NodeID>
   private var accepted: AcceptedLinks
-  private var choices = LinkChoices()
+  private var sending = LinkChoices()
+  private var receiving = LinkChoices()
   /// Nil if this node accepts no TCP connections.
   private var nextHeartbeat: ContinuousClock.Instant?
   private var session: Session
@@ -138,7 +139,7 @@ extension Transport {
     let connected = try receivers.filter { peer in
       links[peer] = try dialedLink(forSendingTo: peer)
       guard links[peer] != nil || accepted.route(to: peer) != nil else { return false }
-      if choices.noteSending(to: peer, overDialedLink: links[peer] != nil) { session.reconnect(peer) }
+      if sending.note(peer, overDialedLink: links[peer] != nil) { session.reconnect(peer) }
       return true
     }
     let place = message.place(retaining: codec.retainedSteps)
@@ -431,7 +432,7 @@ extension Transport {
     }
     // A heartbeat shows only that the server's links run.
     if message == nil && connection.route == nil { return peer }
-    if message != nil, choices.noteReceiving(from: peer, overDialedLink: connection.route == nil) {
+    if message != nil, receiving.note(peer, overDialedLink: connection.route == nil) {
       session.reconnect(peer)
     }
     var hasReconnected = false
