@@ -94,7 +94,7 @@ public final class Node {
     links = try topology.openLinks(of: id, secretKey, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
-    metricsPage = try metrics.map { try MetricsPage(asking: mailbox, steps: topology.training.steps).open(at: $0) }
+    metricsPage = try metrics.map { try MetricsPage(mailbox: mailbox, steps: topology.training.steps).open(at: $0) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger)
     programState = directory.programState(of: id)
