@@ -85,10 +85,6 @@ extension PartBenchmark {
   }
 }
 
-extension Topology {
-  func codec(of node: NodeID) -> Codec { Codec(node: node, digest: digest, configuration: protocolConfiguration) }
-}
-
 /// The same vector without its cached norm and finiteness.
 private func unknown(_ vector: Vector) -> Vector {
   vector.withUnsafeBufferPointer { elements in

@@ -1,5 +1,6 @@
 import ByzKeys
 import ByzLaunch
+import ByzNode
 import ByzProtocol
 import ByzTopology
 import ByzTransport

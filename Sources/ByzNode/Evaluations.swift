@@ -5,7 +5,7 @@ import ByzWorkload
 
 /// A server's evaluations: one at a time, on a thread of low priority. Of the requests that arrive meanwhile, only the newest is kept.
 final class Evaluations {
-  private let thread: WorkThread<any Evaluator>
+  let thread: WorkThread<any Evaluator>
   private let mailbox: Mailbox
   private var isBusy = false
   private var waiting: (step: Int, parameters: Vector)?
@@ -27,10 +27,6 @@ final class Evaluations {
     isBusy = false
     start()
   }
-
-  var cpuSeconds: Double { thread.cpuSeconds }
-
-  func end() { thread.end() }
 
   private func start() {
     guard let (step, parameters) = waiting else { return }

@@ -44,7 +44,8 @@ extension Topology {
       persistedStatements: record.persistedStatements(in: quorums, steps: training.steps))
   }
 
-  fileprivate func codec(of node: NodeID) -> Codec {
+  /// The message format of the run, for `node`.
+  package func codec(of node: NodeID) -> Codec {
     Codec(node: node, digest: digest, configuration: protocolConfiguration)
   }
 }

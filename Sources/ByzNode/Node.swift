@@ -130,7 +130,7 @@ public final class Node {
     startWork()
     defer {
       gradients?.end()
-      evaluations?.end()
+      evaluations?.thread.end()
       metricsPage?.stop()
     }
     if topology.endpoints[id]?.isTCP == true { nextReachCheck = .now + StallWatch.timeout }
@@ -413,7 +413,7 @@ extension Node {
 
   private var processorTime: ProcessorTime {
     meter.total(
-      work: gradients?.cpuSeconds ?? evaluations?.cpuSeconds ?? 0, links: links.linkProcessorSeconds)
+      work: gradients?.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, links: links.linkProcessorSeconds)
   }
 
   private func note(_ report: Report) {

@@ -63,11 +63,6 @@ public final class SigningRecord {
     }
   }
 
-  /// Why a node cannot sign.
-  public struct Failure: Error, CustomStringConvertible {
-    public let description: String
-  }
-
   /// The step from which on the node has signed nothing of this run; nil if unknown.
   public var reserved: Int? {
     let lines = Self.lines(of: descriptor)
