@@ -54,11 +54,11 @@ struct PeerWatch {
     silent = Set(current)
     var lines: [String] = []
     if !lost.isEmpty {
-      let margins = [topology.quorums.servers, topology.quorums.workers].enumerated().compactMap { index, group in
-        let missing = silent.count { ($0.role == .server) == (index == 0) }
+      let groups = [(Role.server, topology.quorums.servers), (.worker, topology.quorums.workers)]
+      let margins = groups.compactMap { role, group in
+        let missing = silent.count { $0.role == role }
         let margin = max(0, group.count - group.quorum - missing)
-        let name = index == 0 ? "server" : "worker"
-        return missing == 0 ? nil : "\(margin) more \(name)\(margin == 1 ? "" : "s")"
+        return missing == 0 ? nil : "\(margin) more \(role.rawValue)\(margin == 1 ? "" : "s")"
       }
       lines.append("no messages from \(topology.byHost(lost)); the run can lose \(margins.joined(separator: " and "))")
     }
@@ -71,11 +71,7 @@ extension Topology {
   /// `nodes` by host, as in `beta (server-1, worker-1), worker-5`. Nodes of one host are usually lost together.
   fileprivate func byHost(_ nodes: [NodeID]) -> String {
     var hosts: [String] = []
-    for node in nodes {
-      if let host = self.nodes[node]?.host {
-        if !hosts.contains(host) { hosts.append(host) }
-      }
-    }
+    for host in nodes.compactMap({ self.nodes[$0]?.host }) where !hosts.contains(host) { hosts.append(host) }
     let grouped = hosts.map { host in
       "\(host) (\(nodes.filter { self.nodes[$0]?.host == host }.map(\.description).joined(separator: ", ")))"
     }
