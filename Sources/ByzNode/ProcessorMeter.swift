@@ -26,9 +26,5 @@ struct ProcessorMeter {
     return total
   }
 
-  static func seconds(of clock: clockid_t) -> Double {
-    var time = timespec()
-    clock_gettime(clock, &time)
-    return Double(time.tv_sec) + Double(time.tv_nsec) * 1e-9
-  }
+  static func seconds(of clock: clockid_t) -> Double { Double(nanoseconds(of: clock)) * 1e-9 }
 }

@@ -3,22 +3,23 @@ import Synchronization
 
 /// Processor time that threads use on behalf of others, whose clocks do not include it.
 package enum HelperThreads {
-  private static let nanoseconds = Atomic<Int>(0)
+  private static let totalNanoseconds = Atomic<Int>(0)
 
   /// The sum over all helping threads of this process, in seconds.
-  package static var processorSeconds: Double { Double(nanoseconds.load(ordering: .relaxed)) * 1e-9 }
+  package static var processorSeconds: Double { Double(totalNanoseconds.load(ordering: .relaxed)) * 1e-9 }
 
   /// Runs `work` on behalf of the thread `caller`.
   package static func work(for caller: pthread_t, _ work: () -> Void) {
     guard pthread_equal(pthread_self(), caller) == 0 else { return work() }
-    let start = threadNanoseconds
+    let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
     work()
-    nanoseconds.wrappingAdd(threadNanoseconds - start, ordering: .relaxed)
+    totalNanoseconds.wrappingAdd(nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start, ordering: .relaxed)
   }
+}
 
-  private static var threadNanoseconds: Int {
-    var time = timespec()
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
-    return time.tv_sec * 1_000_000_000 + time.tv_nsec
-  }
+/// The time of a POSIX clock.
+package func nanoseconds(of clock: clockid_t) -> Int {
+  var time = timespec()
+  clock_gettime(clock, &time)
+  return time.tv_sec * 1_000_000_000 + time.tv_nsec
 }

@@ -13,7 +13,7 @@ final class SharedVectorWriter {
   private let layout: SlotLayout
   private var slots: [Int: Slot] = [:]
   /// The last serial number. It starts from the clock, and so exceeds the numbers of earlier processes.
-  private var serial: UInt64
+  private var serial = UInt64(nanoseconds(of: CLOCK_REALTIME))
   private var isBroken = false
 
   /// Nil if no file can be created. Vectors are then sent over the sockets.
@@ -22,9 +22,6 @@ final class SharedVectorWriter {
     folder.remove(fileOf: node)
     descriptor = folder.open(fileOf: node, O_WRONLY | O_CREAT | O_EXCL)
     self.layout = layout
-    var now = timespec()
-    clock_gettime(CLOCK_REALTIME, &now)
-    serial = UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
     // The system allocates memory only for pages that are written.
     guard descriptor >= 0, ftruncate(descriptor, layout.fileBytes) == 0 else { return nil }
   }
