@@ -23,11 +23,6 @@ extension Vector {
   /// The Euclidean distance to `other`, computed in f64.
   public func distance(to other: Vector) -> Double { norm(adding: 0, times: nil, subtracting: other) }
 
-  /// The norm of `self + factor * third - other`, without storing that vector.
-  package func distance(to other: Vector, afterAdding factor: Float, times third: Vector) -> Double {
-    norm(adding: factor, times: third, subtracting: other)
-  }
-
   /// The norm of `self + factor * second - third`, without storing that vector. Vectors that are nil are left out.
   package func norm(adding factor: Float, times second: Vector?, subtracting third: Vector? = nil) -> Double {
     for other in [second, third].compactMap(\.self) {

@@ -49,7 +49,7 @@ import Testing
           isClose(first.distance(to: third), naiveNorm(parts[0], subtracting: parts[2])), "\(label)")
         #expect(
           isClose(
-            first.distance(to: third, afterAdding: factor, times: second),
+            first.norm(adding: factor, times: second, subtracting: third),
             naiveNorm(parts[0], adding: factor, times: parts[1], subtracting: parts[2])),
           "\(label)")
       }
@@ -65,7 +65,7 @@ import Testing
       let sum = vectors[0].adding(factor, times: vectors[1])
       #expect(vectors[0].norm(adding: factor, times: vectors[1]) == sum.norm, "\(count) elements of \(sizes)")
       #expect(
-        vectors[0].distance(to: vectors[2], afterAdding: factor, times: vectors[1]) == sum.distance(to: vectors[2]),
+        vectors[0].norm(adding: factor, times: vectors[1], subtracting: vectors[2]) == sum.distance(to: vectors[2]),
         "\(count) elements of \(sizes)")
     }
   }
@@ -78,7 +78,7 @@ import Testing
         let vector = single(3)
         #expect(vector.norm == 3 && vector.distance(to: single(-4)) == 7, "\(index) of \(count)")
         #expect(vector.norm(adding: -2, times: single(5)) == 7, "\(index) of \(count)")
-        #expect(vector.distance(to: single(4), afterAdding: -2, times: single(5)) == 11, "\(index) of \(count)")
+        #expect(vector.norm(adding: -2, times: single(5), subtracting: single(4)) == 11, "\(index) of \(count)")
       }
     }
   }

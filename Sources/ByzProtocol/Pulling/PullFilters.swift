@@ -84,8 +84,8 @@ struct PullFilters {
   func rejection(ofModel model: Vector, at step: Int) -> ModelRejection? {
     // A single server never gathers, so the reference would stay that of step 0, where a learning rate that warms up is far too small.
     guard configuration.quorums.servers.byzantine > 0, let previous = previous(before: step) else { return nil }
-    let distance = trained(previous.parameters).distance(
-      to: trained(model), afterAdding: Float(-previous.learningRate), times: previous.momentum)
+    let distance = trained(previous.parameters).norm(
+      adding: Float(-previous.learningRate), times: previous.momentum, subtracting: trained(model))
     return outliers.rejection(distance: distance, at: step).map { .outliers(value: $0.value, bound: $0.bound) }
   }
 
