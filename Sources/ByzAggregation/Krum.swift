@@ -30,7 +30,6 @@ public struct Krum: SelectingRule {
 
   func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
     // The mean of one vector is a copy of it.
-    KrumScores(distances: DistanceMatrix(squaredBetween: inputs, threads: round.threads)).best(
-      1, nearest: inputs.count - f - 2)
+    MultiKrum(keep: 1).selection(of: inputs, tolerating: f, in: round)
   }
 }
