@@ -44,7 +44,7 @@ struct Launch: Command {
       let directory = RunDirectory(path: RunDirectory.absolute(path))
       if Allocation.isRequeued && directory.hasLaunchRecord {
         note("the job was requeued: resuming the run in \(path)")
-        return try Resume.resume(directory, topology: topology, options)
+        return try StoppedRun(in: directory).resume(with: topology, options)
       }
       place.runDirectory = path
     }

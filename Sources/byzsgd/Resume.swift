@@ -29,59 +29,67 @@ struct Resume: Command {
   @OptionGroup var options: LaunchOptions
 
   func perform() throws -> Int32 {
-    try Self.resume(RunDirectory(path: RunDirectory.absolute(run.run)), topology: topology, options)
+    try StoppedRun(in: RunDirectory(path: RunDirectory.absolute(run.run))).resume(with: topology, options)
+  }
+}
+
+/// A run that is to be resumed, as its directory describes it.
+struct StoppedRun {
+  let directory: RunDirectory
+  /// The topology with which it has run so far.
+  let topology: Topology
+  /// Nil if its nodes ran on this host.
+  let record: LaunchRecord?
+
+  init(in directory: RunDirectory) throws {
+    self.directory = directory
+    topology = try checkingUsage { try directory.readTopology() }
+    record = try directory.hasLaunchRecord ? directory.readLaunchRecord() : nil
   }
 
-  /// - Parameter topology: the path of the topology with which the run continues; nil for its own.
-  static func resume(_ directory: RunDirectory, topology: String?, _ options: LaunchOptions) throws -> Int32 {
-    let former = try checkingUsage { try directory.readTopology() }
-    let record = try directory.hasLaunchRecord ? directory.readLaunchRecord() : nil
+  /// - Parameter path: the topology with which the run continues; nil for its own.
+  func resume(with path: String?, _ options: LaunchOptions) throws -> Int32 {
     try checkingUsage { try options.hosts.check(over: record?.shell) }
     let overrides = options.overrides
     let wanted =
-      try topology.map(overrides.read)
+      try path.map(overrides.read)
       ?? checkingUsage {
         try directory.readTopology(overriding: overrides.fields.assignments, faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
-    if wanted.isDescribed { try wanted.checkContinuation(of: former) }
-    if let summary = try completedRun(of: former, in: directory, wanted: wanted, options) {
+    if wanted.isDescribed { try checkContinuation(with: wanted) }
+    if let summary = try completedSummary(for: wanted, options) {
       return try options.terminal.report(summary, directory)
     }
     var launch = options
     if let record { launch.hosts.reach = options.hosts.reach.completed(for: record) }
     return try RunLaunch(
-      topologyPath: topology ?? directory.topology, place: .stopped(directory, record), shell: record?.shell,
-      options: launch
+      topologyPath: path ?? directory.topology, place: .stopped(self), shell: record?.shell, options: launch
     ).run()
   }
 
-  /// The summary of the run in `directory`; nil unless the run has completed all steps.
+  /// The summary of the run; nil unless it has completed all steps.
   ///
   /// - Throws: `UsageFailure` if the run is past the last step of `wanted`.
-  private static func completedRun(
-    of former: Topology, in directory: RunDirectory, wanted: Topology, _ options: LaunchOptions
-  ) throws -> RunSummary? {
+  private func completedSummary(for wanted: Topology, _ options: LaunchOptions) throws -> RunSummary? {
     guard let summary = directory.readSummary() else { return nil }
     let more = "to continue, ask for more steps with --set training.steps=..."
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")
     // Its workers' own training loops have ended.
-    let hasEndedEarly = former.canEndEarly && summary.steps < former.training.steps
+    let hasEndedEarly = topology.canEndEarly && summary.steps < topology.training.steps
     guard summary.outcome == .completed, wanted.training.steps == summary.steps || hasEndedEarly else { return nil }
-    options.terminal.display(for: former).show(
+    options.terminal.display(for: topology).show(
       "the run has completed its \(summary.steps) steps" + (hasEndedEarly ? "" : "; \(more)"))
     return summary
   }
-}
 
-extension Topology {
-  /// - Throws: `UsageFailure` if nodes would reject the checkpoints of `former`.
-  func checkContinuation(of former: Topology) throws {
+  /// - Throws: `UsageFailure` if the nodes of `wanted` would reject the checkpoints of this run.
+  func checkContinuation(with wanted: Topology) throws {
     try require(
-      seed == former.seed,
-      "the run has seed \(former.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
+      wanted.seed == topology.seed,
+      "the run has seed \(topology.seed), which cannot be changed; omit --set seed, and keep it in a new topology")
     try require(
-      model.tensors == former.model.tensors,
+      wanted.model.tensors == topology.model.tensors,
       "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
   }
 }

@@ -59,9 +59,9 @@ extension RunLaunch {
   }
 
   func makeShipment(of topology: Topology, over shell: RemoteShell.Kind, opened: String? = nil) throws -> Shipment {
-    if isTopologyOfRun, let formerRecord {
+    if isTopologyOfRun, let record = former?.record {
       try require(
-        RemoteShellSettings.permits(topology, of: formerRecord),
+        RemoteShellSettings.permits(topology, of: record),
         "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with its "
           + "hosts, data directories and section launch; read it, and pass your own topology with --topology")
     }
@@ -90,9 +90,9 @@ extension RunLaunch {
     let program = try options.hosts.reach.program(over: shell)
     switch place {
     case .new(let option): try option.checkUnused()
-    case .stopped(let directory, let record): if let record { try checkHosts(of: record, in: directory, program) }
+    case .stopped(let former): try checkHosts(of: former, program)
     }
-    let record = LaunchRecord(name: topology.name, shell: shell, hosts: places, resuming: formerRecord)
+    let record = LaunchRecord(name: topology.name, shell: shell, hosts: places, resuming: former?.record)
     let scratch = try ScratchDirectory()
     defer { scratch.remove() }
     let directory = RunDirectory(path: scratch.path)
@@ -111,7 +111,8 @@ extension RunLaunch {
     try require(
       !tried.results.hasProblems, "no node was started, because some hosts cannot run theirs:\n\(tried.results)")
     if tried.results.isNotable && !options.terminal.quiet { note("\(tried.results)") }
-    let (directory, display) = try open(for: topology)
+    let directory = try openDirectory(for: topology)
+    let display = options.terminal.display(for: topology)
     try directory.prepare(for: topology, record)
     options.hosts.reach.remember(for: record, of: topology)
     let nodeGroup = try RemoteNodes(
@@ -136,16 +137,17 @@ extension RunLaunch {
     return try finish(printing: "\(follow)\(options.hosts.reach.words)\n")
   }
 
-  /// Checks that the run in `directory` can continue on its hosts.
+  /// Checks that `former` can continue on its hosts.
   ///
   /// - Throws: `UsageFailure` if nodes are still running there. They would keep their topology, so nothing is
   ///   changed here.
-  private func checkHosts(of record: LaunchRecord, in directory: RunDirectory, _ program: HostProgram) throws {
+  private func checkHosts(of former: StoppedRun, _ program: HostProgram) throws {
+    guard let record = former.record else { return }
+    let (directory, topology) = (former.directory, former.topology)
     let path = RunDirectory.shown(directory.path)
     try require(
       !directory.isRemovedFromHosts,
       "the run in \(path) cannot be resumed: its checkpoints were removed from its hosts with follow --remove")
-    let topology = try checkingUsage { try directory.readTopology() }
     if let problem = record.isDetached ? record.problem(in: topology) : record.folderProblem {
       throw UsageFailure(description: "\(path)/hosts.json is invalid: \(problem)")
     }

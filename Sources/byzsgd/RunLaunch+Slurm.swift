@@ -41,7 +41,7 @@ extension RunLaunch {
   private func neededHosts() throws -> Int {
     // A resumed run needs as many hosts as before.
     try unwrap(
-      options.hosts.hostCount ?? formerRecord?.hosts.count,
+      options.hosts.hostCount ?? former?.record?.hosts.count,
       "outside a Slurm allocation, pass the number of hosts with --hosts")
   }
 
@@ -62,10 +62,9 @@ extension RunLaunch {
     case .new(let option):
       words += ["launch", RunDirectory.absolute(topologyPath), "--over", "slurm"]
       if let path = option.runDirectory { words += ["--run-directory", RunDirectory.absolute(path)] }
-    case .stopped(let directory, _):
-      words +=
-        ["resume", directory.path]
-        + (topologyPath == directory.topology ? [] : ["--topology", RunDirectory.absolute(topologyPath)])
+    case .stopped(let former):
+      words += ["resume", former.directory.path]
+      if topologyPath != former.directory.topology { words += ["--topology", RunDirectory.absolute(topologyPath)] }
     }
     words += options.noRestart ? ["--no-restart"] : []
     for assignment in options.overrides.fields.assignments { words += ["--set", assignment] }

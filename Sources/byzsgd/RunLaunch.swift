@@ -20,19 +20,19 @@ struct RunLaunch {
 
   enum Place {
     case new(RunDirectoryOption)
-    /// The run that is resumed. The record exists if its nodes ran on other hosts.
-    case stopped(RunDirectory, LaunchRecord?)
+    case stopped(StoppedRun)
   }
 
-  var isResuming: Bool { if case .stopped = place { true } else { false } }
+  /// The run that is resumed; nil for a new one.
+  var former: StoppedRun? { if case .stopped(let run) = place { run } else { nil } }
+
+  var isResuming: Bool { former != nil }
 
   /// Whether the topology is in a run directory, which may come from another user.
   var isTopologyOfRun: Bool {
-    guard case .stopped(let directory, _) = place else { return false }
-    return RunDirectory.absolute(topologyPath).hasPrefix(RunDirectory.absolute(directory.path) + "/")
+    guard let former else { return false }
+    return RunDirectory.absolute(topologyPath).hasPrefix(RunDirectory.absolute(former.directory.path) + "/")
   }
-
-  var formerRecord: LaunchRecord? { if case .stopped(_, let record) = place { record } else { nil } }
 
   var policy: StartPolicy {
     StartPolicy(isResuming: isResuming, restarts: !options.noRestart, metrics: options.metrics)
@@ -56,7 +56,7 @@ struct RunLaunch {
       running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isTopologyOfRun,
       assuming: shell == .slurm ? ["quorum.signatures=true"] : []
     ).withNewRunName()
-    if case .stopped(let directory, _) = place { try checkChanges(to: topology, in: directory) }
+    if let former { try checkChanges(from: former, to: topology) }
     guard let metrics = options.metrics else { return topology }
     try require(
       topology.quorums.servers.count <= StartPolicy.maxServers
@@ -69,10 +69,9 @@ struct RunLaunch {
   /// Shows how the members of a resumed run change.
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
-  private func checkChanges(to topology: Topology, in directory: RunDirectory) throws {
-    let former = try checkingUsage { try directory.readTopology() }
-    try topology.checkContinuation(of: former)
-    guard let change = MemberChange(from: former, to: topology, usesHosts: shell == .ssh) else { return }
+  private func checkChanges(from former: StoppedRun, to topology: Topology) throws {
+    try former.checkContinuation(with: topology)
+    guard let change = MemberChange(from: former.topology, to: topology, usesHosts: shell == .ssh) else { return }
     if let problem = change.problem {
       throw UsageFailure(
         description:
@@ -82,20 +81,17 @@ struct RunLaunch {
     if !options.terminal.quiet { note(change.text) }
   }
 
-  /// The run directory, and a display that already shows the warnings of the topology.
-  func open(for topology: Topology) throws -> (RunDirectory, Display) {
-    let directory: RunDirectory
+  /// The run directory, ready for the nodes of `topology`.
+  func openDirectory(for topology: Topology) throws -> RunDirectory {
     switch place {
-    case .new(let option): directory = try option.directory(for: topology)
-    case .stopped(let stopped, _):
-      try stopped.reopen()
-      let former = try stopped.readTopology()
-      if let change = MemberChange(from: former, to: topology, usesHosts: shell == .ssh) {
-        try stopped.apply(change, to: former)
+    case .new(let option): return try option.directory(for: topology)
+    case .stopped(let former):
+      try former.directory.reopen()
+      if let change = MemberChange(from: former.topology, to: topology, usesHosts: shell == .ssh) {
+        try former.directory.apply(change, to: former.topology)
       }
-      directory = stopped
+      return former.directory
     }
-    return (directory, options.terminal.display(for: topology))
   }
 
   func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws
@@ -134,7 +130,8 @@ struct RunLaunch {
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()
-    let (directory, display) = try open(for: topology)
+    let directory = try openDirectory(for: topology)
+    let display = options.terminal.display(for: topology)
     let hostCount = Set(topology.nodes.values.compactMap(\.host)).count
     if hostCount > 1 {
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, pass --over ssh")
