@@ -58,9 +58,9 @@ func unwrap<Value>(_ value: Value?, _ problem: @autoclosure () -> String) throws
   return value
 }
 
-/// Turns all errors of `body` into a `UsageFailure`.
-func checkingUsage<Value>(_ body: () throws -> Value) throws -> Value {
-  do { return try body() } catch { throw UsageFailure(description: error.inWords) }
+/// Turns all errors of `body` into a `UsageFailure`, whose message begins with `file` if there is one.
+func checkingUsage<Value>(of file: String? = nil, _ body: () throws -> Value) throws -> Value {
+  do { return try body() } catch { throw UsageFailure(description: (file.map { "\($0): " } ?? "") + error.inWords) }
 }
 
 /// Prints `text` on standard output, and returns the exit status of success.

@@ -35,8 +35,7 @@ extension RunLaunch {
     topology.model.release()
     PythonNeeds.recordOpenedFiles(in: nil)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
-    let places: [RemoteHost]
-    do { places = try topology.hosts() } catch { throw UsageFailure(description: "\(topologyPath): \(error)") }
+    let places = try checkingUsage(of: topologyPath, topology.hosts)
     for name in topology.launch.python.keys where name != "*" {
       try require(
         places.contains { $0.name == name },
@@ -65,10 +64,8 @@ extension RunLaunch {
         "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with its "
           + "hosts, data directories and section launch; read it, and pass your own topology with --topology")
     }
-    do {
-      return try Shipment(of: topology, over: shell, policy: policy, opened: opened)
-    } catch {
-      throw UsageFailure(description: "\(topologyPath): \(error.inWords)")
+    return try checkingUsage(of: topologyPath) {
+      try Shipment(of: topology, over: shell, policy: policy, opened: opened)
     }
   }
 
