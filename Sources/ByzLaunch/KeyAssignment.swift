@@ -10,6 +10,17 @@ extension KeyFolder {
     guard let slash = path.lastIndex(of: "/") else { return KeyFolder(path: "keys") }
     return KeyFolder(path: "\(path[...slash])keys")
   }
+
+  /// The secret key of `id`.
+  ///
+  /// - Throws: also if it does not match `listed`, the public key of `id` in the topology at `path`.
+  public func secretKey(of id: NodeID, matching listed: PublicKey?, in path: String) throws -> SecretKey {
+    let secret = try secretKey(of: "\(id)")
+    guard let listed, listed != secret.publicKey else { return secret }
+    throw ByzProcess.Failure(
+      description: "the secret key \(file(of: "\(id)")) does not match \(path): its public key is \(secret.publicKey), "
+        + "but the topology lists \(listed) for \(id); replace the secret key, or correct all copies of the topology")
+  }
 }
 
 /// Assigns keys to the nodes that lack one in a topology file. Everything is checked before anything is written.
@@ -56,7 +67,7 @@ public struct KeyAssignment {
     for (id, place) in draft.topology.nodes.sorted(by: { $0.key < $1.key }) {
       let hasSecret = folder.holdsSecretKey(of: "\(id)")
       if let known = place.publicKey {
-        if hasSecret { try Self.check(try folder.secretKey(of: "\(id)"), of: id, against: known, in: folder, path) }
+        if hasSecret { _ = try folder.secretKey(of: id, matching: known, in: path) }
         decisions[id] = hasSecret ? .complete : .elsewhere
       } else if nodes?.contains(id) == false {
         decisions[id] = .missing
@@ -78,20 +89,5 @@ public struct KeyAssignment {
   public func write() throws {
     for (id, secret) in secrets.sorted(by: { $0.key < $1.key }) { try folder.write(secret, of: "\(id)") }
     if text != draft.text { try editFile(at: draft.path, from: draft.text, to: text) }
-  }
-
-  private static func check(
-    _ secret: SecretKey, of id: NodeID, against known: PublicKey, in folder: KeyFolder, _ path: String
-  ) throws(Failure) {
-    guard secret.publicKey != known else { return }
-    throw Failure(description: mismatch(of: id, secret, in: folder, listed: known, path))
-  }
-
-  /// The message for a secret key that does not match the public key in the topology at `path`.
-  public static func mismatch(
-    of id: NodeID, _ secret: SecretKey, in folder: KeyFolder, listed: PublicKey, _ path: String
-  ) -> String {
-    "the secret key \(folder.file(of: "\(id)")) does not match \(path): its public key is \(secret.publicKey), "
-      + "but the topology lists \(listed) for \(id); replace the secret key, or correct all copies of the topology"
   }
 }

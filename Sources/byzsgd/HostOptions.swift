@@ -139,8 +139,6 @@ extension KeyFolder {
 
   /// - Throws: also if `topology`, the file at `path`, lists another public key for `node`.
   func key(of node: NodeID, in topology: Topology, at path: String) throws -> SecretKey {
-    let key = try secretKey(of: "\(node)")
-    guard let listed = topology.publicKeys[node], listed != key.publicKey else { return key }
-    throw UsageFailure(description: KeyAssignment.mismatch(of: node, key, in: self, listed: listed, path))
+    try checkingUsage { try secretKey(of: node, matching: topology.publicKeys[node], in: path) }
   }
 }
