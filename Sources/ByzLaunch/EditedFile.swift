@@ -23,23 +23,16 @@ public func editFile(at path: String, from former: String, to text: String) thro
   var temporary = Array("\(String(cString: real)).XXXXXX".utf8CString)
   let descriptor = mkstemp(&temporary)
   guard descriptor >= 0 else { throw failure() }
+  defer { close(descriptor) }
   // Only root may change the owner.
   if fchown(descriptor, status.st_uid, status.st_gid) != 0 { _ = fchown(descriptor, uid_t.max, status.st_gid) }
   var bytes = text
   let isWritten =
     bytes.withUTF8 { writeAll(UnsafeRawBufferPointer($0), to: descriptor) }
     && fchmod(descriptor, status.st_mode & 0o7777) == 0 && fsync(descriptor) == 0
-  let code = errno
-  close(descriptor)
-  guard isWritten else {
+  guard isWritten, rename(temporary, real) == 0 else {
+    let error = failure()
     unlink(temporary)
-    errno = code
-    throw failure()
-  }
-  guard rename(temporary, real) == 0 else {
-    let code = errno
-    unlink(temporary)
-    errno = code
-    throw failure()
+    throw error
   }
 }
