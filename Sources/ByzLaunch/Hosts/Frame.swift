@@ -1,3 +1,4 @@
+import ByzProcess
 import ByzTopology
 import Foundation
 
@@ -26,10 +27,6 @@ enum Frame {
 
 /// Parses frames from pieces of any length.
 struct FrameReader<Header: Decodable> {
-  struct Malformed: Error, CustomStringConvertible, Equatable {
-    let description: String
-  }
-
   static var maxPreamble: Int { 1 << 16 }
   /// The most bytes of a header or a payload, which may be a topology.
   static var maxPart: Int { Topology.mostBytes }
@@ -41,27 +38,25 @@ struct FrameReader<Header: Decodable> {
   init(awaitsGreeting: Bool) { self.awaitsGreeting = awaitsGreeting }
 
   mutating func append(_ bytes: some Collection<UInt8>) {
-    if start > 0 {
-      buffer.removeFirst(start)
-      start = 0
-    }
+    buffer.removeFirst(start)
+    start = 0
     buffer += bytes
   }
 
   /// The next frame; nil while it is incomplete.
-  mutating func next() throws(Malformed) -> (header: Header, bytes: [UInt8])? {
+  mutating func next() throws(Failure) -> (header: Header, bytes: [UInt8])? {
     if awaitsGreeting { try skipPreamble() }
     guard !awaitsGreeting, buffer.count - start >= 8 else { return nil }
     let lengths = [length(at: start), length(at: start + 4)]
     guard lengths.allSatisfy({ $0 <= Self.maxPart }) else {
-      throw Malformed(description: "it sent a frame that is too long")
+      throw Failure(description: "it sent a frame that is too long")
     }
     let headerEnd = start + 8 + lengths[0]
     let end = headerEnd + lengths[1]
     guard end < buffer.count else { return nil }
     guard buffer[end] == UInt8(ascii: "\n"),
       let header = try? JSONDecoder().decode(Header.self, from: Data(buffer[start + 8..<headerEnd]))
-    else { throw Malformed(description: "it sent an invalid frame") }
+    else { throw Failure(description: "it sent an invalid frame") }
     let bytes = Array(buffer[headerEnd..<end])
     start = end + 1
     return (header, bytes)
@@ -80,12 +75,12 @@ struct FrameReader<Header: Decodable> {
     return true
   }
 
-  private mutating func skipPreamble() throws(Malformed) {
+  private mutating func skipPreamble() throws(Failure) {
     if let found = Data(buffer).range(of: Data(Frame.greeting.utf8)), found.lowerBound <= Self.maxPreamble {
       start = found.upperBound
       awaitsGreeting = false
     } else if buffer.count > Self.maxPreamble {
-      throw Malformed(description: "it sent too much text before '\(Frame.greeting.dropFirst().dropLast())'")
+      throw Failure(description: "it sent too much text before '\(Frame.greeting.dropFirst().dropLast())'")
     }
   }
 }

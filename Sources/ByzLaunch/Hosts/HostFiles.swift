@@ -7,10 +7,6 @@ import Foundation
 /// Writes the files that a host sends to the local run directory. The host is not trusted: it can write only files of
 /// its own nodes, and only up to a limit.
 struct HostFiles {
-  struct Violation: Error, CustomStringConvertible, Equatable {
-    let description: String
-  }
-
   private let directory: RunDirectory
   private let topology: Topology
   private let nodes: [NodeID]
@@ -60,28 +56,28 @@ struct HostFiles {
   }
 
   /// Appends `bytes` to the file `file` of the node `name`, or replaces it.
-  mutating func write(_ bytes: [UInt8], node name: String, file: String, offset: Int) throws(Violation) {
+  mutating func write(_ bytes: [UInt8], node name: String, file: String, offset: Int) throws(Failure) {
     guard let node = NodeID(name), nodes.contains(node) else {
-      throw Violation(description: "it sent a file of node '\(name.harmless)', which does not run there")
+      throw Failure(description: "it sent a file of node '\(name.harmless)', which does not run there")
     }
     guard let kind = NodeFile.called(file, in: topology)?.file else {
-      throw Violation(description: "it sent a file '\(file.harmless)' of \(node), which nodes do not write")
+      throw Failure(description: "it sent a file '\(file.harmless)' of \(node), which nodes do not write")
     }
     // Programs load private files if the run is resumed here, so these must not come from an untrusted host.
     guard !kind.isPrivate else {
-      throw Violation(description: "it sent \(file) of \(node), which must stay on its host")
+      throw Failure(description: "it sent \(file) of \(node), which must stay on its host")
     }
     let (key, limit) = ("\(node)/\(file)", kind.limit(in: topology))
     // Files that do not grow, or are trimmed, may be replaced, starting at offset 0.
     guard offset == received[key] ?? 0 || offset == 0 && (!kind.grows || kind.isTrimmed) else {
-      throw Violation(description: "it sent \(key) from offset \(offset) instead of \(received[key] ?? 0)")
+      throw Failure(description: "it sent \(key) from offset \(offset) instead of \(received[key] ?? 0)")
     }
     guard bytes.count <= limit - offset else {
-      throw Violation(description: "it sent more than the \(limit) bytes allowed for \(key)")
+      throw Failure(description: "it sent more than the \(limit) bytes allowed for \(key)")
     }
     if kind.name == NodeFile.ending.name {
       guard let ending = NodeEnding(String(decoding: bytes, as: UTF8.self)) else {
-        throw Violation(description: "it sent an invalid ending of \(node)")
+        throw Failure(description: "it sent an invalid ending of \(node)")
       }
       endings[node] = ending
     }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzProcess
 import Foundation
 import Testing
 
@@ -71,7 +72,7 @@ import Testing
     for bytes in [tooLong, longHeader, unfinished] + strangers {
       var reader = Reader(awaitsGreeting: false)
       reader.append(bytes)
-      #expect(throws: Reader.Malformed.self, "\(bytes)") { try reader.next() }
+      #expect(throws: Failure.self, "\(bytes)") { try reader.next() }
     }
   }
 
@@ -99,6 +100,6 @@ import Testing
 
     var weary = Reader(awaitsGreeting: true)
     weary.append([UInt8](repeating: UInt8(ascii: "x"), count: Reader.maxPreamble + 1))
-    #expect(throws: Reader.Malformed.self) { try weary.next() }
+    #expect(throws: Failure.self) { try weary.next() }
   }
 }

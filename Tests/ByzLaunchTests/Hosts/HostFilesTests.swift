@@ -133,7 +133,7 @@ import Testing
   @Test func metricsAreNotReplaced() throws {
     var files = HostFiles(of: nodes, in: directory, topology)
     try files.write([1], node: "server-0", file: "metrics.jsonl", offset: 0)
-    #expect(throws: HostFiles.Violation.self) {
+    #expect(throws: Failure.self) {
       try files.write([2], node: "server-0", file: "metrics.jsonl", offset: 0)
     }
   }
@@ -202,7 +202,7 @@ import Testing
   ]) func violationsAreRejected(node: String, file: String, offset: Int) throws {
     var files = HostFiles(of: nodes, in: directory, topology)
     let before = try FileManager.default.subpathsOfDirectory(atPath: folder)
-    #expect(throws: HostFiles.Violation.self) { try files.write([1], node: node, file: file, offset: offset) }
+    #expect(throws: Failure.self) { try files.write([1], node: node, file: file, offset: offset) }
     #expect(try FileManager.default.subpathsOfDirectory(atPath: folder) == before)
     #expect(files.lengths.isEmpty && files.endings.isEmpty)
   }
@@ -211,12 +211,12 @@ import Testing
     for file in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
       let limit = try #require(NodeFile.called(file, in: topology)).file.limit(in: topology)
       var files = HostFiles(of: nodes, in: directory, topology)
-      #expect(throws: HostFiles.Violation.self) {
+      #expect(throws: Failure.self) {
         try files.write([UInt8](repeating: 1, count: limit + 1), node: "server-0", file: file, offset: 0)
       }
       guard file != "ending" else { continue }
       try files.write([UInt8](repeating: 1, count: limit), node: "server-0", file: file, offset: 0)
-      #expect(throws: HostFiles.Violation.self) { try files.write([1], node: "server-0", file: file, offset: limit) }
+      #expect(throws: Failure.self) { try files.write([1], node: "server-0", file: file, offset: limit) }
     }
   }
 
