@@ -33,8 +33,10 @@ final class HostLink {
   private var events = FrameReader<HostEvent>(awaitsGreeting: true)
   /// The program, until the host requests it. Nil if it must be installed on the host.
   private var archive: Data?
-  /// What is not sent yet of the program, and of the first commands, which wait for the greeting.
-  private var (archiveRest, firstCommands) = (Data(), ArraySlice<Data>())
+  /// What is not sent yet of the program, or of one of the first commands.
+  private var inFlight = Data()
+  /// The first commands that have not begun to be sent. They wait for the greeting.
+  private var firstCommands: ArraySlice<Data>
   /// Later commands that are not sent yet.
   private var outbox = Data()
   private var isInputClosed = false
@@ -123,7 +125,7 @@ final class HostLink {
   }
 
   /// Before the greeting, only the program can be sent.
-  private var hasOutput: Bool { !archiveRest.isEmpty || hasAnswered && !(firstCommands.isEmpty && outbox.isEmpty) }
+  private var hasOutput: Bool { !inFlight.isEmpty || hasAnswered && !(firstCommands.isEmpty && outbox.isEmpty) }
 
   /// Whether nodes that were told to end at `start` may still be saving their state. The host sends heartbeats
   /// meanwhile.
@@ -195,7 +197,7 @@ extension HostLink {
     guard count > 0 else { return count < 0 && (errno == EAGAIN || errno == EINTR) }
     (lastReceived, heardAt) = (.now, Date().timeIntervalSince1970)
     events.append(bytes.prefix(count))
-    if let archive, events.takeRequest(ProgramBundle.request) { (archiveRest, self.archive) = (archive, nil) }
+    if let archive, events.takeRequest(ProgramBundle.request) { (inFlight, self.archive) = (archive, nil) }
     while isOpen, let (event, bytes) = try events.next() { try note(event, bytes) }
     if state == .connecting && !events.awaitsGreeting {
       state = .working
@@ -222,20 +224,13 @@ extension HostLink {
   }
 
   private func write() {
-    guard !archiveRest.isEmpty || !firstCommands.isEmpty else { return outbox = unwritten(of: outbox) }
+    if inFlight.isEmpty, let next = firstCommands.popFirst() { inFlight = next }
+    guard !inFlight.isEmpty else { return outbox = unwritten(of: outbox) }
+    let rest = unwritten(of: inFlight)
     // Sending the program or its files over a slow link may take longer than the timeout.
-    let pending = archiveRest.isEmpty ? firstCommands[firstCommands.startIndex] : archiveRest
-    let rest = unwritten(of: pending)
-    if rest.count < pending.count { requestedAt = .now }
-    if isInputClosed {
-      (archiveRest, firstCommands, outbox) = (Data(), [], Data())
-    } else if !archiveRest.isEmpty {
-      archiveRest = rest
-    } else if rest.isEmpty {
-      firstCommands.removeFirst()
-    } else {
-      firstCommands[firstCommands.startIndex] = rest
-    }
+    if rest.count < inFlight.count { requestedAt = .now }
+    inFlight = rest
+    if isInputClosed { (firstCommands, outbox) = ([], Data()) }
   }
 
   /// Writes as much of `data` as the pipe takes, and returns the rest; nothing if the host has closed its input. Its
