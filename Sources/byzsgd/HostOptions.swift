@@ -32,9 +32,8 @@ struct RemoteShellOptions: ParsableArguments {
 
   func program(over kind: RemoteShell.Kind) throws -> HostProgram {
     let shell = kind == .ssh ? RemoteShell.ssh(command: ssh ?? "ssh") : .slurm(options: srun ?? "")
-    if let program { return HostProgram(.at(program), over: shell) }
-    let own = try runningProgram()
-    return HostProgram(kind == .ssh ? .copied(try ProgramBundle.make(of: own)) : .at(own), over: shell)
+    guard program == nil && kind == .ssh else { return HostProgram(at: try program ?? runningProgram(), over: shell) }
+    return HostProgram(at: "byzsgd", copying: try ProgramBundle.make(of: runningProgram()), over: shell)
   }
 
   /// Takes missing options from this user's launch of `record`.

@@ -54,37 +54,25 @@ package struct LaunchRecord: Codable {
 
 /// The program on the hosts.
 package struct HostProgram {
-  package enum Place {
-    /// Installed at this path.
-    case at(String)
-    /// Copied to hosts that lack it.
-    case copied(ProgramBundle)
-  }
+  private let shell: RemoteShell
+  private let path: String
+  /// What is copied to hosts that lack the program; nil if it is installed.
+  let bundle: ProgramBundle?
 
-  let shell: RemoteShell
-  let place: Place
-
-  package init(_ place: Place, over shell: RemoteShell) {
-    self.place = place
+  /// - Parameter path: where the program is installed. With a `bundle`, it only appears in messages.
+  package init(at path: String, copying bundle: ProgramBundle? = nil, over shell: RemoteShell) {
+    self.path = path
+    self.bundle = bundle
     self.shell = shell
   }
-
-  var archive: Data? { if case .copied(let bundle) = place { bundle.archive } else { nil } }
 
   /// The command that serves a run on `host`, and its form for messages.
   func command(for host: RemoteHost, of record: LaunchRecord) -> (words: [String], shown: String) {
     let folder = "\(record.folder)/\(host.label)"
-    switch place {
-    case .at(let path):
-      let words = [path, "host", folder]
-      return (shell.command(words, on: host.name), shell.shownCommand(words, on: host.name))
-    case .copied(let bundle):
-      // The form for messages is short enough for users to try.
-      return (
-        shell.command(bundle.command(serving: folder), on: host.name),
-        shell.shownCommand(["byzsgd", "host", folder], on: host.name)
-      )
-    }
+    let words = [path, "host", folder]
+    // The form for messages is short enough for users to try.
+    let shown = shell.shownCommand(words, on: host.name)
+    return (shell.command(bundle?.command(serving: folder) ?? words, on: host.name), shown)
   }
 }
 

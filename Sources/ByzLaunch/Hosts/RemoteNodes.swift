@@ -86,7 +86,7 @@ package final class RemoteNodes: NodeGroup {
     let files = HostFiles(of: host.nodes, in: directory, topology)
     return try HostLink(
       host, command: program.command(for: host, of: record), sending: commands(for: host, files, isStarted: isStarted),
-      archive: program.archive, files: files, log: directory.log(of: host), waitsForever: !record.isDetached)
+      archive: program.bundle?.archive, files: files, log: directory.log(of: host), waitsForever: !record.isDetached)
   }
 
   private func commands(for host: RemoteHost, _ files: HostFiles, isStarted: Bool) throws -> [Data] {

@@ -37,7 +37,7 @@ import Testing
     try Data("cat '\(folder)/said'\n".utf8).write(to: URL(filePath: "\(folder)/ssh"))
     return try RemoteNodes(
       topology, in: directory, record,
-      program: HostProgram(.at("byzsgd"), over: .ssh(command: "/bin/sh '\(folder)/ssh'")), task: .follow,
+      program: HostProgram(at: "byzsgd", over: .ssh(command: "/bin/sh '\(folder)/ssh'")), task: .follow,
       display: Display(isQuiet: true, output: output))
   }
 
