@@ -65,23 +65,26 @@ extension Topology {
   package var remoteServers: [NodeID] {
     quorums.serverIDs.filter { server in
       guard let machine = nodes[server]?.address.flatMap({ NodePlace(address: $0).resolvedHost }) else { return false }
-      return !isThisHost(machine)
+      return !bindErrors(host: machine, type: SOCK_DGRAM).contains(0)
     }
   }
 }
 
-private func isThisHost(_ name: String) -> Bool {
+/// Binds a socket to each address of `host` for a moment. Returns the error numbers; 0 stands for success.
+///
+/// - Parameter flags: those of `getaddrinfo`.
+func bindErrors(host: String, port: String? = nil, type: __socket_type, flags: Int32 = 0) -> [Int32] {
   var hints = addrinfo()
-  hints.ai_socktype = Int32(SOCK_DGRAM.rawValue)
+  (hints.ai_socktype, hints.ai_flags) = (Int32(type.rawValue), flags)
   var list: UnsafeMutablePointer<addrinfo>?
-  guard getaddrinfo(name, nil, &hints, &list) == 0 else { return false }
+  guard getaddrinfo(host, port, &hints, &list) == 0, let first = list?.pointee else { return [] }
   defer { freeaddrinfo(list) }
-  var next = list
-  while let place = next?.pointee {
+  return sequence(first: first, next: { $0.ai_next?.pointee }).map { place in
     let descriptor = socket(place.ai_family, place.ai_socktype, 0)
     defer { close(descriptor) }
-    if bind(descriptor, place.ai_addr, place.ai_addrlen) == 0 { return true }
-    next = place.ai_next
+    // As libzmq does, so that closed connections of an earlier run do not count.
+    var isOn: Int32 = 1
+    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
+    return bind(descriptor, place.ai_addr, place.ai_addrlen) == 0 ? 0 : errno
   }
-  return false
 }

@@ -113,19 +113,9 @@ package struct Trial {
     guard let host = NodePlace(address: address).resolvedHost, let port = address.split(separator: ":").last else {
       return nil
     }
-    var hints = addrinfo()
-    (hints.ai_socktype, hints.ai_flags) = (Int32(SOCK_STREAM.rawValue), AI_NUMERICHOST)
-    var list: UnsafeMutablePointer<addrinfo>?
-    guard getaddrinfo(host == "*" ? "0.0.0.0" : host, String(port), &hints, &list) == 0,
-      let place = list?.pointee
-    else { return nil }
-    defer { freeaddrinfo(list) }
-    let descriptor = socket(place.ai_family, place.ai_socktype, 0)
-    defer { close(descriptor) }
-    // As libzmq does, so that closed connections of an earlier run do not count.
-    var isOn: Int32 = 1
-    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
-    return bind(descriptor, place.ai_addr, place.ai_addrlen) != 0 && errno == EADDRINUSE ? Int(port) : nil
+    let errors = bindErrors(
+      host: host == "*" ? "0.0.0.0" : host, port: String(port), type: SOCK_STREAM, flags: AI_NUMERICHOST)
+    return errors.first == EADDRINUSE ? Int(port) : nil
   }
 }
 
