@@ -12,7 +12,7 @@ public final class Launcher {
   private let topology: Topology
   private let directory: RunDirectory
   private let nodeGroup: any NodeGroup
-  let display: Display
+  private let display: Display
   private let launchedAt: Double
   private var progress: RunProgress
   private var nodes: RunWatch

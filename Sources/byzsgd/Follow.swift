@@ -55,10 +55,7 @@ struct Follow: Command {
       if let summary = directory.finalSummary(of: topology) { return summary }
       // A copy of a run directory may lack the nodes' directories.
       try directory.makeFolders(for: topology)
-      let hosts = try nodeGroup(for: .follow)
-      let launcher = Launcher(
-        topology, directory: directory, nodeGroup: hosts, display: display, launchedAt: record.launchedAt)
-      return try launcher.follow(hosts, isStopping: stop)
+      return try nodeGroup(for: .follow).follow(stops: stop)
     }
     guard let summary else {
       display.show("the nodes continue; to follow them: byzsgd follow \(runDirectory.shellQuoted)\(options.words)")

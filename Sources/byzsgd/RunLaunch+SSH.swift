@@ -115,14 +115,12 @@ extension RunLaunch {
     let nodeGroup = try RemoteNodes(
       topology, in: directory, record, program: tried.program,
       task: .launch(tried.shipment, keys: keys, after: tried.results), display: display)
-    let launcher = Launcher(
-      topology, directory: directory, nodeGroup: nodeGroup, display: display, launchedAt: record.launchedAt)
     let follow = "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)"
     if record.isDetached && !options.hosts.detach && !options.terminal.quiet {
       display.show("Ctrl-C stops the run. If this command ends in another way, the nodes continue: \(follow)")
     }
     let summary = try options.views.showing(topology, in: directory, display) {
-      try launcher.launch(nodeGroup, detaches: options.hosts.detach)
+      try nodeGroup.launch(detaches: options.hosts.detach)
     }
     if let summary { return try report(summary, of: topology, in: directory, display) }
     guard options.hosts.detach else {

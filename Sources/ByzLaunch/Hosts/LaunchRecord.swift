@@ -100,7 +100,17 @@ extension RunDirectory {
     throw Failure(description: "\(Self.shown(path)) is already followed by \(process); end that process first")
   }
 
-  func write(_ record: LaunchRecord) throws {
+  /// The run's summary; nil unless the run has ended and all files were fetched.
+  package func finalSummary(of topology: Topology) -> RunSummary? {
+    // The ending of a node that is being restarted is not final.
+    isRemovedFromHosts
+      || access(completeMark, F_OK) == 0 && topology.quorums.nodeIDs.allSatisfy { readEnding(of: $0)?.isFinal == true }
+      ? readSummary() : nil
+  }
+
+  package func prepare(for topology: Topology, _ record: LaunchRecord) throws {
+    try makeFolders(for: topology)
+    try write(topology)
     try refuseLink(at: "\(path)/hosts")
     if let reason = ByzProcess.makeFolders(Self.absolute("\(path)/hosts")) {
       throw Failure(description: "cannot write the run directory \(path): \(reason)")

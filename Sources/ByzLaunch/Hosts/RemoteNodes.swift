@@ -34,7 +34,7 @@ package final class RemoteNodes: NodeGroup {
   /// The labels of unreachable hosts, of those whose failure was shown, and of those that have refused meanwhile.
   private var (missing, reported, refusing) = (Set<String>(), Set<String>(), Set<String>())
   /// Whether the nodes are to end, also on hosts that are reached later.
-  private(set) var isStopping = false
+  private var isStopping = false
 
   package init(
     _ topology: Topology, in directory: RunDirectory, _ record: LaunchRecord, program: HostProgram, task: Task,
@@ -53,9 +53,6 @@ package final class RemoteNodes: NodeGroup {
 
   /// Does nothing, since `wait` returns often enough.
   package var waker: @Sendable () -> Void { {} }
-
-  /// Whether the nodes continue when the launcher ends.
-  var areDetached: Bool { record.isDetached }
 
   package func start() throws {
     // A closed connection must not end the launcher.
@@ -226,6 +223,49 @@ package final class RemoteNodes: NodeGroup {
     log?.save(now: now, isLeaving: isOnPurpose)
     for link in links { link.disconnect() }
     ChildProcess.end(links.map(\.process), signal: SIGTERM, timeout: 2_000, wake: DispatchSemaphore(value: 0))
+  }
+}
+
+// MARK: - Launching and following
+
+extension RemoteNodes {
+  private func makeLauncher() -> Launcher {
+    Launcher(topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt)
+  }
+
+  /// Starts the nodes, and watches them until the run ends. Ctrl-C stops them.
+  ///
+  /// - Parameter detaches: whether to return as soon as the nodes run.
+  /// - Returns: the summary; nil if the nodes continue.
+  package func launch(detaches: Bool) throws -> RunSummary? {
+    let launcher = makeLauncher()
+    let interruption = Interruption()
+    defer { interruption.cancel() }
+    try launcher.start()
+    let hasEnded = launcher.watch(interruption) { detaches && isSettled }
+    // A terminal that closes, or a laptop that shuts down, does not end the run.
+    if hasEnded || interruption.isByUser || !record.isDetached { return try launcher.conclude() }
+    display.finish()
+    disconnect(isOnPurpose: !interruption.isRaised)
+    return nil
+  }
+
+  /// Watches nodes that an earlier launcher has started.
+  ///
+  /// - Parameter stops: whether to end the nodes.
+  /// - Returns: nil after an interruption. The nodes continue.
+  package func follow(stops: Bool) throws -> RunSummary? {
+    let launcher = makeLauncher()
+    let interruption = Interruption()
+    defer { interruption.cancel() }
+    try start()
+    let stops = stops || isStopping
+    // The files of hosts that answer later may change the verdict.
+    while !stops && !isSettled && !interruption.isRaised { wait() }
+    if stops || launcher.watch(interruption) { return try launcher.conclude() }
+    display.finish()
+    disconnect(isOnPurpose: interruption.isByUser)
+    return nil
   }
 }
 
