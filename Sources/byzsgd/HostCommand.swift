@@ -22,7 +22,7 @@ struct HostCommand: Command {
     launcher.endWithParent()
     let executable = try runningProgram()
     if supervise {
-      try Supervisor(folder: folder, executable: executable).run()
+      try Supervisor.run(in: folder, executable: executable)
     } else if isTrial {
       try Trial(folder: folder).run()
     } else if !HostSession(folder: folder, executable: executable).run() {

@@ -5,24 +5,17 @@ import ByzTopology
 import Foundation
 
 /// Runs a host's nodes, and ends after the last one.
-package struct Supervisor {
-  private let folder: HostFolder
-  private let executable: String
-
-  /// - Parameters:
-  ///   - folder: the absolute path of the run on this host, with an order in it.
-  ///   - executable: the program whose `node` command runs a node.
-  package init(folder: String, executable: String) {
-    self.folder = HostFolder(path: folder)
-    self.executable = executable
-  }
-
+package enum Supervisor {
   /// Runs the nodes until they end, or until a signal or, if they are not detached, the end of standard input.
   ///
   /// If an earlier supervisor has died with its nodes, those that had not ended continue from their checkpoints.
   ///
+  /// - Parameters:
+  ///   - path: the absolute path of the run on this host, with an order in it.
+  ///   - executable: the program whose `node` command runs a node.
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
-  package func run() throws {
+  package static func run(in path: String, executable: String) throws {
+    let folder = HostFolder(path: path)
     guard try folder.lock.take() else {
       throw RunDirectory.Failure(description: "the nodes in \(folder.path) are already running")
     }
@@ -56,7 +49,7 @@ package struct Supervisor {
     if !(interruption.isRaised && order.mayRestart && folder.hasOrder) { folder.removeSecrets() }
   }
 
-  private func watchInput() -> any DispatchSourceRead {
+  private static func watchInput() -> any DispatchSourceRead {
     let source = DispatchSource.makeReadSource(fileDescriptor: STDIN_FILENO, queue: .global())
     source.setEventHandler {
       kill(getpid(), SIGTERM)
