@@ -78,9 +78,7 @@ public struct Simulation {
 
   let topology: Topology
   let configuration: ProtocolConfiguration
-  /// May have a planted bug.
-  private let machineConfiguration: ProtocolConfiguration
-  private let bug: PlantedBug?
+  private let hooks: Hooks
   let roster: Roster
   let isHonest: [Bool]
   let faultPlan: FaultPlan
@@ -116,13 +114,13 @@ public struct Simulation {
   ///
   /// - Parameters:
   ///   - topology: the run, with its faults and the schedule of its network.
-  ///   - bug: a bug of all machines, for tests of the checker.
+  ///   - hooks: changes to all nodes, for tests of the checker.
   ///   - observer: receives all events. If it throws an error, the run ends.
   ///   - threads: the number of threads that compute gradients; 0 is fastest for small models.
   ///   - gradients: returns the gradient source of a worker.
   /// - Throws: errors of `gradients`, or of a program that sets the initial parameters.
   package init(
-    of topology: Topology, planting bug: PlantedBug? = nil, observer: Observer? = nil, threads: Int = 0,
+    of topology: Topology, hooks: Hooks = .identity, observer: Observer? = nil, threads: Int = 0,
     gradients: (NodeID) throws -> any GradientSource
   ) throws {
     self.topology = topology
@@ -133,8 +131,7 @@ public struct Simulation {
     var configuration = topology.protocolConfiguration
     configuration.canEndEarly = topology.canEndEarly
     self.configuration = configuration
-    machineConfiguration = bug?.planted(in: configuration) ?? configuration
-    self.bug = bug
+    self.hooks = hooks
     let roster = Roster(configuration.quorums)
     self.roster = roster
     isHonest = roster.all.map { topology.faults[roster.id($0)] == nil }
@@ -156,9 +153,7 @@ public struct Simulation {
     }
     unfinishedNodes = isHonest.count { $0 }
     for number in roster.all {
-      nodes.append(
-        Node(
-          machine: try newMachine(of: number, resuming: nil), session: newSession(of: number)))
+      nodes.append(Node(machine: try newMachine(of: number, resuming: nil), session: newSession(of: number)))
       if !roster.isServer(number) { self.gradients[number] = try gradients(roster.id(number)) }
     }
   }
@@ -166,28 +161,27 @@ public struct Simulation {
   private func newMachine(
     of node: Int, resuming checkpoints: [Checkpoint]?, after former: Node? = nil
   ) throws -> any Machine {
+    var machineConfiguration = configuration
+    hooks.configure(&machineConfiguration)
     let machine = try topology.machine(
       of: roster.id(node), resuming: checkpoints, in: machineConfiguration, faultPlan: faultPlan,
       signing: signing(node, after: former))
-    // Faulty nodes have the bug, too. Otherwise the honest machine in them would expose their faults.
-    guard let bug else { return machine }
-    return BuggyMachine(machine, bug, in: configuration.quorums, signer: signatures.signer)
+    return hooks.machine(machine, configuration.quorums, signatures.signer)
   }
 
   func newSession(of node: Int) -> Session {
     Session(
       of: roster.id(node), in: configuration,
       signingBy: configuration.areVectorsSigned ? signatures.signer : nil,
-      isHonest: isHonest[node] && bug != .sentTwice)
+      isHonest: isHonest[node] && hooks.hasHonestLinks)
   }
 
-  private func signing(_ node: Int, after former: Node? = nil) -> Signing? {
+  private func signing(_ node: Int, after former: Node?) -> Signing? {
     guard configuration.areVectorsSigned else { return nil }
     let incarnation = Statement.Hash(SIMD4(UInt64(node), UInt64(former?.diskLosses ?? 0), UInt64(outages), 1))
     // Steps of such small runs take a few milliseconds.
     return Signing(
-      by: bug == .uncheckedSignatures ? UncheckedSigner(signer: signatures.signer) : signatures.signer,
-      reserved: bug == .earlySigning ? 0 : former?.reserved, incarnation: incarnation,
+      by: hooks.signer(signatures.signer), reserved: hooks.reserved ?? former?.reserved, incarnation: incarnation,
       persistedStatements: former?.persistedStatements ?? [],
       reservingEvery: .milliseconds(50))
   }
@@ -268,7 +262,7 @@ public struct Simulation {
     let (envelope, node) = (delivery.envelope, delivery.receiver)
     duplicateDetector?.arrive(envelope, from: delivery.sender, to: node)
     let (sender, claimed) = (roster.id(delivery.sender), roster.id(delivery.claimed))
-    let owner = bug == .trustedClaim ? claimed : sender
+    let owner = hooks.authenticatesPeers ? sender : claimed
     // If the link drops the false claim, the attacker repeats the message under its own name. So trying costs it nothing.
     let speaker = nodes[node].session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
     guard case .success(let event) = nodes[node].session.receive(envelope, from: speaker) else {
@@ -278,7 +272,7 @@ public struct Simulation {
       equivocations?.received(statement, by: node, at: nodes[node].step)
     }
     let author = roster.number(envelope.message.author(sentBy: sender))
-    try feed(bug?.misread(event) ?? event, to: node, author: author)
+    try feed(hooks.received(event), to: node, author: author)
   }
 
   /// Lets `node` handle `event`, and performs its actions.

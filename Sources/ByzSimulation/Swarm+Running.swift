@@ -28,11 +28,11 @@ extension Swarm {
   /// - Parameters:
   ///   - seeds: the seed of each scenario.
   ///   - steps: the number of steps of each scenario; drawn if nil.
-  ///   - bug: a bug of all machines.
+  ///   - hooks: changes to all nodes.
   ///   - stopAfter: the number of findings after which no further scenario starts.
   ///   - observe: receives the progress, from one thread at a time, and returns whether to continue.
   package static func test(
-    _ kind: Kind = .asynchronous, seeds: Range<UInt64>, steps: Int? = nil, planting bug: PlantedBug? = nil,
+    _ kind: Kind = .asynchronous, seeds: Range<UInt64>, steps: Int? = nil, hooks: Simulation.Hooks = .identity,
     stopAfter: Int = 1, observe: @escaping @Sendable (Tally) -> Bool
   ) -> Tally {
     let next = Mutex(seeds.makeIterator())
@@ -40,7 +40,7 @@ extension Swarm {
     let processors = ProcessInfo.processInfo.activeProcessorCount
     DispatchQueue.concurrentPerform(iterations: processors) { _ in
       while let seed = next.withLock({ $0.next() }) {
-        let (topology, finding) = test(kind, seed: seed, steps: steps, planting: bug)
+        let (topology, finding) = test(kind, seed: seed, steps: steps, hooks: hooks)
         let shouldContinue = tally.withLock { state in
           state.tally.add(finding, topology)
           if state.tally.findings.count >= stopAfter || !observe(state.tally) { state.isStopped = true }

@@ -11,13 +11,13 @@ extension Swarm {
   ///   - limit: the maximum number of runs.
   ///   - shouldContinue: returns whether to continue the search.
   package static func shrink(
-    _ finding: Finding, planting bug: PlantedBug? = nil, limit: Int = 1500, shouldContinue: () -> Bool = { true }
+    _ finding: Finding, hooks: Simulation.Hooks = .identity, limit: Int = 1500, shouldContinue: () -> Bool = { true }
   ) -> Finding {
     var smallest = finding
     var runs = 0
     var candidates = smallest.topology.reductions[...]
     while runs < limit, let candidate = candidates.popFirst() {
-      if let smaller = find(finding, in: candidate, planting: bug, runs: &runs) {
+      if let smaller = find(finding, in: candidate, hooks: hooks, runs: &runs) {
         smallest = smaller
         candidates = smaller.topology.reductions[...]
       } else if !shouldContinue() {
@@ -30,12 +30,12 @@ extension Swarm {
   private static let seedsPerCandidate: UInt64 = 6
 
   private static func find(
-    _ finding: Finding, in topology: Topology, planting bug: PlantedBug?, runs: inout Int
+    _ finding: Finding, in topology: Topology, hooks: Simulation.Hooks, runs: inout Int
   ) -> Finding? {
     for seed in topology.seed..<topology.seed + seedsPerCandidate {
       runs += 1
       let candidate = topology.with(seed: seed)
-      let violations = run(candidate, planting: bug).violations
+      let violations = run(candidate, hooks: hooks).violations
       guard violations.first?.invariant == finding.violations.first?.invariant else { continue }
       let found = Finding(seed: finding.seed, topology: candidate, violations: violations)
       if found.isKnownStall == finding.isKnownStall { return found }

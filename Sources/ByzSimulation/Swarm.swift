@@ -36,14 +36,14 @@ public enum Swarm {
 
   /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
   package static func test(
-    _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, planting bug: PlantedBug? = nil
+    _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
   ) -> (Topology, Finding?) {
     let topology =
       kind == .synchronous
       ? synchronousScenario(seed: seed, steps: steps) : scenario(seed: seed, steps: steps, isSigned: kind == .signed)
-    let result = run(topology, planting: bug)
+    let result = run(topology, hooks: hooks)
     var violations = result.violations
-    if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, planting: bug).digest != result.digest {
+    if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {
       violations.append(
         Violation(
           invariant: .determinism, time: result.end, node: nil,
@@ -53,11 +53,11 @@ public enum Swarm {
   }
 
   package static func run(
-    _ topology: Topology, planting bug: PlantedBug? = nil, observe: ((TraceEvent) -> Void)? = nil
+    _ topology: Topology, hooks: Simulation.Hooks = .identity, observe: ((TraceEvent) -> Void)? = nil
   ) -> Simulation.Result {
     do {
       var simulation = try Simulation(
-        of: topology, planting: bug, observer: observe, gradients: { try topology.gradientSource(of: $0) })
+        of: topology, hooks: hooks, observer: observe, gradients: { try topology.gradientSource(of: $0) })
       simulation.checksInvariants = true
       return try simulation.run()
     } catch {

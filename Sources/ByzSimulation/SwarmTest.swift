@@ -53,9 +53,9 @@ package enum SwarmTest {
   /// - Parameters:
   ///   - seed: the seed of the first of `count` scenarios.
   ///   - steps: the number of steps of each scenario; drawn if nil.
-  ///   - bug: a bug of all machines.
+  ///   - hooks: changes to all nodes.
   package static func run(
-    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, planting bug: PlantedBug?, display: Display,
+    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, hooks: Simulation.Hooks, display: Display,
     printingJSON: Bool
   ) throws -> Int32 {
     let interruption = Interruption()
@@ -64,7 +64,7 @@ package enum SwarmTest {
     // Safe: `Swarm.test` calls its observer from one thread at a time.
     nonisolated(unsafe) let display = display
     nonisolated(unsafe) var lastShown = started
-    let tally = Swarm.test(kind, seeds: seed..<seed + UInt64(count), steps: steps, planting: bug) { tally in
+    let tally = Swarm.test(kind, seeds: seed..<seed + UInt64(count), steps: steps, hooks: hooks) { tally in
       let now = MonotonicTime.now
       if now.milliseconds - lastShown.milliseconds >= Display.refreshMilliseconds {
         lastShown = now
@@ -81,7 +81,7 @@ package enum SwarmTest {
     // For a single scenario, a known stall is shown, too.
     let findings = (tally.findings + (count == 1 ? tally.knownStalls : [])).prefix(1).map { finding in
       display.show("seed \(finding.seed) violates an invariant; reducing the scenario")
-      let smallest = Swarm.shrink(finding, planting: bug) { !interruption.isRaised }
+      let smallest = Swarm.shrink(finding, hooks: hooks) { !interruption.isRaised }
       return Summary.Finding(
         seed: smallest.seed, invariants: smallest.violations.map(\.invariant.rawValue),
         violations: smallest.violations.map(\.description), topology: smallest.topology.yaml)

@@ -37,7 +37,7 @@ import Testing
         faults: \(attempt.faults)
         simulation: {delay_ms: {from: 0.1, to: 1}, slow_ms: \(attempt.slow)}
         """, file: "evasion.yaml")
-    return Swarm.run(topology, planting: bug).violations
+    return Swarm.run(topology, hooks: bug?.hooks ?? .identity).violations
   }
 
   @Test(arguments: attempts) func equivocatingNodesAreConvicted(attempt: Attempt) throws {

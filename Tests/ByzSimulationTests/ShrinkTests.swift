@@ -9,7 +9,7 @@ import Testing
   /// The first scenario that finds `bug`.
   private func finding(of bug: PlantedBug) throws -> Swarm.Finding {
     for seed in 0..<200 as Range<UInt64> {
-      if let finding = Swarm.test(seed: seed, steps: 40, planting: bug).1, !finding.isKnownStall { return finding }
+      if let finding = Swarm.test(seed: seed, steps: 40, hooks: bug.hooks).1, !finding.isKnownStall { return finding }
     }
     return try #require(nil, "no scenario finds \(bug)")
   }
@@ -17,7 +17,7 @@ import Testing
   @Test(arguments: [PlantedBug.countedTwice, .trustedClaim, .staleMomentum, .noLingering])
   func aReducedScenarioShowsTheSameViolation(bug: PlantedBug) throws {
     let finding = try finding(of: bug)
-    let smallest = Swarm.shrink(finding, planting: bug, limit: 150)
+    let smallest = Swarm.shrink(finding, hooks: bug.hooks, limit: 150)
     #expect(smallest.violations.first?.invariant == finding.violations.first?.invariant)
     #expect(zip(sizes(smallest.topology), sizes(finding.topology)).allSatisfy { $0 <= $1 })
     #expect(smallest.topology != finding.topology)
@@ -32,13 +32,13 @@ import Testing
     // The file gives the same run.
     let read = try Topology(yaml: smallest.topology.yaml, file: "finding.yaml")
     #expect(read == smallest.topology)
-    #expect(Swarm.run(read, planting: bug).violations == smallest.violations)
+    #expect(Swarm.run(read, hooks: bug.hooks).violations == smallest.violations)
     #expect(Swarm.run(read).violations != smallest.violations)
   }
 
   @Test func withoutRunsNothingChanges() throws {
     let finding = try finding(of: .staleMomentum)
-    let same = Swarm.shrink(finding, planting: .staleMomentum, limit: 0)
+    let same = Swarm.shrink(finding, hooks: PlantedBug.staleMomentum.hooks, limit: 0)
     #expect(same.topology == finding.topology && same.violations == finding.violations)
   }
 
@@ -48,7 +48,7 @@ import Testing
     #expect(finding.violations.allSatisfy { $0.invariant == .quorum })
     let survival = Violation(invariant: .survival, time: .start, node: nil, message: "")
     let other = Swarm.Finding(seed: finding.seed, topology: finding.topology, violations: [survival])
-    #expect(Swarm.shrink(other, planting: .staleMomentum, limit: 6).topology == finding.topology)
+    #expect(Swarm.shrink(other, hooks: PlantedBug.staleMomentum.hooks, limit: 6).topology == finding.topology)
   }
 
   private func sizes(_ topology: Topology) -> [Int] {

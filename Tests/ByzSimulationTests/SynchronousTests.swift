@@ -105,7 +105,7 @@ extension ModelPull {
 @Suite struct SynchronousSwarmTests {
   @Test func scenariosHoldAllInvariants() {
     let seeds = 0..<50 as Range<UInt64>
-    let tally = Swarm.test(.synchronous, seeds: seeds, planting: nil) { _ in true }
+    let tally = Swarm.test(.synchronous, seeds: seeds) { _ in true }
     #expect(tally.findings.isEmpty, "\(tally.findings.map { "seed \($0.seed): \($0.violations)" })")
     #expect(tally.scenarios == seeds.count)
     #expect(tally.steps == seeds.reduce(0) { $0 + Swarm.synchronousScenario(seed: $1).training.steps })

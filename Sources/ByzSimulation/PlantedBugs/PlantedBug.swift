@@ -48,25 +48,31 @@ package enum PlantedBug: String, CaseIterable, Sendable {
 }
 
 extension PlantedBug {
-  /// `configuration` with this bug, if it affects the configuration.
-  func planted(in configuration: ProtocolConfiguration) -> ProtocolConfiguration {
-    var planted = configuration
-    let servers = configuration.quorums.servers
+  /// Plants this bug. Faulty nodes have it, too. Otherwise the honest machine in them would expose their faults.
+  package var hooks: Simulation.Hooks {
+    var hooks = Simulation.Hooks(machine: { BuggyMachine($0, self, in: $1, signer: $2) }, received: misread)
     switch self {
-    case .oneRetainedStep: planted.timeouts.retainedSteps = 1
-    case .noLingering: planted.timeouts.lingerMilliseconds = 0
-    case .minorityCatchUp: planted.adoptionQuorum = servers.byzantine + 1
-    case .lateCatchUp: planted.toleratedLag = configuration.timeouts.retainedSteps
+    case .oneRetainedStep: hooks.configure = { $0.timeouts.retainedSteps = 1 }
+    case .noLingering: hooks.configure = { $0.timeouts.lingerMilliseconds = 0 }
+    case .minorityCatchUp: hooks.configure = { $0.adoptionQuorum = $0.quorums.servers.byzantine + 1 }
+    case .lateCatchUp: hooks.configure = { $0.toleratedLag = $0.timeouts.retainedSteps }
     case .noHonestMajority:
-      let few = Group(count: servers.count, byzantine: servers.byzantine, quorum: max(1, 2 * servers.byzantine))
-      planted.quorums = Quorums(servers: few, workers: configuration.quorums.workers)
+      hooks.configure = { configuration in
+        let servers = configuration.quorums.servers
+        let few = Group(count: servers.count, byzantine: servers.byzantine, quorum: max(1, 2 * servers.byzantine))
+        configuration.quorums = Quorums(servers: few, workers: configuration.quorums.workers)
+      }
+    case .uncheckedSignatures: hooks.signer = { UncheckedSigner(signer: $0) }
+    case .earlySigning: hooks.reserved = 0
+    case .sentTwice: hooks.hasHonestLinks = false
+    case .trustedClaim: hooks.authenticatesPeers = false
     default: break
     }
-    return planted
+    return hooks
   }
 
   /// What `event` becomes on a link with this bug.
-  func misread(_ event: Event) -> Event {
+  private func misread(_ event: Event) -> Event {
     guard case .received(.forwarded(let kind, let step, let vector, let author), let peer, let signed) = event else {
       return event
     }

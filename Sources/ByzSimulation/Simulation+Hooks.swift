@@ -1,0 +1,23 @@
+import ByzProtocol
+
+extension Simulation {
+  /// Changes to all nodes of a run, including faulty ones. The checker does not know them. By default nothing changes.
+  package struct Hooks: Sendable {
+    /// Changes the configuration of the machines.
+    var configure: @Sendable (inout ProtocolConfiguration) -> Void = { _ in }
+    /// Wraps each new machine, given the quorums and the signer of the run.
+    var machine: @Sendable (any Machine, Quorums, any Signer) -> any Machine = { machine, _, _ in machine }
+    /// Wraps the signer of each new machine.
+    var signer: @Sendable (any Signer) -> any Signer = { $0 }
+    /// Replaces `Signing.reserved` of each new machine.
+    var reserved: Int?
+    /// Changes an event that a link has accepted, before the checker and the machine see it.
+    var received: @Sendable (Event) -> Event = { $0 }
+    /// Whether the links of honest nodes follow the rules for honest ones (`Session`).
+    var hasHonestLinks = true
+    /// Whether links know the node at their other end. Otherwise they believe what a message claims.
+    var authenticatesPeers = true
+
+    package static let identity = Hooks()
+  }
+}
