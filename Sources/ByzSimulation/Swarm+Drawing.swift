@@ -16,11 +16,8 @@ extension Swarm {
     var draw = Draw(seed: seed)
     draw.isSigned = isSigned
     let quorums = draw.quorums()
-    let steps = steps ?? (draw.happens(0.1) ? draw.integer(1...20) : 100)
-    var training = TrainingParameters(
-      steps: steps, gatherEvery: draw.gatherEvery(),
-      learningRate: LearningRate(initial: 0.2),
-      momentum: draw.happens(0.5) ? Momentum(coefficient: 0.9, form: .dampened) : nil, batch: 1, evaluateEvery: steps)
+    let steps = steps ?? draw.steps()
+    var training = draw.training(in: .asynchronous, steps: steps)
     var timeouts = Timeouts(
       graceMilliseconds: draw.pick([0, 0, 2, 10]), startGraceMilliseconds: draw.pick([0, 20]),
       retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
@@ -29,19 +26,14 @@ extension Swarm {
     var schedule = draw.schedule(quorums, faults: faults, steps: steps)
     let rules: [any AggregationRule] = [MinimumDiameterAveraging(), MinimumDiameterAveraging(), CoordinatewiseMedian()]
     let dimension = draw.integer(1...3)
-    var slowness = Slowness(seed: seed)
+    var (slowness, sites) = (draw.stream(.slowness), draw.stream(.sites))
     training.localSteps = slowness.localSteps()
     schedule.bandwidth = slowness.bandwidth(dimension: dimension)
-    var outages = Outages(seed: seed)
-    outages.add(to: &schedule, &timeouts, quorums, steps: steps)
-    LoopEnds(seed: seed).add(to: &schedule, quorums, steps: steps)
-    var sites = Sites(seed: seed)
+    draw.addOutages(to: &schedule, &timeouts, quorums, steps: steps)
+    draw.addLoopEnds(to: &schedule, quorums, steps: steps)
     sites.addSpeeds(to: &schedule, &training, &timeouts, quorums)
     sites.addMembers(to: &schedule, quorums)
-    if isSigned {
-      var trial = EquivocationTrial(seed: seed)
-      trial.set(&faults, &schedule, steps: steps)
-    }
+    if isSigned { draw.setEquivocations(&faults, &schedule, steps: steps) }
     return Topology(
       name: "scenario-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
       training: training, quorums: quorums, timeouts: timeouts, faults: faults,
@@ -50,7 +42,8 @@ extension Swarm {
 }
 
 struct Draw {
-  var generator: SeededGenerator
+  private let seed: UInt64
+  private var generator: SeededGenerator
   /// Whether quorums need every honest node. Faulty nodes are then honest to some nodes only, and may fall silent
   /// together. This tests how servers catch up.
   let isTight: Bool
@@ -63,6 +56,7 @@ struct Draw {
     let (first, second) = (generator.uniform(), generator.uniform())
     isTight = !isSynchronous && first < 0.3
     attackStart = Double(second)
+    self.seed = seed
     self.generator = generator
   }
 
@@ -87,35 +81,35 @@ struct Draw {
   }
 }
 
-/// Draws the speed of links and the gradients of a step. It has its own generator, so that the rest of a seed's
-/// scenario does not depend on it.
-struct Slowness {
-  private var generator: SeededGenerator
+// MARK: - Independent parts
 
-  init(seed: UInt64) { generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 2]) }
+extension Draw {
+  /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
+  enum Stream: UInt64 {
+    case slowness = 2
+    case outages, equivocations, loopEnds, sites
+  }
+
+  /// Starts the draws of `stream`.
+  func stream(_ stream: Stream) -> Draw {
+    var draw = self
+    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, stream.rawValue])
+    return draw
+  }
 
   /// The gradients of a step: one in four of five scenarios.
-  mutating func localSteps() -> Int { [1, 1, 1, 1, 1, 1, 1, 1, 2, 5][generator.index(below: 10)] }
+  mutating func localSteps() -> Int { pick([1, 1, 1, 1, 1, 1, 1, 1, 2, 5]) }
 
   /// In one of four scenarios a vector takes 0.5 to 16 ms.
   mutating func bandwidth(dimension: Int) -> Double? {
-    guard generator.index(below: 4) == 0 else { return nil }
-    let milliseconds = 0.5 * Double(1 << generator.index(below: 6))
+    guard integer(0...3) == 0 else { return nil }
+    let milliseconds = 0.5 * Double(1 << integer(0...5))
     return Double(32 * dimension) / (milliseconds * 1000)
-  }
-}
-
-/// Draws stops of all nodes, with its own generator.
-struct Outages {
-  private var draw: Draw
-
-  init(seed: UInt64) {
-    draw = Draw(seed: seed)
-    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 3])
   }
 
   /// In one of four scenarios all nodes stop once or twice, and half of the nodes that crash alone keep their disk.
-  mutating func add(to schedule: inout Schedule, _ timeouts: inout Timeouts, _ quorums: Quorums, steps: Int) {
+  func addOutages(to schedule: inout Schedule, _ timeouts: inout Timeouts, _ quorums: Quorums, steps: Int) {
+    var draw = stream(.outages)
     // With fewer servers, a faulty one can mislead servers that resume.
     guard draw.happens(0.25), quorums.hasServerMajority else { return }
     timeouts.checkpointEvery = draw.pick([1, 3, 10, 30])
@@ -127,69 +121,41 @@ struct Outages {
       Schedule.Restart($0.node, at: $0.at, after: $0.after, hasDisk: draw.happens(0.5))
     }
   }
-}
-
-/// Draws when workers' own training loops end, with its own generator.
-struct LoopEnds {
-  private var draw: Draw
-
-  init(seed: UInt64) {
-    draw = Draw(seed: seed)
-    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 5])
-  }
 
   /// In one of five scenarios workers have training loops of their own. Most end before the last step.
-  consuming func add(to schedule: inout Schedule, _ quorums: Quorums, steps: Int) {
+  fileprivate func addLoopEnds(to schedule: inout Schedule, _ quorums: Quorums, steps: Int) {
+    var draw = stream(.loopEnds)
     guard draw.happens(0.2), quorums.hasServerMajority else { return }
     let longest = draw.integer(1...2 * steps)
     for worker in quorums.workerIDs { schedule.loopEnds[worker] = draw.integer(longest / 2...longest) }
   }
-}
-
-/// Draws workers of unequal speed and new members, with its own generator.
-struct Sites {
-  private var draw: Draw
-
-  init(seed: UInt64) {
-    draw = Draw(seed: seed)
-    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 6])
-  }
 
   /// In one of three scenarios some workers need their own time for a gradient, and late ones reduce their work.
-  mutating func addSpeeds(
+  fileprivate mutating func addSpeeds(
     to schedule: inout Schedule, _ training: inout TrainingParameters, _ timeouts: inout Timeouts, _ quorums: Quorums
   ) {
     timeouts.adaptAboveMilliseconds = 0
-    guard draw.happens(0.33) else { return }
-    (timeouts.adaptAboveMilliseconds, timeouts.graceShare) = (1, draw.pick([0, 0.25, 0.25, 1]))
-    training.batch = draw.pick([1, 8, 32])
-    for worker in draw.some(of: quorums.workerIDs) {
-      schedule.workerGradients[worker] = draw.pick([0, 1.3, 3, 10]) * max(1, schedule.gradient)
+    guard happens(0.33) else { return }
+    (timeouts.adaptAboveMilliseconds, timeouts.graceShare) = (1, pick([0, 0.25, 0.25, 1]))
+    training.batch = pick([1, 8, 32])
+    for worker in some(of: quorums.workerIDs) {
+      schedule.workerGradients[worker] = pick([0, 1.3, 3, 10]) * max(1, schedule.gradient)
     }
   }
 
   /// Half of the runs that stop continue with new workers and servers. At least 3 f_ps + 1 servers remain.
-  mutating func addMembers(to schedule: inout Schedule, _ quorums: Quorums) {
-    guard !schedule.outages.isEmpty, draw.happens(0.5) else { return }
+  fileprivate mutating func addMembers(to schedule: inout Schedule, _ quorums: Quorums) {
+    guard let first = schedule.outages.first, happens(0.5) else { return }
     let spare = quorums.servers.count - quorums.fewestRemainingServers
-    let joining = Set(draw.some(of: quorums.serverIDs).prefix(spare) + draw.some(of: quorums.workerIDs))
-    schedule.outages = [
-      Schedule.Outage(at: schedule.outages[0].at, after: schedule.outages[0].after, isOrderly: true, joining: joining)
-    ]
-  }
-}
-
-/// Draws nodes that must be convicted of equivocation, with its own generator.
-struct EquivocationTrial {
-  private var draw: Draw
-
-  init(seed: UInt64) {
-    draw = Draw(seed: seed)
-    draw.generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario, 4])
+    let joining = Set(some(of: quorums.serverIDs).prefix(spare) + some(of: quorums.workerIDs))
+    schedule.outages = [Schedule.Outage(at: first.at, after: first.after, isOrderly: true, joining: joining)]
   }
 
   /// In one of three scenarios messages are only delayed, and all faulty nodes equivocate or hide that of others.
-  mutating func set(_ faults: inout [NodeID: FaultSpecification], _ schedule: inout Schedule, steps: Int) {
+  fileprivate func setEquivocations(
+    _ faults: inout [NodeID: FaultSpecification], _ schedule: inout Schedule, steps: Int
+  ) {
+    var draw = stream(.equivocations)
     guard draw.happens(0.33) else { return }
     schedule = Schedule(delay: schedule.delay, gradient: schedule.gradient, late: schedule.late, slow: schedule.slow)
     for node in faults.keys.sorted() { faults[node] = draw.equivocation(of: node, steps: steps) }
@@ -204,7 +170,15 @@ extension Schedule {
 // MARK: - Nodes
 
 extension Draw {
-  mutating func gatherEvery() -> Int {
+  mutating func steps() -> Int { happens(0.1) ? integer(1...20) : 100 }
+
+  mutating func training(in mode: TrainingMode, steps: Int) -> TrainingParameters {
+    TrainingParameters(
+      mode: mode, steps: steps, gatherEvery: gatherEvery(), learningRate: LearningRate(initial: 0.2),
+      momentum: happens(0.5) ? Momentum(coefficient: 0.9, form: .dampened) : nil, batch: 1, evaluateEvery: steps)
+  }
+
+  private mutating func gatherEvery() -> Int {
     integer(1...(isTight ? pick(isSigned ? [1, 3, 3, 10] : [1, 1, 1, 3]) : pick([1, 3, 10, 50])))
   }
 

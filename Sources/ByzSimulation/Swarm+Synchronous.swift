@@ -15,13 +15,11 @@ extension Swarm {
     var draw = Draw(seed: seed, isSynchronous: true)
     let isCalm = draw.happens(0.5)
     let quorums = draw.synchronousQuorums()
-    let steps = steps ?? (draw.happens(0.1) ? draw.integer(1...20) : 100)
+    let steps = steps ?? draw.steps()
     let batch = draw.pick([LipschitzBatch.own, .own, .same])
-    var training = TrainingParameters(
-      mode: .synchronous(draw.happens(0.5) ? .certified(batch) : .filtered(batch)), steps: steps,
-      gatherEvery: draw.gatherEvery(), learningRate: LearningRate(initial: 0.2),
-      momentum: draw.happens(0.5) ? Momentum(coefficient: 0.9, form: .dampened) : nil, batch: 1, evaluateEvery: steps)
-    var slowness = Slowness(seed: seed)
+    let mode = TrainingMode.synchronous(draw.happens(0.5) ? .certified(batch) : .filtered(batch))
+    var training = draw.training(in: mode, steps: steps)
+    var slowness = draw.stream(.slowness)
     training.localSteps = slowness.localSteps()
     let faults = isCalm ? draw.uniformFaults(quorums, steps: steps) : draw.faults(quorums, steps: steps)
     var schedule = isCalm ? draw.calmSchedule(quorums) : draw.schedule(quorums, faults: faults, steps: steps)
@@ -38,8 +36,7 @@ extension Swarm {
     let dimension = draw.integer(1...3)
     if !isCalm {
       schedule.bandwidth = slowness.bandwidth(dimension: dimension)
-      var outages = Outages(seed: seed)
-      outages.add(to: &schedule, &timeouts, quorums, steps: steps)
+      draw.addOutages(to: &schedule, &timeouts, quorums, steps: steps)
     }
     return Topology(
       name: "synchronous-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
