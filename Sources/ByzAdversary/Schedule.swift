@@ -56,7 +56,7 @@ public struct Schedule: Hashable, Sendable {
 
   /// Separates `nodes` from all others for a while.
   public struct Cut: Hashable, Sendable {
-    public let nodes: Set<NodeID>
+    public var nodes: Set<NodeID>
     public let from: Double
     public let to: Double
     public let direction: Direction
@@ -122,7 +122,7 @@ public struct Schedule: Hashable, Sendable {
     /// The longest delay of a message.
     public let hold: Double
     /// When all faulty nodes stop sending for good; nil for never.
-    public let silence: Silence?
+    public var silence: Silence?
 
     public enum Target: String, CaseIterable, Sendable {
       case none

@@ -34,7 +34,7 @@ extension Swarm {
   ) -> Finding? {
     for seed in topology.seed..<topology.seed + seedsPerCandidate {
       runs += 1
-      let candidate = topology.with(seed: seed)
+      let candidate = topology.with { $0.seed = seed }.trimmed
       let violations = run(candidate, hooks: hooks).violations
       guard violations.first?.invariant == finding.violations.first?.invariant else { continue }
       let found = Finding(seed: finding.seed, topology: candidate, violations: violations)
@@ -47,16 +47,15 @@ extension Swarm {
 extension Topology {
   /// Slightly smaller scenarios. Those that save most time come first.
   fileprivate var reductions: [Topology] {
-    shorter + schedule.reductions.map { with(schedule: $0) }
-      + faults.keys.sorted().map { node in with(faults: faults.filter { $0.key != node }) }
-      + smaller
+    let calmer = schedule.reductions.map { schedule in with { $0.schedule = schedule } }
+    let moreHonest = faults.keys.sorted().map { node in with { $0.faults[node] = nil } }
+    return shorter + calmer + moreHonest + smaller
   }
 
   private var shorter: [Topology] {
     let steps = training.steps
-    let fewer = [steps / 4, steps / 2, steps * 3 / 4, steps - 1].filter { $0 > 0 && $0 < steps }
-    var seen: Set<Int> = []
-    return fewer.filter { seen.insert($0).inserted }.map { with(steps: $0) }
+    let fewer = Set([steps / 4, steps / 2, steps * 3 / 4, steps - 1]).filter { $0 > 0 && $0 < steps }
+    return fewer.sorted().map { steps in with { $0.training.steps = steps } }
   }
 
   /// One node fewer, and one Byzantine node fewer if the bounds require it.
@@ -65,23 +64,17 @@ extension Topology {
     let candidates =
       servers.smaller.map { Quorums(servers: $0, workers: workers) }
       + workers.smaller.map { Quorums(servers: servers, workers: $0) }
-    return candidates.filter { $0.violations(under: rule, in: training.mode).isEmpty }.map { with(quorums: $0) }
+    return candidates.filter { $0.violations(under: rule, in: training.mode).isEmpty }
+      .map { quorums in with { $0.quorums = quorums } }
   }
 
-  /// Also removes references to missing nodes, and faults beyond the declared number.
-  fileprivate func with(
-    seed: UInt64? = nil, steps: Int? = nil, quorums: Quorums? = nil, faults: [NodeID: FaultSpecification]? = nil,
-    schedule: Schedule? = nil
-  ) -> Topology {
-    let quorums = quorums ?? self.quorums
+  /// Without references to missing nodes, and without faults beyond the declared number.
+  fileprivate var trimmed: Topology {
     var copy = self
-    copy.seed = seed ?? self.seed
-    copy.training.steps = steps ?? training.steps
-    copy.training.evaluateEvery = copy.training.steps
-    copy.quorums = quorums
+    copy.training.evaluateEvery = training.steps
     copy.nodes = nodes.filter { quorums.contains($0.key) }
-    copy.schedule = (schedule ?? self.schedule).among(quorums)
-    copy.faults = (faults ?? self.faults).filter { quorums.contains($0.key) }
+    copy.schedule = schedule.among(quorums)
+    copy.faults = faults.filter { quorums.contains($0.key) }
     for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
       let faulty = copy.faults.keys.filter { $0.role == role }.sorted()
       for node in faulty.dropFirst(group.byzantine) { copy.faults[node] = nil }
@@ -122,20 +115,13 @@ extension Schedule {
     reduce(!loopEnds.isEmpty) { $0.loopEnds = [:] }
     reduce(adversary != nil) { $0.adversary = nil }
     if let adversary {
-      reduce(adversary.silence != nil) {
-        $0.adversary = NetworkAdversary(delays: adversary.delays, hold: adversary.hold)
-      }
+      reduce(adversary.silence != nil) { $0.adversary?.silence = nil }
       reduce(adversary.delays != .none) {
         $0.adversary = NetworkAdversary(delays: .none, hold: 0, silence: adversary.silence)
       }
     }
     for (index, cut) in cuts.enumerated() where cut.nodes.count > 1 {
-      for node in cut.nodes.sorted() {
-        reduce(true) {
-          $0.cuts[index] = Cut(
-            cut.nodes.subtracting([node]), from: cut.from, to: cut.to, direction: cut.direction, isLossy: cut.isLossy)
-        }
-      }
+      for node in cut.nodes.sorted() { reduce(true) { $0.cuts[index].nodes.remove(node) } }
     }
     return found
   }
@@ -147,11 +133,8 @@ extension Schedule {
     schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
     for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }
     schedule.loopEnds = loopEnds.filter { quorums.contains($0.key) }
-    schedule.cuts = cuts.compactMap { cut in
-      let nodes = cut.nodes.filter(quorums.contains)
-      guard !nodes.isEmpty, nodes.count < quorums.servers.count + quorums.workers.count else { return nil }
-      return Cut(nodes, from: cut.from, to: cut.to, direction: cut.direction, isLossy: cut.isLossy)
-    }
+    for index in cuts.indices { schedule.cuts[index].nodes = cuts[index].nodes.filter(quorums.contains) }
+    schedule.cuts.removeAll { $0.nodes.isEmpty || $0.nodes.count == quorums.nodeIDs.count }
     return schedule
   }
 }
