@@ -41,6 +41,11 @@ struct Checker {
   /// For how many steps the values of honest servers are kept: fewer for large models, to save memory.
   private var window: Int { max(8 * configuration.timeouts.retainedSteps, 1_000_000 / configuration.dimension) }
 
+  /// The index of a kind and step in an array over all kinds and steps.
+  private func slot(_ kind: VectorKind, _ step: Int) -> Int {
+    (Int(kind.rawValue) - 1) * configuration.training.steps + step
+  }
+
   /// - Parameter isResuming: whether the node has its checkpoints. A server then waits for nothing until it knows from
   ///   which step to continue.
   mutating func restart(_ number: Int, isResuming: Bool = false) {
@@ -58,7 +63,7 @@ struct Checker {
   mutating func accepted(_ kind: VectorKind, step: Int, from sender: Int, by number: Int) {
     guard isHonest[number], (0..<configuration.training.steps).contains(step) else { return }
     let index = roster.id(sender).index
-    nodes[number].arrived[kind.slot(step, of: configuration.training.steps)].insert(index)
+    nodes[number].arrived[slot(kind, step)].insert(index)
     for wait in nodes[number].waits.indices
     where nodes[number].waits[wait].kind == kind && nodes[number].waits[wait].step == step {
       nodes[number].waits[wait].senders.insert(index)
@@ -132,8 +137,7 @@ struct Checker {
   }
 
   mutating func report(_ invariant: Violation.Invariant, _ number: Int?, _ message: String) {
-    violations.append(
-      Violation(invariant: invariant, time: now, node: number.map(roster.id), message: message))
+    violations.append(Violation(invariant: invariant, time: now, node: number.map(roster.id), message: message))
   }
 }
 
@@ -232,7 +236,7 @@ extension Checker {
   private mutating func checkQuorum(
     _ contributors: [NodeID], _ quorum: Int, _ kind: VectorKind, _ step: Int, by number: Int
   ) {
-    let arrived = nodes[number].arrived[kind.slot(step, of: configuration.training.steps)]
+    let arrived = nodes[number].arrived[slot(kind, step)]
     let distinct = Set(contributors)
     if distinct.count < max(quorum, contributors.count) {
       report(
@@ -247,7 +251,7 @@ extension Checker {
 
   /// Distributed Median Contraction gives models between honest ones (El-Mhamdi et al., PODC 2020, section 4).
   private mutating func checkGather(_ result: Vector, before step: Int, by number: Int) {
-    let arrived = nodes[number].arrived[VectorKind.gatherModel.slot(step - 1, of: configuration.training.steps)]
+    let arrived = nodes[number].arrived[slot(.gatherModel, step - 1)]
     let quorum = configuration.quorums.servers.quorum
     if arrived.count + 1 < quorum {
       report(
@@ -257,7 +261,7 @@ extension Checker {
     let present = (0..<roster.servers).filter(arrived.contains).map(roster.id)
     checkPresence(present, by: number, of: .gatherModel, at: step - 1)
     // The server's own model is an input, too. It is unknown here while the server may not sign and send it.
-    let own = nodes[number].sent[VectorKind.gatherModel.slot(step - 1, of: configuration.training.steps)]
+    let own = nodes[number].sent[slot(.gatherModel, step - 1)]
     guard isRangeGuaranteed, own != nil else { return }
     check(result, within: gatherModels[step - 1], "gathers at step \(step - 1)", by: number)
   }
@@ -272,7 +276,7 @@ extension Checker {
   private mutating func checkSent(
     _ kind: VectorKind, _ step: Int, _ vector: Vector, _ fingerprint: UInt64, by number: Int
   ) {
-    let slot = kind.slot(step, of: configuration.training.steps)
+    let slot = slot(kind, step)
     if let known = nodes[number].sent[slot] {
       if known != fingerprint {
         report(.consistency, number, "sent two different vectors of kind \(kind), step \(step)")
@@ -365,9 +369,9 @@ struct CheckedNode {
   var gradientsAt: [Vector] = []
   var waits: [Wait] = []
   var convictedWorkers: Set<NodeID> = []
-  /// The senders whose vectors were accepted, by ``VectorKind/slot(_:of:)``.
+  /// The senders whose vectors were accepted, by `Checker.slot`.
   var arrived: [NodeSet]
-  /// The digests of the vectors that it sent, by ``VectorKind/slot(_:of:)``.
+  /// The digests of the vectors that it sent, by `Checker.slot`.
   var sent: [UInt64?]
 
   init(steps: Int) {
@@ -383,9 +387,4 @@ struct Wait {
   var isActive: Bool
   var senders = NodeSet()
   var completeSince: VirtualTime?
-}
-
-extension VectorKind {
-  /// The index of this kind and step in an array over all kinds and steps.
-  func slot(_ step: Int, of steps: Int) -> Int { (Int(rawValue) - 1) * steps + step }
 }

@@ -12,10 +12,8 @@ struct Fingerprints {
     guard case .send(.vector(let kind, _, let vector), _) = action else { return nil }
     let place = node * (VectorKind.allCases.count + 1) + Int(kind.rawValue)
     if let known = latest[place], known.vector === vector { return known.fingerprint }
-    let isKnown = newest?.vector === vector
-    let fingerprint = isKnown ? newest?.fingerprint ?? 0 : TraceDigest.of(vector)
-    newest = (vector, fingerprint)
+    if newest?.vector !== vector { newest = (vector, TraceDigest.of(vector)) }
     latest[place] = newest
-    return fingerprint
+    return newest?.fingerprint
   }
 }

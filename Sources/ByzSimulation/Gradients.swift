@@ -39,10 +39,7 @@ struct Gradients {
     self.needNorms = needNorms
   }
 
-  subscript(node: Int) -> (any GradientSource)? {
-    get { sources[node]?.source }
-    set { sources[node] = newValue.map { Source(source: $0) } }
-  }
+  mutating func add(_ source: any GradientSource, of node: Int) { sources[node] = Source(source: source) }
 
   func compute(of node: Int, at parameters: Vector, step: Int, draw: Int, flippingLabels: Bool, work: Work?) -> Promise?
   {

@@ -31,13 +31,9 @@ struct IdealSignatures {
 
   private var signed: [NodeID: [Statement.Subject: SignedStatement]] = [:]
 
+  /// - Parameter execution: how often all nodes have restarted.
   init(isHonest: [Bool], roster: Roster, execution: Int = 0) {
     signer = IdealSigner(isHonest: isHonest, roster: roster, secret: UInt64(execution) &* 0x9E37_79B9_7F4A_7C15 &+ 1)
-  }
-
-  /// The signatures after all nodes have restarted.
-  func next(after execution: Int) -> IdealSignatures {
-    IdealSignatures(isHonest: signer.isHonest, roster: signer.roster, execution: execution + 1)
   }
 
   /// Returns whether the author, an honest node, has signed another vector of this kind and step.

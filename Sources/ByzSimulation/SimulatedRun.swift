@@ -37,8 +37,8 @@ public final class SimulatedRun {
   private let interruption = Interruption()
   private var sources: [(node: NodeID, source: any GradientSource)] = []
 
-  private struct Interrupted: Error {}
-  private struct QuorumLost: Error {}
+  /// Ends the run after an interruption, or when it cannot complete.
+  private struct Stop: Error {}
 
   /// - Throws: if the run directory cannot be written.
   public init(_ topology: Topology, directory: RunDirectory, display: Display) throws {
@@ -81,7 +81,7 @@ public final class SimulatedRun {
         }
       })
     for record in records.values { record.noteReadiness() }
-    do { _ = try simulation.run() } catch is Interrupted {} catch is QuorumLost {}
+    do { _ = try simulation.run() } catch is Stop {}
     for (node, source) in sources {
       do { try source.awaitEnd { interruption.isRaised } } catch {
         (ends[node], gradientFailures[node]) = (.crashed, "after the last step: \(error)")
@@ -127,7 +127,7 @@ public final class SimulatedRun {
         ($0, Part(part(of: $0), hasFailed: gradientFailures[$0] != nil))
       })
     switch Verdict.early(parts, in: topology)?.outcome {
-    case .diverged, .failed: throw QuorumLost()
+    case .diverged, .failed: throw Stop()
     case .completed, .interrupted, nil: break
     }
     if topology.faults[node] == nil, let reason = parts[node]?.reason {
@@ -158,7 +158,7 @@ public final class SimulatedRun {
 
 extension SimulatedRun {
   private func note(_ event: TraceEvent) throws {
-    if interruption.isRaised { throw Interrupted() }
+    if interruption.isRaised { throw Stop() }
     if let failure = CustomFunctions.shared.failure { throw failure }
     now = event.time
     let node = event.node

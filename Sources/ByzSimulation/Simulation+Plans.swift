@@ -70,8 +70,8 @@ extension Simulation {
       queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
     }
     // The restarted run is a new execution.
-    signatures = signatures.next(after: outages)
     outages += 1
+    signatures = IdealSignatures(isHonest: isHonest, roster: roster, execution: outages)
     for node in roster.all {
       (nodes[node].reserved, nodes[node].signed, nodes[node].persistedStatements) = (nil, 0, [])
     }
@@ -130,10 +130,8 @@ extension Simulation {
     let schedule = topology.schedule.scaled(forLocalSteps: topology.training.localSteps)
     let delay = topology.timeouts.delay
     guard topology.training.mode.isSynchronous,
-      topology.faults.values.flatMap(\.parts).allSatisfy({ uniformFaults.contains($0.name) }), schedule.late == nil,
-      schedule.loss == nil, schedule.bandwidth == nil, schedule.cuts.isEmpty, schedule.restarts.isEmpty,
-      schedule.outages.isEmpty,
-      schedule.adversary == nil, !delay.isMeasured
+      topology.faults.values.flatMap(\.parts).allSatisfy({ uniformFaults.contains($0.name) }),
+      schedule.deliversSoon, schedule.late == nil, schedule.loss == nil, !delay.isMeasured
     else { return false }
     return Double(delay.milliseconds) >= 2 * longestStep(schedule, topology.quorums)
   }
@@ -142,10 +140,7 @@ extension Simulation {
   static func equivocations(
     _ topology: Topology, _ network: Network, _ configuration: ProtocolConfiguration
   ) -> EquivocationChecker? {
-    let schedule = topology.schedule
-    guard topology.timeouts.areVectorsSigned, schedule.cuts.isEmpty, schedule.restarts.isEmpty,
-      schedule.outages.isEmpty, schedule.adversary == nil, schedule.bandwidth == nil
-    else { return nil }
+    guard topology.timeouts.areVectorsSigned, topology.schedule.deliversSoon else { return nil }
     let transit = 3 * network.longestDelay(bytes: 4 * configuration.dimension, vectors: 0)
     return EquivocationChecker(configuration, transit: VirtualTime(milliseconds: transit))
   }
@@ -188,6 +183,9 @@ extension Simulation {
 
 extension Schedule {
   var keepsLinks: Bool { restarts.isEmpty && outages.isEmpty && !cuts.contains(where: \.isLossy) }
+
+  /// Whether every message arrives after a random delay alone.
+  var deliversSoon: Bool { cuts.isEmpty && restarts.isEmpty && outages.isEmpty && adversary == nil && bandwidth == nil }
 
   /// The schedule for workers that compute several gradients in a step. `gradient` becomes the slowest one's total time.
   func scaled(forLocalSteps localSteps: Int) -> Schedule {

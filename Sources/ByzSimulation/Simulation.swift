@@ -154,7 +154,7 @@ public struct Simulation {
     unfinishedNodes = isHonest.count { $0 }
     for number in roster.all {
       nodes.append(Node(machine: try newMachine(of: number, resuming: nil), session: newSession(of: number)))
-      if !roster.isServer(number) { self.gradients[number] = try gradients(roster.id(number)) }
+      if !roster.isServer(number) { self.gradients.add(try gradients(roster.id(number)), of: number) }
     }
   }
 
@@ -406,8 +406,8 @@ public struct Simulation {
     if nodes[node].incarnation % 2 == 1 {
       nodes[node].reserved = nodes[node].reserved.map { min($0, nodes[node].signed) }
     }
-    let incarnation = try topology.initialCheckpoint(of: roster.id(node), besides: nodes[node].disk.keys)
-    let checkpoints = (incarnation.map { [$0] } ?? []) + nodes[node].disk.values.sorted { $0.step < $1.step }
+    let initial = try topology.initialCheckpoint(of: roster.id(node), besides: nodes[node].disk.keys)
+    let checkpoints = (initial.map { [$0] } ?? []) + nodes[node].disk.values.sorted { $0.step < $1.step }
     nodes[node].machine = try newMachine(of: node, resuming: hasDisk ? checkpoints : nil, after: nodes[node])
     nodes[node].session = newSession(of: node)
     nodes[node].condition = .running
