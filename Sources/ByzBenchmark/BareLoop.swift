@@ -1,3 +1,4 @@
+import ByzProcess
 import CZeroMQ
 import Foundation
 
@@ -66,6 +67,6 @@ struct BareLoop {
   }
 }
 
-private func libzmqFailure(_ action: String) -> BenchmarkFailure {
-  BenchmarkFailure(description: "libzmq cannot \(action): \(String(cString: zmq_strerror(zmq_errno())))")
+private func libzmqFailure(_ action: String) -> Failure {
+  Failure(description: "libzmq cannot \(action): \(String(cString: zmq_strerror(zmq_errno())))")
 }

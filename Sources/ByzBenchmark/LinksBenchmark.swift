@@ -66,7 +66,7 @@ public enum LinksBenchmark {
   ///   - hostileConnections: connections per second that attackers open to each server, approximately.
   ///   - executable: the program `byzsgd`.
   ///   - progress: shows the progress.
-  /// - Throws: `Interrupted`, `BenchmarkFailure`, or errors of disk, sockets or data.
+  /// - Throws: `Interrupted`, `Failure`, or errors of disk, sockets or data.
   public static func run(
     _ topology: Topology, runs: Int, hostileConnections: Int, executable: String, showing progress: ProgressBar
   ) throws -> Report {

@@ -5,17 +5,12 @@ import ByzRecord
 import ByzTopology
 import Foundation
 
-/// Why a measurement is impossible, for example because a run did not complete.
-public struct BenchmarkFailure: Error, CustomStringConvertible {
-  public let description: String
-}
-
 /// Runs `topology` in real processes, returns its summary, and deletes its files.
 ///
 /// - Parameters:
 ///   - links: the kind of links between nodes.
 ///   - hostileRounds: rounds of attacks per second on all servers; see `HostilePeers`.
-/// - Throws: `BenchmarkFailure`, `Interrupted`, or errors of disk and sockets.
+/// - Throws: `Failure`, `Interrupted`, or errors of disk and sockets.
 func measure(
   _ topology: Topology, over links: ModeReport.Links = .local, _ executable: String, hostileRounds: Int = 0
 ) throws -> RunSummary {
@@ -36,11 +31,10 @@ func measure(
   switch summary.outcome {
   case .completed where summary.lost.isEmpty: return summary
   case .completed:
-    throw BenchmarkFailure(
-      description: "\(topology.name) lost \(summary.lost.joined(separator: ", ")): nothing was measured")
+    throw Failure(description: "\(topology.name) lost \(summary.lost.joined(separator: ", ")): nothing was measured")
   case .interrupted: throw Interrupted()
   case .failed, .diverged:
-    throw BenchmarkFailure(description: "\(topology.name) did not complete: \(summary.reasons.joined(separator: "; "))")
+    throw Failure(description: "\(topology.name) did not complete: \(summary.reasons.joined(separator: "; "))")
   }
 }
 

@@ -73,7 +73,7 @@ public enum ScalingBenchmark {
   ///   - sizes: the sizes to measure.
   ///   - executable: the program `byzsgd`.
   ///   - progress: shows the progress.
-  /// - Throws: `Interrupted`, `BenchmarkFailure`, or errors of disk and sockets.
+  /// - Throws: `Interrupted`, `Failure`, or errors of disk and sockets.
   public static func run(
     _ sizes: [Size] = Self.sizes, executable: String, showing progress: ProgressBar
   ) throws -> Report {

@@ -14,7 +14,7 @@ public enum StepBenchmark {
   ///   - rounds: the number of measurements.
   ///   - executable: the program `byzsgd`.
   ///   - progress: shows the progress.
-  /// - Throws: `Interrupted`, `BenchmarkFailure`, or errors of disk, sockets or data.
+  /// - Throws: `Interrupted`, `Failure`, or errors of disk, sockets or data.
   public static func run(
     _ topology: Topology, runs rounds: Int, executable: String, showing progress: ProgressBar
   ) throws -> StepReport {

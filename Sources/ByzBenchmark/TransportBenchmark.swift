@@ -1,6 +1,7 @@
 import ByzKeys
 import ByzLaunch
 import ByzNode
+import ByzProcess
 import ByzProtocol
 import ByzTopology
 import ByzTransport
@@ -68,7 +69,7 @@ struct TransportBenchmark {
         sender.acknowledge()
       }
       guard Timing.now - lastArrival < 60 else {
-        throw BenchmarkFailure(description: "\(name): nothing came in a minute")
+        throw Failure(description: "\(name): nothing came in a minute")
       }
     }
     let seconds = Timing.now - start
@@ -139,7 +140,7 @@ final class LocalAddresses {
       bind(descriptor, address, length) == 0 ? getsockname(descriptor, address, &length) : -1
     }
     guard let port else {
-      throw BenchmarkFailure(description: "no port is free on 127.0.0.1: \(String(cString: strerror(errno)))")
+      throw Failure(description: "no port is free on 127.0.0.1: \(String(cString: strerror(errno)))")
     }
     return port
   }

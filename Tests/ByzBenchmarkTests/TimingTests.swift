@@ -1,3 +1,4 @@
+import ByzProcess
 import ByzTopology
 import Testing
 
@@ -51,7 +52,7 @@ import Testing
   }
 
   @Test func saysWhatLibzmqRefuses() {
-    #expect(throws: BenchmarkFailure.self) {
+    #expect(throws: Failure.self) {
       try BareLoop(address: "ipc:///nowhere/at/all", frame: 10).secondsPerFrame(1)
     }
   }
