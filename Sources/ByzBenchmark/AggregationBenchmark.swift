@@ -73,7 +73,7 @@ extension AggregationBenchmark {
   public static let defaultRules: [any AggregationRule] = {
     let rules = AggregationRules.all.compactMap { try? $0.make() }
     let steps = AggregationRules.preAggregations.compactMap { step in
-      try? step.make(with: [:].merging(step.parameters.filter(\.isRequired).map { ($0.name, 1) }) { $1 })
+      try? step.make(with: Dictionary(step.parameters.filter(\.isRequired).map { ($0.name, 1) }) { $1 })
     }
     return rules + steps.map { PreAggregatedRule([$0], before: TrimmedMean()) }
   }()

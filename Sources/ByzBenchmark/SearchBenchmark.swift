@@ -48,9 +48,7 @@ public enum SearchBenchmark {
         if progress.isInterrupted() { throw Interrupted() }
         let joined = min(count, f + 1 + generator.index(below: f + 1))
         let distances = distances(count, joined: joined, degree: degree, &generator)
-        let start = Timing.now
-        keep(DiameterSearch(distances: distances, excluding: f).subset())
-        return Timing.now - start
+        return Timing.seconds { keep(DiameterSearch(distances: distances, excluding: f).subset()) }
       }
       return Row(degree: degree, seconds: Timing(samples))
     }

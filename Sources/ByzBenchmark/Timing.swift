@@ -28,18 +28,27 @@ public struct Timing: Codable, Sendable {
   static func compare(
     for seconds: Double, unless isInterrupted: () -> Bool, _ bodies: [() throws -> Void]
   ) throws -> [Timing] {
-    var samples = Array(repeating: [Double](), count: bodies.count)
     for body in bodies { try body() }  // Warms up caches and memory.
+    return try sample(for: seconds, unless: isInterrupted, bodies.map { body in { try Self.seconds(of: body) } })
+  }
+
+  /// Like `compare`, without a warm-up, for `bodies` that return their own measurement.
+  static func sample(
+    for seconds: Double, unless isInterrupted: () -> Bool, _ bodies: [() throws -> Double]
+  ) throws -> [Timing] {
+    var samples = Array(repeating: [Double](), count: bodies.count)
     let end = now + seconds
     while samples[0].count < 3 || now < end {
       if isInterrupted() { throw Interrupted() }
-      for (index, body) in bodies.enumerated() {
-        let start = now
-        try body()
-        samples[index].append(now - start)
-      }
+      for (index, body) in bodies.enumerated() { samples[index].append(try body()) }
     }
     return samples.map(Timing.init)
+  }
+
+  static func seconds(of body: () throws -> Void) rethrows -> Double {
+    let start = now
+    try body()
+    return now - start
   }
 
   static var now: Double { Double(DispatchTime.now().uptimeNanoseconds) * 1e-9 }

@@ -33,15 +33,10 @@ struct TransportBenchmark {
   private func run(for seconds: Double, unless isInterrupted: () -> Bool) throws -> Comparison {
     let addresses = try LocalAddresses()
     defer { addresses.remove() }
-    var (links, bare) = ([Double](), [Double]())
-    let end = Timing.now + seconds
-    while links.count < 3 || Timing.now < end {
-      if isInterrupted() { throw Interrupted() }
-      links.append(try secondsPerVector(at: try addresses.next(medium)))
-      bare.append(try BareLoop(address: try addresses.next(medium), frame: frame).secondsPerFrame(count))
-    }
-    return Comparison(
-      name, bytes: frame, Timing(links), beside: "a bare libzmq loop over \(medium.rawValue)", Timing(bare))
+    func links() throws -> Double { try secondsPerVector(at: addresses.next(medium)) }
+    func bare() throws -> Double { try BareLoop(address: addresses.next(medium), frame: frame).secondsPerFrame(count) }
+    let timings = try Timing.sample(for: seconds, unless: isInterrupted, [links, bare])
+    return Comparison(name, bytes: frame, timings[0], beside: "a bare libzmq loop over \(medium.rawValue)", timings[1])
   }
 
   private func secondsPerVector(at address: String) throws -> Double {
