@@ -4,21 +4,19 @@ import Foundation
 /// Digests of the Python files that runs may import. Each directory is read once.
 final class PythonSources {
   /// The directory of the package `byzsgd`, which nodes also execute.
-  private let library: String?
+  private let library: String
   private var known: [String: String] = [:]
 
   /// - Parameter executable: the program `byzsgd`, which has the package beside it.
-  init(beside executable: String? = nil) {
-    library = executable.map {
-      "\(($0 as NSString).deletingLastPathComponent)/byzsgd_ByzWorkload.resources/Python/byzsgd"
-    }
+  init(beside executable: String) {
+    library = "\((executable as NSString).deletingLastPathComponent)/byzsgd_ByzWorkload.resources/Python/byzsgd"
   }
 
   /// A line for each file that nodes of `topology` may import; empty without Python files.
   func digests(for topology: Topology) -> String {
     let folders = Set(topology.code().map { ($0.path as NSString).deletingLastPathComponent })
     if folders.isEmpty { return "" }
-    return (folders.sorted() + [library].compactMap(\.self)).map { digests(in: $0) }.joined(separator: "\n")
+    return (folders.sorted() + [library]).map { digests(in: $0) }.joined(separator: "\n")
   }
 
   /// Covers `folder`, and directories below it whose names occur in a file that was read. Others cannot be imported, and may be large.

@@ -40,9 +40,9 @@ public final class Sweep {
   ///   - display: shows progress and errors.
   /// - Throws: if `executable` cannot be read.
   public init(
-    _ combinations: [Grid.Combination], besides others: [Grid.Combination] = [], of grid: Grid, as kind: RunKind,
-    jobs: Int, keepsNodes: Bool,
-    format: SweepTable.Format = .markdown, directory: SweepDirectory, executable: String, display: Display
+    _ combinations: [Grid.Combination], besides others: [Grid.Combination], of grid: Grid, as kind: RunKind,
+    jobs: Int, keepsNodes: Bool, format: SweepTable.Format, directory: SweepDirectory, executable: String,
+    display: Display
   ) throws {
     self.grid = grid
     self.kind = kind
@@ -71,9 +71,8 @@ public final class Sweep {
     excluded = unwanted.filter { $0.summary != nil }
     knownRuns = Set((rows + unwanted).compactMap { $0.run?.id })
     var seen: Set<String> = []
-    let runs = rows.compactMap { row in row.run.map { (run: $0, isOpen: row.summary == nil) } }
-      .filter { seen.insert($0.run.id).inserted }
-    waiting = runs.filter(\.isOpen).map(\.run)[...]
+    let runs = rows.filter { row in row.run.map { seen.insert($0.id).inserted } ?? false }
+    waiting = runs.filter { $0.summary == nil }.compactMap(\.run)[...]
     progress = SweepProgress(total: runs.count, finishedBefore: runs.count - waiting.count, jobs: jobs)
   }
 
@@ -229,7 +228,7 @@ extension Sweep {
   }
 
   private func status(_ interruption: Interruption) -> Int32 {
-    let all = count { _ in true }
+    let all = progress.total
     let ended = count { $0.outcome != nil }
     if interruption.isRaised, ended < all {
       display.show("interrupted with \(ended) of \(all) runs finished; repeat the command to continue")

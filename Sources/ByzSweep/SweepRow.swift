@@ -32,10 +32,7 @@ struct SweepRow {
   /// - Parameters:
   ///   - program: the digest of the program `byzsgd`.
   ///   - sources: the Python files that runs may import.
-  init(
-    _ combination: Grid.Combination, as kind: RunKind, by program: String,
-    importing sources: PythonSources = PythonSources()
-  ) {
+  init(_ combination: Grid.Combination, as kind: RunKind, by program: String, importing sources: PythonSources) {
     labels = combination.labels
     switch combination.topology {
     case .success(let topology): (run, state) = (SweptRun(topology, as: kind, by: program, importing: sources), .open)
@@ -70,9 +67,7 @@ struct SweptRun {
   /// Python files that the run may import, but not data files and libraries.
   let id: String
 
-  init(
-    _ topology: Topology, as kind: RunKind, by program: String, importing sources: PythonSources = PythonSources()
-  ) {
+  init(_ topology: Topology, as kind: RunKind, by program: String, importing sources: PythonSources) {
     self.topology = topology
     self.kind = kind
     let text = "program \(program)\n\(kind.rawValue)\n\(sources.digests(for: topology))\(topology.yaml)"

@@ -16,7 +16,7 @@ import Testing
   }
 
   private func rows(of grid: Grid) throws -> [SweepRow] {
-    try grid.combinations().map { SweepRow($0, as: .simulated, by: "a1") }
+    try grid.combinations().map { SweepRow($0, as: .simulated, by: "a1", importing: PythonSources(beside: "/byzsgd")) }
   }
 
   private func summary(
@@ -96,7 +96,8 @@ import Testing
 
   @Test func theNameOfARunCoversAllThatMatters() throws {
     func id(_ set: [String] = [], as kind: RunKind = .simulated, by program: String = "a1") throws -> String {
-      SweptRun(try Topology(file: Self.topology, overriding: set), as: kind, by: program).id
+      let topology = try Topology(file: Self.topology, overriding: set)
+      return SweptRun(topology, as: kind, by: program, importing: PythonSources(beside: "/byzsgd")).id
     }
     let base = try id()
     #expect(base.count == 16 && base.allSatisfy(\.isHexDigit))
