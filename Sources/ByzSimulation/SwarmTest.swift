@@ -23,16 +23,18 @@ package enum SwarmTest {
     let findings: [Finding]
     let knownStalls: [UInt64]
 
-    private var option: String { synchronous ? " --synchronous" : signed ? " --signed" : "" }
-
-    /// - Parameter length: the steps of each scenario, if they were not drawn.
-    func text(length: Int?) -> String {
-      let option = option + (length.map { " --steps \($0)" } ?? "")
+    /// - Parameters:
+    ///   - length: the steps of each scenario, if they were not drawn.
+    ///   - bug: the planted bug, which is not part of a topology.
+    func text(length: Int?, bug: PlantedBug?) -> String {
+      let kind = synchronous ? " --synchronous" : signed ? " --signed" : ""
+      let option = kind + (length.map { " --steps \($0)" } ?? "") + (bug.map { " --plant \($0.rawValue)" } ?? "")
+      let replay = bug == nil ? "to replay it:" : "to run it without the planted bug:"
       var lines = findings.flatMap { finding in
         [
           "seed \(finding.seed): byzsgd simulate --swarm 1\(option) --seed \(finding.seed)", "reduced scenario:",
         ] + finding.violations.prefix(5).map { "  \($0)" } + [
-          "to replay it:", "", "byzsgd simulate --trace /dev/stdin <<'END'", finding.topology + "END", "",
+          replay, "", "byzsgd simulate --trace /dev/stdin <<'END'", finding.topology + "END", "",
         ]
       }
       lines.append(
@@ -53,13 +55,14 @@ package enum SwarmTest {
   /// - Parameters:
   ///   - seed: the seed of the first of `count` scenarios.
   ///   - steps: the number of steps of each scenario; drawn if nil.
-  ///   - hooks: changes to all nodes.
+  ///   - bug: a bug of all nodes.
   package static func run(
-    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, hooks: Simulation.Hooks, display: Display,
+    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, planting bug: PlantedBug?, display: Display,
     printingJSON: Bool
   ) throws -> Int32 {
     let interruption = Interruption()
     defer { interruption.cancel() }
+    let hooks = bug?.hooks ?? .identity
     let started = MonotonicTime.now
     // Safe: `Swarm.test` calls its observer from one thread at a time.
     nonisolated(unsafe) let display = display
@@ -94,7 +97,7 @@ package enum SwarmTest {
       steps: tally.steps, wallSeconds: seconds,
       stepsPerSecond: Double(tally.steps) / max(seconds, 0.001), findings: findings,
       knownStalls: tally.knownStalls.map(\.seed))
-    let text = printingJSON ? try JSON.text(of: summary) : Data(summary.text(length: steps).utf8)
+    let text = printingJSON ? try JSON.text(of: summary) : Data(summary.text(length: steps, bug: bug).utf8)
     try StandardOutput.write(text)
     return outcome.exitStatus
   }

@@ -107,7 +107,7 @@ struct Simulate: Command {
     }
     return try SwarmTest.run(
       synchronous ? .synchronous : signed ? .signed : .asynchronous, count: count,
-      seed: UInt64(seed ?? Int(Date().timeIntervalSince1970)), steps: steps, hooks: bug?.hooks ?? .identity,
+      seed: UInt64(seed ?? Int(Date().timeIntervalSince1970)), steps: steps, planting: bug,
       display: Display(isQuiet: terminal.quiet), printingJSON: terminal.json)
   }
 }

@@ -101,6 +101,12 @@ import Testing
     #expect(status == 0 && summary.outcome == .completed && summary.scenarios == 5 && summary.findings.isEmpty)
   }
 
+  @Test func theCommandOfAFindingRepeatsIt() throws {
+    let command = "simulate --swarm 1 --steps 3 --plant no-honest-majority --seed 1"
+    let result = try Running(command.split(separator: " ").map(String.init)).wait()
+    #expect(result.status == 1 && result.output.contains("byzsgd \(command)\n"), "\(result.output)")
+  }
+
   /// Every planted bug is found, and the printed scenario reproduces it. The seeds find each bug quickly, and lead to
   /// small scenarios.
   @Test(arguments: [
