@@ -45,7 +45,8 @@ struct LocalSteps: GradientSource {
         loss = .nan
         if local == count - 1, sum == nil {
           return GradientSample(
-            gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation)
+            gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
+            ignoresWork: ignoresWork)
         }
         continue
       }
