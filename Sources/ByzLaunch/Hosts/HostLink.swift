@@ -70,19 +70,19 @@ final class HostLink {
     self.files = files
     self.log = try ErrorLog(path: log)
     firstCommands = commands[...]
-    let (toHost, fromHost) = (try PrivatePipe(), try PrivatePipe())
+    // A host is tried again and again, so a failed attempt must not leave descriptors open.
+    var (own, others) = ([self.log.reading], [self.log.writing])
+    defer { for descriptor in own + others { close(descriptor) } }
+    let toHost = try PrivatePipe()
+    (own, others) = (own + [toHost.writing], others + [toHost.reading])
+    let fromHost = try PrivatePipe()
+    (own, others) = (own + [fromHost.reading], others + [fromHost.writing])
     (input, output) = (toHost.writing, fromHost.reading)
     for descriptor in [input, output] { _ = fcntl(descriptor, F_SETFL, O_NONBLOCK) }
-    let errors = (reading: self.log.reading, writing: self.log.writing)
-    defer { for descriptor in [toHost.reading, fromHost.writing, errors.writing] { close(descriptor) } }
-    do {
-      process = try ChildProcess(
-        "what reaches \(host.name)", command.words, input: toHost.reading, output: fromHost.writing,
-        errorOutput: errors.writing)
-    } catch {
-      for descriptor in [toHost.writing, fromHost.reading, errors.reading] { close(descriptor) }
-      throw error
-    }
+    process = try ChildProcess(
+      "what reaches \(host.name)", command.words, input: toHost.reading, output: fromHost.writing,
+      errorOutput: self.log.writing)
+    own = []
   }
 
   var hasAnswered: Bool { !events.awaitsGreeting }
