@@ -31,10 +31,6 @@ package final class WebServer: Sendable {
     package static let unavailable = Response(error: "503 Service Unavailable", "The page is temporarily unavailable.")
   }
 
-  package struct Failure: Error, CustomStringConvertible {
-    package let description: String
-  }
-
   package let port: UInt16
   private let listener: Int32
   private let isLocal: Bool

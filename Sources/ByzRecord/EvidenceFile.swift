@@ -32,30 +32,25 @@ public struct EvidenceFile: Codable, Sendable {
     }
   }
 
-  /// Why an evidence file does not prove equivocation in a run.
-  public struct InvalidProof: Error, CustomStringConvertible {
-    public let description: String
-  }
-
   static let mostBytes = 4096
 
   /// Reads the proof at `path`, a file or a pipe that the user named.
-  public static func read(_ path: String) throws(InvalidProof) -> EvidenceFile {
+  public static func read(_ path: String) throws(Failure) -> EvidenceFile {
     let data: Data
     do {
       data = try readNamedFile(path, atMost: mostBytes)
     } catch {
-      throw InvalidProof(description: "cannot read \(path): \(error)")
+      throw Failure(description: "cannot read \(path): \(error)")
     }
     guard let file = try? JSON.value(EvidenceFile.self, in: data) else {
-      throw InvalidProof(description: "\(path) is no proof; nodes write proofs as evidence-NODE.json")
+      throw Failure(description: "\(path) is no proof; nodes write proofs as evidence-NODE.json")
     }
     return file
   }
 
   /// Verifies the proof for a run of `topology`: both signatures must be the node's, under different vectors.
-  public func check(in topology: Topology) throws(InvalidProof) -> Evidence {
-    func fail(_ reason: String) -> InvalidProof { InvalidProof(description: reason) }
+  public func check(in topology: Topology) throws(Failure) -> Evidence {
+    func fail(_ reason: String) -> Failure { Failure(description: reason) }
     guard let node = NodeID(node), topology.quorums.contains(node) else {
       throw fail("there is no node '\(node.harmless)' in the topology")
     }

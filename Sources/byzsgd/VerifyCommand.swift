@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzProcess
+import ByzProtocol
 import ByzRecord
 import Foundation
 
@@ -24,13 +25,14 @@ struct VerifyCommand: Command {
     let topology = try options.readDescribed()
     // A missing file is an error, not an invalid proof.
     try require(access(proof, R_OK) == 0, "cannot read \(proof): \(String(cString: strerror(errno)))")
+    let evidence: Evidence
     do {
-      let evidence = try EvidenceFile.read(proof).check(in: topology)
-      guard let conviction = Conviction(evidence, provenTo: []) else { return ExitStatus.failed }
-      return try finish(printing: "proven: \(conviction.sentence)\n")
-    } catch let problem as EvidenceFile.InvalidProof {
-      try StandardOutput.write(Data("not proven: \(problem)\n".utf8))
+      evidence = try EvidenceFile.read(proof).check(in: topology)
+    } catch {
+      try StandardOutput.write(Data("not proven: \(error)\n".utf8))
       return ExitStatus.failed
     }
+    guard let conviction = Conviction(evidence, provenTo: []) else { return ExitStatus.failed }
+    return try finish(printing: "proven: \(conviction.sentence)\n")
   }
 }

@@ -104,6 +104,6 @@ import Testing
   @Test func aUsedPortIsAnError() throws {
     let server = try server()
     defer { server.stop() }
-    #expect(throws: WebServer.Failure.self) { try WebServer(at: WebAddress(port: server.port)) { _ in .notFound } }
+    #expect(throws: Failure.self) { try WebServer(at: WebAddress(port: server.port)) { _ in .notFound } }
   }
 }
