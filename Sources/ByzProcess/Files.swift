@@ -52,16 +52,8 @@ func isFile(_ descriptor: Int32) -> Bool {
 }
 
 /// Atomically replaces the file at `path` with `data`.
-package func replaceFile(at path: String, with data: Data) throws(WriteFailure) {
-  let failure: WriteFailure? = data.withUnsafeBytes { bytes in
-    do throws(WriteFailure) {
-      try replaceFile(at: path, with: [bytes])
-      return nil
-    } catch {
-      return error
-    }
-  }
-  if let failure { throw failure }
+package func replaceFile(at path: String, with data: Data) throws {
+  try data.withUnsafeBytes { try replaceFile(at: path, with: [$0]) }
 }
 
 /// Atomically replaces the file at `path` with the concatenated `pieces`. Durable on return.
