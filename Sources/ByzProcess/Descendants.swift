@@ -2,20 +2,14 @@ import Foundation
 
 /// All descendants of this process, such as a Python program and its helpers.
 package enum Descendants {
-  package static var identifiers: [pid_t] { identifiers(of: getpid()) }
-
   package static func identifiers(of process: pid_t) -> [pid_t] {
-    var (found, next) = ([pid_t](), 0)
-    var parents = [process]
+    var (family, next) = ([process], 0)
     // A process can get another parent meanwhile, and must not be counted twice.
-    while next < parents.count {
-      for child in children(of: parents[next]) where !parents.contains(child) {
-        parents.append(child)
-        found.append(child)
-      }
+    while next < family.count {
+      for child in children(of: family[next]) where !family.contains(child) { family.append(child) }
       next += 1
     }
-    return found
+    return Array(family.dropFirst())
   }
 
   /// User and system time of all descendants in seconds, including those that have ended.
@@ -23,7 +17,7 @@ package enum Descendants {
     var ended = rusage()
     getrusage(__rusage_who_t(RUSAGE_CHILDREN.rawValue), &ended)
     let times = [ended.ru_utime, ended.ru_stime].map { Double($0.tv_sec) + Double($0.tv_usec) * 1e-6 }
-    return times.reduce(0, +) + identifiers.map(processorSeconds).reduce(0, +)
+    return times.reduce(0, +) + identifiers(of: getpid()).map(processorSeconds).reduce(0, +)
   }
 
   private static func children(of process: pid_t) -> [pid_t] {
