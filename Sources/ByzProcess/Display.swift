@@ -5,11 +5,6 @@ public final class Display {
   package struct Size: Equatable {
     package let columns: Int
     package let rows: Int
-
-    package init(columns: Int, rows: Int) {
-      self.columns = columns
-      self.rows = rows
-    }
   }
 
   package let isQuiet: Bool
@@ -23,11 +18,10 @@ public final class Display {
   private var lastPlain: MonotonicTime?
 
   /// - Parameter isQuiet: show messages only, no progress.
-  public convenience init(isQuiet: Bool) {
-    self.init(isQuiet: isQuiet, output: .standardError, environment: ProcessInfo.processInfo.environment)
-  }
-
-  package init(isQuiet: Bool, output: FileHandle, environment: [String: String] = [:]) {
+  public init(
+    isQuiet: Bool, output: FileHandle = .standardError,
+    environment: [String: String] = ProcessInfo.processInfo.environment
+  ) {
     self.isQuiet = isQuiet
     self.output = output
     writer = NonblockingOutput(output)
@@ -49,13 +43,13 @@ public final class Display {
     if isTerminal {
       let lines = view?(size) ?? [String(line.prefix(size.columns))]
       guard lines != shown else { return }
-      write(rewinding + lines.joined(separator: "\u{1B}[K\n") + "\u{1B}[K\u{1B}[J")
+      writer.write(rewinding + lines.joined(separator: "\u{1B}[K\n") + "\u{1B}[K\u{1B}[J")
       (shown, self.line) = (lines, line)
     } else if line != self.line,
       isMilestone
         || lastPlain.map({ MonotonicTime.now.milliseconds - $0.milliseconds >= Self.plainMilliseconds }) ?? true
     {
-      write("\(line)\n")
+      writer.write("\(line)\n")
       self.line = line
       lastPlain = .now
     }
@@ -75,21 +69,13 @@ public final class Display {
 
   /// Shows a message that remains visible.
   public func show(_ message: String) {
-    let lines = shown
-    if lines.isEmpty {
-      write("\(message)\n")
-    } else {
-      write(
-        rewinding + "\u{1B}[J\(message)\n" + lines.joined(separator: "\n"))
-    }
+    writer.write(shown.isEmpty ? "\(message)\n" : rewinding + "\u{1B}[J\(message)\n" + shown.joined(separator: "\n"))
     if !isTerminal { line = "" }
   }
 
   /// Ends the progress and leaves its one-line form.
   package func finish() {
-    if !shown.isEmpty { write(rewinding + "\u{1B}[J\(line.prefix(size.columns))\n") }
+    if !shown.isEmpty { writer.write(rewinding + "\u{1B}[J\(line.prefix(size.columns))\n") }
     (shown, line) = ([], "")
   }
-
-  private func write(_ text: String) { writer.write(text) }
 }

@@ -99,13 +99,9 @@ package final class UntrustedFile {
   package let version: Version
 
   package struct Version: Equatable {
-    private let number: UInt
-    private let seconds: Int
-    private let nanoseconds: Int
-
-    fileprivate init(_ status: stat) {
-      (number, seconds, nanoseconds) = (UInt(status.st_ino), status.st_mtim.tv_sec, status.st_mtim.tv_nsec)
-    }
+    let number: UInt
+    let seconds: Int
+    let nanoseconds: Int
   }
 
   package struct Failure: Error, CustomStringConvertible {
@@ -135,7 +131,7 @@ package final class UntrustedFile {
     }
     self.descriptor = descriptor
     size = Int(status.st_size)
-    version = Version(status)
+    version = Version(number: UInt(status.st_ino), seconds: status.st_mtim.tv_sec, nanoseconds: status.st_mtim.tv_nsec)
   }
 
   /// Opens the file at `path`.

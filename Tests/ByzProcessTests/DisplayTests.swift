@@ -6,7 +6,7 @@ import Testing
 @Suite struct DisplayTests {
   @Test func aTerminalShowsTheNewestViewAndAllMessages() throws {
     let terminal = try Terminal(columns: 20, rows: 6)
-    let display = Display(isQuiet: false, output: terminal.device)
+    let display = Display(isQuiet: false, output: terminal.device, environment: [:])
     display.show("hello")
     display.show(progress: "1/3") { size in ["\(size.columns)x\(size.rows)", "a long line", "third"] }
     #expect(try terminal.text() == ["hello", "19x5", "a long line", "third"])
@@ -22,7 +22,7 @@ import Testing
 
   @Test func aLineThatIsTooLongStaysOneLine() throws {
     let terminal = try Terminal(columns: 10, rows: 6)
-    let display = Display(isQuiet: false, output: terminal.device)
+    let display = Display(isQuiet: false, output: terminal.device, environment: [:])
     display.show(progress: "0123456789abcdef")
     display.show(progress: "short")
     #expect(try terminal.text() == ["short"])

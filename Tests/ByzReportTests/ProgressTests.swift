@@ -1,8 +1,8 @@
-import ByzProcess
 import ByzProtocol
 import ByzTopology
 import Testing
 
+@testable import ByzProcess
 @testable import ByzRecord
 @testable import ByzReport
 
