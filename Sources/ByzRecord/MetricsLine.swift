@@ -149,19 +149,21 @@ extension MetricsLine {
 }
 
 extension MetricsLine.Event {
-  /// - Parameter seed: the run's seed, for the projections of models.
-  init(_ report: Report, seed: UInt64) {
+  /// - Parameters:
+  ///   - completed: replaces the step of a report that completes one, since a run that ends early skips steps.
+  ///   - seed: the run's seed, for the projections of models.
+  init(_ report: Report, completed: Int? = nil, seed: UInt64) {
     self =
       switch report {
       case .resumed(let step, _): .resumed(step: step)
       case .skipped(_, _, let former): .ended(step: former)
       case .updated(let step, let model, let contributors, let selected, let noise):
         .updated(
-          step: step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
+          step: completed ?? step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
           noise: noise)
-      case .adopted(let step, _, let contributors): .adopted(step: step, servers: contributors)
+      case .adopted(let step, _, let contributors): .adopted(step: completed ?? step, servers: contributors)
       case .estimated(let step, let loss, let contributors, let source, let distances):
-        .estimated(step: step + 1, loss: loss, servers: contributors, source: source, distances: distances)
+        .estimated(step: completed ?? step + 1, loss: loss, servers: contributors, source: source, distances: distances)
       case .rejected(let step, let server, let refusal):
         .rejected(
           step: step + 1, server: server, reason: refusal.name, value: refusal.figures?.value,

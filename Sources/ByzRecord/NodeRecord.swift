@@ -82,19 +82,21 @@ package final class NodeRecord {
   ) {
     let isLast = if case .updated(topology.training.steps, _, _, _, _) = report { true } else { false }
     let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
-    let report = topology.canEndEarly ? renumbered(report) : report
     switch report {
     case .updated(let step, _, let contributors, let selected, _):
-      known.step = step
+      known.step = renumbered(step)
       for worker in selected { selections[worker, default: 0] += 1 }
       countArrivals(contributors)
+    case .adopted(topology.training.steps - 1, _, _) where topology.canEndEarly:
+      // The node has skipped to the last step, and completed none.
+      break
     case .adopted(let step, _, _), .resumed(let step, _):
       known.step = step
     case .estimated(let step, _, let contributors, let source, _):
-      known.step = step + 1
+      known.step = renumbered(step + 1)
       omittedWork += 1 - workShare
       countArrivals(contributors)
-      if isFirst("source", at: step) { known.pulled?[source.rawValue, default: 0] += 1 }
+      if isFirst("source", at: known.step - 1) { known.pulled?[source.rawValue, default: 0] += 1 }
     case .rejected(let step, let server, let refusal):
       if isFirst("\(refusal.name) \(server)", at: step) {
         known.rejected?["\(server)", default: [:]][refusal.name, default: NodeSummary.Rejections()].add(refusal)
@@ -132,26 +134,13 @@ package final class NodeRecord {
     }
   }
 
-  /// The report with the number of steps that the node has completed. A run that ends early skips to the last step.
-  private func renumbered(_ report: Report) -> Report {
-    func renumber(_ step: Int) -> Int { step < topology.training.steps ? step : min(step, known.step + 1) }
-    return switch report {
-    case .updated(let step, let parameters, let contributors, let selected, let noise):
-      .updated(
-        step: renumber(step), parameters: parameters, contributors: contributors, selected: selected, noise: noise)
-    case .adopted(let step, let parameters, let contributors):
-      .adopted(
-        step: step == topology.training.steps - 1 ? known.step : step, parameters: parameters,
-        contributors: contributors)
-    case .estimated(let step, let loss, let contributors, let source, let distances):
-      .estimated(
-        step: renumber(step + 1) - 1, loss: loss, contributors: contributors, source: source, distances: distances)
-    case .resumed, .skipped, .rejected, .nonFinite, .counted, .adapted, .forged: report
-    }
+  /// The number of steps that the node has completed when it reports `step`. A run that ends early skips to the last step.
+  private func renumbered(_ step: Int) -> Int {
+    topology.canEndEarly && step >= topology.training.steps ? min(step, known.step + 1) : step
   }
 
   private func write(_ report: Report, isKept: Bool? = nil) {
-    metrics.write(MetricsLine.Event(report, seed: topology.seed), isKept: isKept)
+    metrics.write(MetricsLine.Event(report, completed: known.step, seed: topology.seed), isKept: isKept)
   }
 
   /// Whether `what` was not counted yet at `step` or later. If so, it counts now.
