@@ -35,8 +35,6 @@ struct MetricsFollower: Sendable {
     _ isWanted: (Int, MetricsLine.Topic) -> Bool = { _, _ in false },
     _ note: (MetricsLine.Event, Double) -> Void = { _, _ in }
   ) {
-    // A copy, since the closure changes the other properties.
-    var lines = lines
     lines.read(portion: portion) { text in
       if let (step, topic) = MetricsLine.step(of: text) {
         guard steps ~= step else { return }
@@ -51,8 +49,6 @@ struct MetricsFollower: Sendable {
       processes.note(line.event)
       note(line.event, processes.time(of: line))
     }
-    self.lines = lines
-    var recent = recent
     recent?.read { text in
       if let (step, topic) = MetricsLine.step(of: text) {
         if topic == .step, steps ~= step { recentStep = step }
@@ -60,6 +56,5 @@ struct MetricsFollower: Sendable {
         recentStep = step
       }
     }
-    self.recent = recent
   }
 }
