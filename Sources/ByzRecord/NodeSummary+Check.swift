@@ -1,11 +1,23 @@
+import ByzProcess
 import ByzProtocol
 import ByzTopology
 import ByzWorkload
-import Glibc
+import Foundation
 
 extension NodeSummary {
   /// Larger than any count in a run, and small enough to sum over all nodes.
   private static let largestCount = 1 << 52
+
+  /// - Throws: if `node` cannot have written `data` as its summary in a run of `topology`.
+  init(_ data: Data, of node: NodeID, in topology: Topology) throws(Failure) {
+    guard let summary = try? JSON.value(NodeSummary.self, in: data) else {
+      throw Failure(description: "it is no node's summary")
+    }
+    if let objection = summary.objection(of: node, in: topology) {
+      throw Failure(description: "it is invalid: \(objection)")
+    }
+    self = summary
+  }
 
   /// Why `node` cannot have written this summary in a run of `topology`; nil if it can.
   ///

@@ -76,7 +76,8 @@ public final class RunCollection {
         let (limit, target) = (file.limit(in: topology), "\(directory.folder(of: node))/\(name)")
         if file.name == NodeFile.summary.name {
           let data = try source.read(atMost: limit)
-          try check(data, of: node)
+          let summary = try NodeSummary(data, of: node, in: topology)
+          if topology.faults[node] == nil { startedAt.append(summary.startedAt) }
           try data.write(to: URL(filePath: target))
         } else {
           try source.copy(atMost: limit, to: target)
@@ -90,17 +91,6 @@ public final class RunCollection {
       let lines = directory.lastLines(ofLogOf: node)
       display.show("\(node): no summary of its own" + (lines.isEmpty ? "" : "; the last lines of its log:\(lines)"))
     }
-  }
-
-  /// - Throws: `Failure` if `node` cannot have written `data` as its summary.
-  private func check(_ data: Data, of node: NodeID) throws {
-    guard let summary = try? JSON.value(NodeSummary.self, in: data) else {
-      throw Failure(description: "it is no node's summary")
-    }
-    if let objection = summary.objection(of: node, in: topology) {
-      throw Failure(description: "it is invalid: \(objection)")
-    }
-    if topology.faults[node] == nil { startedAt.append(summary.startedAt) }
   }
 
   private func showSkipped(_ names: [String], in path: String) {

@@ -31,7 +31,7 @@ extension RunDirectory {
         return try write()
       } catch let failure as WriteFailure where failure.isDiskFull {
         let every = topology.timeouts.checkpointEvery
-        let steps = names(of: node).compactMap { NodeFile.called($0, in: topology)?.step }.sorted()
+        let steps = checkpointSteps(of: node, in: topology)
         let needed = [steps.last, steps.last { every > 0 && $0 % every == 0 }]
         guard let oldest = steps.first(where: { !needed.contains($0) }),
           unlink(checkpoint(of: node, step: oldest)) == 0
@@ -51,11 +51,16 @@ extension RunDirectory {
 
   private static let checkpointRetry = "; the node continues, and tries again at the next checkpoint"
 
+  /// The steps of the saved checkpoints of `node`, in order.
+  func checkpointSteps(of node: NodeID, in topology: Topology) -> [Int] {
+    names(of: node).compactMap { NodeFile.called($0, in: topology)?.step }.sorted()
+  }
+
   /// The checkpoints of `node`, and what is wrong with unusable ones.
   package func checkpoints(
     of node: NodeID, in topology: Topology
   ) throws -> (found: [Checkpoint], problems: [String]) {
-    let steps = names(of: node).compactMap { NodeFile.called($0, in: topology)?.step }.sorted()
+    let steps = checkpointSteps(of: node, in: topology)
     var (found, problems) = ([Checkpoint](), [String]())
     do {
       if let initial = try topology.initialCheckpoint(of: node, besides: steps) { found.append(initial) }

@@ -12,9 +12,7 @@ extension RunDirectory {
   public func medianModel(in topology: Topology) throws -> (parameters: Vector, step: Int, servers: [NodeID]) {
     var steps: [Int: [NodeID]] = [:]
     for server in topology.quorums.serverIDs {
-      for step in names(of: server).compactMap({ NodeFile.called($0, in: topology)?.step }) {
-        steps[step, default: []].append(server)
-      }
+      for step in checkpointSteps(of: server, in: topology) { steps[step, default: []].append(server) }
     }
     let needed = 2 * topology.quorums.servers.byzantine + 1
     var problems = [

@@ -227,7 +227,7 @@ extension RunDirectory {
   /// Whether so many servers have completed the run that the others cannot complete another step.
   public func isOver(_ topology: Topology) -> Bool {
     let servers = topology.quorums.servers
-    let gone = topology.quorums.serverIDs.count { readSummary(of: $0, in: topology)?.outcome == .completed }
+    let gone = topology.quorums.serverIDs.count { hasCompleted($0, in: topology) }
     return servers.count - gone < servers.quorum
   }
 

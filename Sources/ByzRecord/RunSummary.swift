@@ -339,9 +339,7 @@ extension RunDirectory {
   }
 
   func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
-    guard let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology)),
-      let summary = try? JSON.value(NodeSummary.self, in: data), summary.objection(of: node, in: topology) == nil
-    else { return nil }
-    return summary
+    let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology))
+    return data.flatMap { try? NodeSummary($0, of: node, in: topology) }
   }
 }
