@@ -21,16 +21,21 @@ public struct Outage: Codable, Equatable, Sendable {
   /// For example `2026-03-01 14:02:11  alpha was unreachable for 93 s`, in local time.
   package var sentence: String {
     // A summary from another person may have any number.
-    var (time, local) = (time_t(min(max(beganAt, 0), 1e11)), tm())
-    localtime_r(&time, &local)
-    var text = [CChar](repeating: 0, count: 32)
-    let length = strftime(&text, text.count, "%Y-%m-%d %H:%M:%S", &local)
+    let began = localTime(time_t(min(max(beganAt, 0), 1e11)), format: "%Y-%m-%d %H:%M:%S")
     let what =
       hosts.isEmpty
       ? "the launcher was not running"
       : "\(hosts.joined(separator: ", ")) \(hosts.count == 1 ? "was" : "were") unreachable"
-    return String(decoding: text.prefix(length).map(UInt8.init(bitPattern:)), as: UTF8.self)
-      + "  \(what) for \(String(format: "%.0f", seconds)) s"
+    return "\(began)  \(what) for \(String(format: "%.0f", seconds)) s"
       + (hasRestarted ? "; the nodes there were started again" : hasEnded ? "" : ", until the end")
   }
+}
+
+/// `seconds` since 1970 as local time, in a `format` of `strftime`.
+func localTime(_ seconds: time_t, format: String) -> String {
+  var (seconds, local) = (seconds, tm())
+  localtime_r(&seconds, &local)
+  var text = [CChar](repeating: 0, count: 32)
+  let length = strftime(&text, text.count, format, &local)
+  return String(decoding: text.prefix(length).map(UInt8.init(bitPattern:)), as: UTF8.self)
 }

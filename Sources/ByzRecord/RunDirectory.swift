@@ -261,13 +261,7 @@ extension RunDirectory {
     return numbered.first { mkdir($0, 0o777) == 0 || errno != EEXIST } ?? path
   }
 
-  package static func timestamp() -> String {
-    var (seconds, now) = (time(nil), tm())
-    localtime_r(&seconds, &now)
-    return String(
-      format: "%04d%02d%02d-%02d%02d%02d", now.tm_year + 1900, now.tm_mon + 1, now.tm_mday, now.tm_hour, now.tm_min,
-      now.tm_sec)
-  }
+  package static func timestamp() -> String { localTime(time(nil), format: "%Y%m%d-%H%M%S") }
 
   /// Whether `path` does not exist or is an empty directory.
   public static func isUnused(_ path: String) throws -> Bool {
