@@ -45,15 +45,15 @@ public final class LivePage: Sendable {
       let page = state.withLock { state in
         Self.update(&state)
         let report = Report([state.run])
-        return Page(
-          title: state.run.topology.name,
-          content: """
-            <p id="state" role="status" class="screen">Connecting ...</p>\
-            <div id="parts" data-page="\(id)">\(state.parts.map(\.element))</div>\(report.configuration)
-            """,
+        return document(
+          titled: state.run.topology.name,
+          """
+          <p id="state" role="status" class="screen">Connecting ...</p>\
+          <div id="parts" data-page="\(id)">\(state.parts.map(\.element))</div>\(report.configuration)
+          """,
           script: #"<script src="page.js"></script>"#)
       }
-      return WebServer.Response(page.text, type: "text/html; charset=utf-8")
+      return WebServer.Response(page, type: "text/html; charset=utf-8")
     case "/page.js":
       return WebServer.Response(Self.script, type: "text/javascript; charset=utf-8")
     case "/parts":

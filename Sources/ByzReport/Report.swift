@@ -24,7 +24,7 @@ public struct Report {
     return zip(drawn, drawn.groups).filter { $0.1 < Self.mostCurves }.map(\.0)
   }
 
-  public var page: String { Page(title: title, content: "\(parts.map(\.element))\(configuration)").text }
+  public var page: String { document(titled: title, "\(parts.map(\.element))\(configuration)") }
 
   /// The figures as SVG files, with names such as `accuracy.svg`.
   public var pictures: [(name: String, content: String)] {
@@ -72,22 +72,20 @@ public struct Report {
   var parts: [Part] {
     let first = sweep?.markup ?? (runs.count == 1 ? result(of: runs[0]) : comparison)
     var parts = [Part(id: "result", content: first)]
-    if runs.count == 1 {
-      let convictions = runs[0].convictions.map { conviction -> Markup in
-        "<p><strong>\(conviction.sentence).</strong> \(conviction.whereProven)</p>"
-      }
-      if !convictions.isEmpty {
-        parts.append(Part(id: "convicted", content: "<h2>Nodes that equivocated</h2>\(convictions)"))
-      }
-      let changes = runs[0].memberRecords.map { record -> Markup in
-        "<p>After step \(record.step): \(record.changes.joined(separator: "; ")).</p>"
-      }
-      if !changes.isEmpty { parts.append(Part(id: "members", content: "<h2>Changes of the members</h2>\(changes)")) }
-      let sentences = Outliers(runs[0]).sentences.map { sentence -> Markup in "<p>\(sentence)</p>" }
-      if !sentences.isEmpty { parts.append(Part(id: "outliers", content: "<h2>Nodes that stand out</h2>\(sentences)")) }
+    func add(_ id: String, _ heading: Markup, _ paragraphs: [Markup]) {
+      if paragraphs.isEmpty { return }
+      parts.append(Part(id: id, content: "<h2>\(heading)</h2>\(paragraphs.map { text -> Markup in "<p>\(text)</p>" })"))
     }
-    let problems = runs.flatMap(\.problems).map { problem -> Markup in "<p>\(problem)</p>" }
-    if !problems.isEmpty { parts.append(Part(id: "unread", content: "<h2>Files that were not read</h2>\(problems)")) }
+    if runs.count == 1 {
+      let convictions: [Markup] = runs[0].convictions.map { "<strong>\($0.sentence).</strong> \($0.whereProven)" }
+      add("convicted", "Nodes that equivocated", convictions)
+      let changes: [Markup] = runs[0].memberRecords.map {
+        "After step \($0.step): \($0.changes.joined(separator: "; "))."
+      }
+      add("members", "Changes of the members", changes)
+      add("outliers", "Nodes that stand out", Outliers(runs[0]).sentences.map { "\($0)" })
+    }
+    add("unread", "Files that were not read", runs.flatMap(\.problems).map { "\($0)" })
     if let omission { parts.append(Part(id: "hidden", content: "<p>\(omission)</p>")) }
     let figures = Figures(runs: shown).all.map { figure -> Markup in
       """
@@ -119,8 +117,8 @@ public struct Report {
   }
 
   private func siteTable(_ summary: RunSummary) -> Markup {
-    let rows = summary.validationRows.map { row -> Markup in
-      "<tr><th scope=\"row\">\(row.worker)</th><td>\(row.site)</td><td>\(row.step)</td><td>\(row.figures)</td></tr>\n"
+    let rows = summary.validations.map { worker, result -> Markup in
+      "<tr><th scope=\"row\">\(worker)</th><td>\(result.site ?? "")</td><td>\(result.step)</td><td>\(result.text)</td></tr>\n"
     }
     if rows.isEmpty { return "" }
     return """
@@ -207,20 +205,16 @@ extension [RunHistory] {
   }
 }
 
-struct Page {
-  let title: String
-  let content: Markup
-  /// Updates a live page.
-  var script: Markup = ""
+/// A whole HTML document.
+///
+/// - Parameter script: updates a live page.
+func document(titled title: String, _ content: Markup, script: Markup = "") -> String {
+  let markup: Markup = """
+    <!doctype html>
+    <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
+    <title>\(title) - ByzSGD</title><style>\(Style.drawings)\(Style.pages)</style></head>
+    <body><main>\(content)</main>\(script)</body></html>
 
-  var text: String {
-    let markup: Markup = """
-      <!doctype html>
-      <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
-      <title>\(title) - ByzSGD</title><style>\(Style.drawings)\(Style.pages)</style></head>
-      <body><main>\(content)</main>\(script)</body></html>
-
-      """
-    return markup.text
-  }
+    """
+  return markup.text
 }

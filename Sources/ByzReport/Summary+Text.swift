@@ -46,21 +46,15 @@ extension RunSummary {
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`.
   public var figures: [String] { texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:]) }
 
-  /// A row for each worker that has shared how good the common model is on its own data.
-  var validationRows: [(worker: String, site: String, step: Int, figures: String)] {
-    workers.compactMap { worker in
-      worker.validation.map {
-        (
-          worker.id, $0.site ?? "", $0.step,
-          texts(accuracy: $0.accuracy, loss: $0.loss, metrics: $0.metrics).joined(separator: ", ")
-        )
-      }
-    }
+  /// The workers that have shared how good the common model is on their own data.
+  var validations: [(worker: String, result: Validation)] {
+    workers.compactMap { worker in worker.validation.map { (worker.id, $0) } }
   }
 
   private var validationLines: [String] {
-    let rows = validationRows.map {
-      "  \(column($0.worker))\(column("step \($0.step)"))\($0.site.isEmpty ? "" : column($0.site))\($0.figures)"
+    let rows = validations.map { worker, result in
+      let site = result.site ?? ""
+      return "  \(column(worker))\(column("step \(result.step)"))\(site.isEmpty ? "" : column(site))\(result.text)"
     }
     return rows.isEmpty ? [] : ["the common model on each site's own data:"] + rows + [""]
   }
@@ -129,6 +123,10 @@ extension RunSummary.Node {
   }
 
   private static let names = ["lipschitz": "Lipschitz", "digest": "with a different digest", "absent": "late"]
+}
+
+extension Validation {
+  var text: String { texts(accuracy: accuracy, loss: loss, metrics: metrics).joined(separator: ", ") }
 }
 
 extension NodeSummary.Forgeries {
