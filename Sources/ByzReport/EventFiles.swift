@@ -8,12 +8,8 @@ public struct EventFiles: Sendable {
   private var run: RunHistory
   private let folder: String
   private var files: [NodeID: FileHandle] = [:]
-  private var written: [Curve: Int] = [:]
-
-  private struct Curve: Hashable {
-    let node: NodeID
-    let name: String
-  }
+  /// By node and name: the last step of a curve that was written.
+  private var written: [NodeID: [String: Int]] = [:]
 
   /// - Parameters:
   ///   - run: the run, which is read again at each update.
@@ -84,13 +80,12 @@ public struct EventFiles: Sendable {
   private mutating func add(_ name: String, of node: NodeID, _ points: [(step: Int, time: Double, value: Double?)])
     throws
   {
-    let curve = Curve(node: node, name: name)
-    let last = written[curve] ?? -1
+    let last = written[node]?[name] ?? -1
     var records = Data()
     for (step, time, value) in points where step > last {
       guard let value else { continue }
       records += Self.record(Event.scalar(name, value, step: step, time: time))
-      written[curve] = step
+      written[node, default: [:]][name] = step
     }
     if !records.isEmpty { try file(of: node).write(contentsOf: records) }
   }
