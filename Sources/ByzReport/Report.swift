@@ -121,10 +121,8 @@ public struct Report {
       "<tr><th scope=\"row\">\(worker)</th><td>\(result.site ?? "")</td><td>\(result.step)</td><td>\(result.text)</td></tr>\n"
     }
     if rows.isEmpty { return "" }
-    return """
-      <h2>The common model on each site's own data</h2><p>Sites report these figures themselves.</p><div class="wide"><table><thead>\
-      <tr><th>worker</th><th>site</th><th>step</th><th>result</th></tr></thead><tbody>\(rows)</tbody></table></div>
-      """
+    let table = table(["worker", "site", "step", "result"], rows)
+    return "<h2>The common model on each site's own data</h2><p>Sites report these figures themselves.</p>\(table)"
   }
 
   private func nodeTable(_ summary: RunSummary) -> Markup {
@@ -136,10 +134,12 @@ public struct Report {
 
         """
     }
-    return """
-      <h2>Nodes</h2><div class="wide"><table><thead><tr><th>node</th><th>steps</th><th>role</th><th></th><th></th></tr></thead>\
-      <tbody>\(rows)</tbody></table></div>
-      """
+    return "<h2>Nodes</h2>\(table(["node", "steps", "role", "", ""], rows))"
+  }
+
+  private func table(_ columns: [Markup], _ rows: [Markup]) -> Markup {
+    let heads = columns.map { column -> Markup in "<th>\(column)</th>" }
+    return "<div class=\"wide\"><table><thead><tr>\(heads)</tr></thead><tbody>\(rows)</tbody></table></div>"
   }
 
   // MARK: - Several runs
@@ -155,10 +155,8 @@ public struct Report {
 
         """
     }
-    return """
-      \(sweep == nil ? "<h1>\(runs.count) runs</h1>" : "<h2>\(runs.count) runs</h2>" as Markup)<div class="wide"><table><thead><tr><th>run</th><th>outcome</th><th>result</th><th>rule</th>\
-      <th>attackers</th></tr></thead><tbody>\(rows)</tbody></table></div>
-      """
+    let heading: Markup = sweep == nil ? "<h1>\(runs.count) runs</h1>" : "<h2>\(runs.count) runs</h2>"
+    return "\(heading)\(table(["run", "outcome", "result", "rule", "attackers"], rows))"
   }
 
   // MARK: - Reproduction
