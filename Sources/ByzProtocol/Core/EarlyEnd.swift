@@ -57,7 +57,7 @@ extension ServerMachine {
     case .collecting: model = self.model
     case .gathering(let own) where step < last - 1: model = own
     // A resuming server skips later, in `scatter`.
-    case .gathering, .resuming, .lingering, .ended: return []
+    case .gathering, .resuming, .lingering, .diverged: return []
     }
     skippedFrom = step
     aggregated = nil

@@ -20,7 +20,8 @@ extension ServerMachine {
     }
     removePendingRequest(of: worker, upTo: kept.step)
     ledger.modelSent(of: kept.step, to: worker, at: now)
-    return answer(worker, with: .model, kept.step, modelForWorkers(of: kept.step, kept.vector)) + resendDone(to: worker)
+    return answer(worker, with: .model, kept.step, modelForWorkers(of: kept.step, kept.vector))
+      + lingering.resendDone(to: worker)
   }
 
   /// Sends `peer` a vector that it requested, unless it was sent a moment ago.
@@ -81,13 +82,7 @@ extension ServerMachine {
 
   mutating func serve(_ server: NodeID, gatherModelOf step: Int) -> [Action] {
     // If this server has not reached that gather, its model will go to all servers anyway.
-    guard let vector = sentGatherModels[step] else { return resendDone(to: server) }
-    return answer(server, with: .gatherModel, step, vector) + resendDone(to: server)
-  }
-
-  /// A peer that still sends requests may not know that this server is done.
-  func resendDone(to peer: NodeID) -> [Action] {
-    if case .lingering = phase { return [.send(.done, to: [peer])] }
-    return []
+    guard let vector = sentGatherModels[step] else { return lingering.resendDone(to: server) }
+    return answer(server, with: .gatherModel, step, vector) + lingering.resendDone(to: server)
   }
 }

@@ -18,7 +18,7 @@ public struct ServerMachine: Machine {
     case gathering(own: Vector)
     /// The last step is reached. Others may still need this server's vectors.
     case lingering
-    case ended
+    case diverged
   }
 
   typealias PendingRequest = (step: Int, isDigest: Bool)
@@ -65,7 +65,7 @@ public struct ServerMachine: Machine {
   var resumption: Resumption
   /// Other servers' checkpoints of steps for which this server has none.
   var peerCheckpoints: PeerHistory
-  private var unfinished: Set<NodeID>
+  var lingering: Lingering
   var earlyEnd: EarlyEnd
   /// The step from which this server skips to the end of the run, while it gathers for that.
   var skippedFrom: Int?
@@ -101,7 +101,7 @@ public struct ServerMachine: Machine {
     if let momentum = configuration.training.momentum, momentum.place == .server {
       recursion = MomentumRecursion(momentum)
     }
-    unfinished = Set(workers + others)
+    lingering = Lingering(for: others + workers)
     earlyEnd = EarlyEnd(by: id, configuration.quorums)
     replies = ReplyThrottle(configuration.timeouts)
     checkpoint = Checkpoint(step: 0, model: model)
@@ -145,7 +145,7 @@ public struct ServerMachine: Machine {
       if (momentums.wanted, gatherModels.wanted) != (step + 1, step) {
         return "gathers after step \(step) and wants momentums \(momentums.wanted) and models \(gatherModels.wanted)"
       }
-    case .resuming, .lingering, .ended: break
+    case .resuming, .lingering, .diverged: break
     }
     return momentums.inbox.checkInvariants() ?? gatherModels.inbox.checkInvariants()
   }
@@ -159,8 +159,9 @@ public struct ServerMachine: Machine {
   }
 
   private mutating func react(to event: Event) -> [Action] {
+    if lingering.isOver { return [] }
     switch (phase, event) {
-    case (.ended, _):
+    case (.diverged, _):
       return []
     case (.collecting, .start):
       return scatter()
@@ -181,7 +182,7 @@ public struct ServerMachine: Machine {
       lockstep?.end(timer)
       return advance()
     case (.lingering, .timer(.linger)):
-      return finishIfAllDone(orTimeIsUp: true)
+      return lingering.end()
     case (.collecting, .reconnected(let peer)), (.gathering, .reconnected(let peer)):
       // Earlier messages may be lost.
       return (missing.contains(peer) ? ask([peer]) : [])
@@ -189,7 +190,7 @@ public struct ServerMachine: Machine {
     case (.resuming, .reconnected(let peer)):
       return peer.role == .server ? negotiateResumption(with: peer) : []
     case (.lingering, .reconnected(let peer)):
-      return [.send(.done, to: [peer])]
+      return lingering.resendDone(to: peer)
     case (_, .convicted(let peer)):
       return exclude(peer)
     // Timers whose wait is over, and events for workers or faulty nodes.
@@ -201,11 +202,10 @@ public struct ServerMachine: Machine {
   /// Stops waiting for a convicted peer, and rejects its later momentums and gather models. Its forwarded models still count, because the
   /// forwarding nodes may not know of the conviction.
   private mutating func exclude(_ peer: NodeID) -> [Action] {
-    unfinished.remove(peer)
     momentums.exclude(peer)
     gatherModels.exclude(peer)
     lockstep?.exclude(peer)
-    return advance() + finishIfAllDone()
+    return advance() + lingering.release(peer)
   }
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
@@ -239,8 +239,7 @@ public struct ServerMachine: Machine {
     case .stop:
       return noteStop(of: sender)
     case .done:
-      unfinished.remove(sender)
-      return finishIfAllDone()
+      return lingering.release(sender)
     }
   }
 
@@ -344,7 +343,7 @@ extension ServerMachine {
     switch phase {
     case .collecting: momentums
     case .gathering: gatherModels
-    case .resuming, .lingering, .ended: nil
+    case .resuming, .lingering, .diverged: nil
     }
   }
 
@@ -372,7 +371,7 @@ extension ServerMachine {
         with: coordinatewiseMedian(of: inputs.map { $0.vector.part(trained.upperBound..<model.count) }))
     }
     guard updated.isFinite else {
-      phase = .ended
+      phase = .diverged
       return [.diverge(step: step)]
     }
     return sendArrivals()
@@ -412,6 +411,12 @@ extension ServerMachine {
     return sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
   }
 
+  private mutating func linger() -> [Action] {
+    phase = .lingering
+    forgetOld()
+    return lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
+  }
+
   private func sendCounts() -> [Action] {
     guard configuration.sendsCounts(at: step), let counts = ledger.counts else { return [] }
     return (configuration.recordsCounts(at: step) ? [.report(.counted(step: step, counts))] : [])
@@ -447,22 +452,5 @@ extension ServerMachine {
     let ordered = models.sorted { $0.sender < $1.sender }
     let median = coordinatewiseMedian(of: ordered.map(\.vector), threads: configuration.threads())
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
-  }
-}
-
-// MARK: - The end
-
-extension ServerMachine {
-  private mutating func linger() -> [Action] {
-    phase = .lingering
-    forgetOld()
-    let timer = Action.schedule(.linger, afterMilliseconds: waitPolicy.lingerMilliseconds)
-    return [.send(.done, to: others + workers), timer] + finishIfAllDone()
-  }
-
-  private mutating func finishIfAllDone(orTimeIsUp isTimeUp: Bool = false) -> [Action] {
-    guard case .lingering = phase, isTimeUp || unfinished.isEmpty else { return [] }
-    phase = .ended
-    return [.finish]
   }
 }

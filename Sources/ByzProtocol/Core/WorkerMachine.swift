@@ -18,7 +18,7 @@ public struct WorkerMachine: Machine {
     case comparing(Candidate, gradient: Vector, loss: Double)
     /// The last momentum is sent. Servers may still request it.
     case lingering
-    case ended
+    case diverged
   }
 
   /// Parameters at which the worker may compute its gradient.
@@ -57,7 +57,7 @@ public struct WorkerMachine: Machine {
   private var keptQuorum = KeptQuorum()
   private var replies: ReplyThrottle
   var now = Duration.zero
-  private var unfinished: Set<NodeID>
+  private var lingering: Lingering
   /// Whether the worker's own training loop has ended. Its gradients are zero from then on.
   private var hasStopped = false
   var filters: PullFilters
@@ -91,7 +91,7 @@ public struct WorkerMachine: Machine {
     divergence = DivergenceDetector(steps: configuration.training.steps)
     momentums = Retention(steps: configuration.timeouts.retainedSteps)
     replies = ReplyThrottle(configuration.timeouts)
-    unfinished = Set(servers)
+    lingering = Lingering(for: servers)
     filters = PullFilters(configuration)
   }
 
@@ -125,8 +125,9 @@ public struct WorkerMachine: Machine {
   }
 
   private mutating func react(to event: Event) -> [Action] {
+    if lingering.isOver { return [] }
     switch (phase, event) {
-    case (.ended, _):
+    case (.diverged, _):
       return []
     case (_, .ignoresWork):
       workPolicy.keepFullWork()
@@ -157,13 +158,13 @@ public struct WorkerMachine: Machine {
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
     case (.lingering, .timer(.linger)):
-      return finishIfAllDone(orTimeIsUp: true)
+      return lingering.end()
     case (.collecting, .reconnected(let peer)):
       return missing.contains(peer) ? ask([peer]) : []
     case (.pulling(let pull), .reconnected(let peer)) where peer == pull.server:
       return missing.contains(peer) ? ask([peer]) : []
     case (.lingering, .reconnected(let peer)):
-      return [.send(.done, to: [peer])]
+      return lingering.resendDone(to: peer)
     case (_, .convicted(let peer)):
       // Workers do not communicate with each other.
       return peer.role == .server ? exclude(peer) : []
@@ -175,10 +176,9 @@ public struct WorkerMachine: Machine {
 
   /// Stops waiting for a convicted server, and rejects its later models.
   private mutating func exclude(_ server: NodeID) -> [Action] {
-    unfinished.remove(server)
     models.exclude(server)
     pullFailureDetector.exclude(server)
-    return proceed() + finishIfAllDone()
+    return proceed() + lingering.release(server)
   }
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
@@ -215,8 +215,7 @@ public struct WorkerMachine: Machine {
       // `rejection` drops votes, stops and forwarded vectors, which only servers get. `SigningMachine` handles statements.
       return []
     case .done:
-      unfinished.remove(sender)
-      return finishIfAllDone()
+      return lingering.release(sender)
     }
   }
 
@@ -234,7 +233,7 @@ public struct WorkerMachine: Machine {
     switch phase {
     case .collecting: collect()
     case .pulling: advancePull()
-    case .computing, .comparing, .lingering, .ended: []
+    case .computing, .comparing, .lingering, .diverged: []
     }
   }
 }
@@ -388,7 +387,7 @@ extension WorkerMachine {
     let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
     divergence.record(isFinite: isFinite)
     if divergence.hasDiverged {
-      phase = .ended
+      phase = .diverged
       return [.diverge(step: step)]
     }
     if isFinite { filters.setReference(candidate, gradient: gradient, momentum: momentum) } else { filters.forget() }
@@ -405,8 +404,9 @@ extension WorkerMachine {
     let sent =
       [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
       + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
-    guard step + 1 < configuration.training.steps else { return sent + linger() }
-    return sent + awaitModels(of: step + 1)
+    if nextStep < configuration.training.steps { return sent + awaitModels(of: nextStep) }
+    phase = .lingering
+    return sent + lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
   }
 
   /// The vector to send for `gradient`, and whether all of it is finite.
@@ -437,28 +437,8 @@ extension WorkerMachine {
   }
 
   private mutating func serve(_ server: NodeID, momentumOf step: Int) -> [Action] {
-    var actions: [Action] = []
     // If the momentum does not exist yet, it will go to all servers anyway.
-    if let kept = momentums.vector(of: step), replies.grant(.momentum, step: kept.step, to: server, at: now) {
-      actions.append(.send(.vector(.momentum, step: kept.step, kept.vector), to: [server]))
-    }
-    if case .lingering = phase { actions.append(.send(.done, to: [server])) }
-    return actions
-  }
-}
-
-// MARK: - The end
-
-extension WorkerMachine {
-  private mutating func linger() -> [Action] {
-    phase = .lingering
-    let timer = Action.schedule(.linger, afterMilliseconds: waitPolicy.lingerMilliseconds)
-    return [.send(.done, to: servers), timer] + finishIfAllDone()
-  }
-
-  private mutating func finishIfAllDone(orTimeIsUp isTimeUp: Bool = false) -> [Action] {
-    guard case .lingering = phase, isTimeUp || unfinished.isEmpty else { return [] }
-    phase = .ended
-    return [.finish]
+    let reply = momentums.vector(of: step).map { [Message.vector(.momentum, step: $0.step, $0.vector)] } ?? []
+    return replies.send(reply, to: server, at: now) + lingering.resendDone(to: server)
   }
 }

@@ -44,7 +44,7 @@ extension ServerMachine {
     let gathered = sentGatherModels.vectors(from: first - 1)
     let others = keptQuorum.messages(for: server, from: first, configuration.adoptionQuorum, by: id)
     return models + replies.send(others, to: server, at: now)
-      + gathered.flatMap { answer(server, with: .gatherModel, $0.step, $0.vector) } + resendDone(to: server)
+      + gathered.flatMap { answer(server, with: .gatherModel, $0.step, $0.vector) } + lingering.resendDone(to: server)
   }
 
   mutating func receive(model: Vector, of step: Int, from sender: NodeID) -> [Action] {
