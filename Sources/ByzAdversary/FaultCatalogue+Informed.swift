@@ -39,11 +39,8 @@ extension FaultSetting {
   /// Aggregation rules do not see them, so they are copied from an honest worker.
   private func onTrainedPart(_ forge: @escaping InformedAttack.Forge) -> InformedAttack.Forge {
     let statistics = configuration.statistics
-    if statistics == 0 { return forge }
     return { samples, step, aggregate in
-      let end = samples[0].count - statistics
-      let forgery = forge(samples.map { $0.part(0..<end) }, step, &aggregate)
-      return forgery.joined(with: samples[0].part(end..<samples[0].count))
+      forge(samples.map { $0.dropLast(statistics) }, step, &aggregate).joined(withLast: statistics, of: samples[0])
     }
   }
 

@@ -37,10 +37,10 @@ struct Drift: Fault {
     guard length > 0 else { return model }
     let steps = OutliersFilter(configuration).steps(at: step)
     let served = own.adding(Float(share * steps * reference.length / length), times: uphill)
-    return configuration.statistics == 0 ? served : served.joined(with: model.part(own.count..<model.count))
+    return served.joined(withLast: configuration.statistics, of: model)
   }
 
-  private func trained(_ vector: Vector) -> Vector { vector.part(0..<vector.count - configuration.statistics) }
+  private func trained(_ vector: Vector) -> Vector { vector.dropLast(configuration.statistics) }
 
   mutating func intercept(_ event: Event) -> Interception {
     if case .received(.vector(.momentum, let step, let momentum), let worker, _) = event, momentum.isFinite,

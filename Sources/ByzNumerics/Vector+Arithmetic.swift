@@ -85,6 +85,17 @@ extension Vector {
     }
   }
 
+  /// All elements but the last `length`, without a copy: the trained parameters, if the others are a model's statistics.
+  public func dropLast(_ length: Int) -> Vector { part(0..<count - length) }
+
+  /// The last `length` elements, without a copy.
+  public func suffix(_ length: Int) -> Vector { part(count - length..<count) }
+
+  /// This vector, followed by the last `length` elements of `other`. If `length` is 0, nothing is copied.
+  public func joined(withLast length: Int, of other: Vector) -> Vector {
+    length == 0 ? self : joined(with: other.suffix(length))
+  }
+
   /// The elements of both vectors, one after the other.
   public func joined(with other: Vector) -> Vector {
     Vector(uninitialized: count + other.count) { result in

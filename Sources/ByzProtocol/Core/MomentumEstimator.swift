@@ -42,10 +42,8 @@ public struct MomentumEstimator: Sendable {
   public mutating func update(gradient: Vector, at parameters: Vector, share: Double = 1) -> Vector {
     missedWeight *= 1 - share * (1 - beta)
     let weight = share / (1 - missedWeight)
-    guard statistics > 0 else { return momentum(of: gradient, at: parameters, weight: weight) }
-    let trained = 0..<gradient.count - statistics
-    return momentum(of: gradient.part(trained), at: parameters.part(trained), weight: weight)
-      .joined(with: gradient.part(trained.upperBound..<gradient.count))
+    return momentum(of: gradient.dropLast(statistics), at: parameters.dropLast(statistics), weight: weight)
+      .joined(withLast: statistics, of: gradient)
   }
 
   private mutating func momentum(of gradient: Vector, at parameters: Vector, weight: Double) -> Vector {

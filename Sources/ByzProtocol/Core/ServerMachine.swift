@@ -350,8 +350,8 @@ extension ServerMachine {
   private mutating func update(with inputs: [(sender: NodeID, vector: Vector)]) -> [Action] {
     let contributors = inputs.map(\.sender)
     waitPolicy.close(wait)
-    let trained = 0..<model.count - configuration.statistics
-    let vectors = inputs.map { $0.vector.part(trained) }
+    let statistics = configuration.statistics
+    let vectors = inputs.map { $0.vector.dropLast(statistics) }
     let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: momentums.missingConvicted(at: step))
     let aggregate = configuration.rule.aggregate(
       vectors, tolerating: tolerated, in: configuration.round(at: step, after: lastAggregate))
@@ -365,10 +365,9 @@ extension ServerMachine {
     momentums.failureDetector.record(present: contributors) { [ledger] in ledger.arrival(of: $0).timing == .early }
     let rate = Float(configuration.training.rate(at: step))
     let direction = recursion?.update(gradient: aggregate.vector) ?? aggregate.vector
-    var updated = model.part(trained).adding(-rate, times: direction)
-    if configuration.statistics > 0 {
-      updated = updated.joined(
-        with: coordinatewiseMedian(of: inputs.map { $0.vector.part(trained.upperBound..<model.count) }))
+    var updated = model.dropLast(statistics).adding(-rate, times: direction)
+    if statistics > 0 {
+      updated = updated.joined(with: coordinatewiseMedian(of: inputs.map { $0.vector.suffix(statistics) }))
     }
     guard updated.isFinite else {
       phase = .diverged

@@ -419,15 +419,14 @@ extension WorkerMachine {
     let momentum = encoding.rounded(
       estimator.update(gradient: gradient, at: parameters, share: workPolicy.currentShare))
     if momentum.isFinite { return (momentum, true) }
-    let trained = 0..<momentum.count - configuration.statistics
-    var own = momentum.part(trained)
-    var statistics = momentum.part(trained.upperBound..<momentum.count)
+    let statistics = configuration.statistics
+    var own = momentum.dropLast(statistics)
     if !own.isFinite {
       estimator = former
-      own = momentums.newest?.vector.part(trained) ?? former.state ?? Vector(repeating: 0, count: trained.count)
+      own = momentums.newest?.vector.dropLast(statistics) ?? former.state ?? Vector(repeating: 0, count: own.count)
     }
-    if !statistics.isFinite { statistics = parameters.part(trained.upperBound..<momentum.count) }
-    return (encoding.rounded(own.joined(with: statistics)), false)
+    let source = momentum.suffix(statistics).isFinite ? momentum : parameters
+    return (encoding.rounded(own.joined(with: source.suffix(statistics))), false)
   }
 
   /// Sends a server that may have fallen behind the models of the last median, if they are of step `first` or newer.
