@@ -65,9 +65,6 @@ struct Inbox: ReceivedVectors {
     newest[peer]?.step ?? (current[peer] == nil ? nil : wanted)
   }
 
-  func newestStep(heldFrom quorum: Int) -> Int? {
-    var counts: [Int: Int] = [wanted: current.count]
-    for held in newest.values { counts[held.step, default: 0] += 1 }
-    return counts.filter { $0.value >= quorum }.keys.max()
-  }
+  /// The newest step after `wanted` of which `quorum` vectors have arrived.
+  func newestStep(heldFrom quorum: Int) -> Int? { newest.values.lazy.map(\.step).steps(occurring: quorum).first }
 }

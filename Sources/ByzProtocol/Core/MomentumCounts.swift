@@ -70,7 +70,7 @@ extension MomentumCounts {
 
   /// The median of each count over several servers. It is between honest servers' counts if these servers are a majority.
   init(medianOf servers: some Collection<MomentumCounts>) {
-    for (_, path) in Self.fields { self[keyPath: path] = servers.map { $0[keyPath: path] }.sorted()[servers.count / 2] }
+    for (_, path) in Self.fields { self[keyPath: path] = servers.map { $0[keyPath: path] }.upperMedian }
     // Medians of different fields can come from different servers, and violate the type's inequalities.
     early = min(early, steps)
     grace = min(grace, steps - early)
@@ -158,7 +158,7 @@ struct MomentumLedger {
   /// Nil before the first aggregation.
   var counts: [NodeID: MomentumCounts]? {
     guard steps > 0 else { return nil }
-    let usual = accounts.map(\.counts.used).sorted()[accounts.count / 2]
+    let usual = accounts.map(\.counts.used).upperMedian
     let workers = accounts.enumerated().map { index, account in
       var counts = account.counts
       (counts.steps, counts.medianUsed) = (steps, usual)

@@ -225,6 +225,6 @@ struct RecentTimes {
 
   mutating func record(_ time: Duration) {
     times = (times + [time]).suffix(Self.most)
-    median = times.sorted()[times.count / 2]
+    median = times.upperMedian
   }
 }

@@ -84,7 +84,7 @@ struct WorkPolicy {
     }
     // Short computations are late because of the scheduler or the network.
     guard adapts, configuration.adaptsWork(taking: full) else { return restart(with: limit) }
-    func median(_ figure: ([Arrival]) -> Int) -> Int { reports.map(figure).sorted()[reports.count / 2] }
+    func median(_ figure: ([Arrival]) -> Int) -> Int { reports.map(figure).upperMedian }
     func count(_ timing: Arrival.Timing) -> Int { median { $0.count { $0.timing == timing } } }
     func isUsual(_ timing: Arrival.Timing) -> Bool { 4 * count(timing) >= 3 * Self.window }
     let quorumTime = Duration.microseconds(median { $0[Self.window - 1].quorumMicroseconds })

@@ -269,7 +269,7 @@ extension WorkerMachine {
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
     let quorum = models.quorum(of: models.wanted)
-    if let step = models.inbox.newestStep(heldFrom: quorum), step > models.wanted {
+    if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
       return estimate(at: step)
     }

@@ -43,11 +43,7 @@ struct PeerHistory: ReceivedVectors {
   }
 
   /// Newest first.
-  func steps(heldFrom quorum: Int) -> [Int] {
-    var counts: [Int: Int] = [:]
-    for step in held.values.flatMap(\.keys) { counts[step, default: 0] += 1 }
-    return counts.filter { $0.value >= quorum }.keys.sorted(by: >)
-  }
+  func steps(heldFrom quorum: Int) -> [Int] { held.values.flatMap(\.keys).steps(occurring: quorum) }
 
   func vectors(of step: Int) -> [(sender: NodeID, vector: Vector)] {
     held.compactMap { peer, vectors in vectors[step].map { (sender: peer, vector: $0) } }

@@ -75,10 +75,7 @@ struct Resumption {
   }
 
   /// Newest first.
-  func steps(savedBy quorum: Int) -> [Int] {
-    let steps = others.values.reduce(Set()) { $0.union($1.saved) }
-    return steps.filter { step in others.values.count { $0.saved.contains(step) } >= quorum }.sorted(by: >)
-  }
+  func steps(savedBy quorum: Int) -> [Int] { others.values.flatMap(\.saved).steps(occurring: quorum) }
 
   /// The steps whose checkpoints may be enough for a median, newest first: 2 f_ps + 1 others claim them, or f_ps + 1 if the step is later than this
   /// server's own.

@@ -150,9 +150,7 @@ struct SigningGuard {
     else { return }
     let steps = (seen[statement.author] ?? []).filter { $0 != step } + [step]
     seen[statement.author] = steps.suffix(configuration.timeouts.retainedSteps)
-    var counts: [Int: Int] = [:]
-    for step in seen.values.flatMap(\.self) { counts[step, default: 0] += 1 }
-    guard let common = counts.filter({ $0.value >= needed }).keys.max() else { return }
+    guard let common = seen.values.joined().steps(occurring: needed).first else { return }
     let lead =
       id.role == .server ? 1 : configuration.training.mode.isSynchronous ? configuration.quorums.servers.count : 0
     let first = common + configuration.timeouts.retainedSteps + lead
