@@ -9,10 +9,12 @@ extension WorkerMachine {
     var pull = PullAttempt(
       step: models.wanted, order: configuration.pullOrder(of: id.index, at: models.wanted),
       waitingInParts: waitPolicy.pullWaitParts, at: now)
-    let isSuspected = suspected(at: pull.step).contains(pull.server)
-    if isSuspected { pull.noteLate() }
+    if suspected(at: pull.step).contains(pull.server) {
+      pull.noteLate()
+      return tryNextServer(of: &pull, after: .absent)
+    }
     phase = .pulling(pull)
-    return isSuspected ? tryNextServer(after: .absent) : [pull.startPart] + advancePull()
+    return [pull.startPart] + advancePull()
   }
 
   private func suspected(at step: Int) -> Set<NodeID> {
@@ -48,55 +50,48 @@ extension WorkerMachine {
       waitPolicy.modelArrived(at: now, requestedAt: pull.startTime)
       // The model exists, so the servers that timed out are late.
       let late = pull.takeLate()
-      phase = .pulling(pull)
       let areSomeNewlyAbsent = !absentees.isSuperset(of: late)
       for server in late { noteAbsent(server) }
       // With these servers, more may be missing than may be Byzantine. Then only a quorum is safe.
-      return areSomeNewlyAbsent ? collectFromAll(afterPulling: true) : check(model)
+      return areSomeNewlyAbsent ? collectFromAll(afterPulling: true) : check(model, of: &pull)
     }
     if pull.moveBack(toOneOf: Set(servers.filter { models.inbox.holds(models.wanted, from: $0) })) {
       phase = .pulling(pull)
       return [pull.startPart] + advancePull()
     }
-    if models.inbox.newestStep(from: pull.server) ?? -1 > pull.step { return tryNextServer(after: .absent) }
+    if models.inbox.newestStep(from: pull.server) ?? -1 > pull.step { return tryNextServer(of: &pull, after: .absent) }
     guard pull.isTimedOut else { return [] }
     waitPolicy.pullArrived(after: pull.passed)
     pull.noteLate()
-    phase = .pulling(pull)
-    return tryNextServer(after: .absent)
+    return tryNextServer(of: &pull, after: .absent)
   }
 
-  private mutating func check(_ model: Vector) -> [Action] {
-    guard case .pulling(var pull) = phase else { return [] }
+  private mutating func check(_ model: Vector, of pull: inout PullAttempt) -> [Action] {
     if configuration.training.mode.pull?.isCertified == true {
-      let agreement = pull.agreement(on: model, digests, besides: models.convicted, in: configuration)
-      phase = .pulling(pull)
-      switch agreement {
+      switch pull.agreement(on: model, digests, besides: models.convicted, in: configuration) {
       case .certified: return accept(model, of: pull, as: .certified)
-      case .contradicted: return tryNextServer(after: .digest)
-      case .undecided where !pull.areDigestsTimedOut: return []
+      case .contradicted: return tryNextServer(of: &pull, after: .digest)
+      case .undecided where !pull.areDigestsTimedOut:
+        phase = .pulling(pull)
+        return []
       case .undecided, .impossible: break
       }
     }
     // A single server's model must not set the filters' reference. An optimiser of the worker's own would make a second step if a filter rejected the
     // gradient.
     if configuration.isReference(pull.step) || !configuration.usesFilters { return collectFromAll(afterPulling: true) }
-    if let known = pull.recall(model) {
-      phase = .pulling(pull)
-      return reconsider(known, of: pull)
-    }
+    if let known = pull.recall(model) { return reconsider(known, of: &pull) }
     if let reason = filters.rejection(ofModel: model, at: pull.step) {
       pull.reject(model, reason, gradient: nil)
-      phase = .pulling(pull)
-      return tryNextServer(after: reason)
+      return tryNextServer(of: &pull, after: reason)
     }
     return accept(model, of: pull, as: .filtered)
   }
 
   /// Handles a rejected model that another server has sent, too. If f_ps + 1 servers have sent it, it is an honest server's.
-  private mutating func reconsider(_ known: PullAttempt.Rejected, of pull: PullAttempt) -> [Action] {
+  private mutating func reconsider(_ known: PullAttempt.Rejected, of pull: inout PullAttempt) -> [Action] {
     guard known.holders.count > configuration.quorums.servers.byzantine else {
-      return tryNextServer(after: known.reason, isNew: false)
+      return tryNextServer(of: &pull, after: known.reason, isNew: false)
     }
     guard let gradient = known.gradient else { return accept(known.model, of: pull, as: .certified) }
     notePresent(pull.server)
@@ -124,8 +119,9 @@ extension WorkerMachine {
   }
 
   /// - Parameter isNew: whether the filters have not recorded this rejection yet.
-  private mutating func tryNextServer(after reason: ModelRejection, isNew: Bool = true) -> [Action] {
-    guard case .pulling(var pull) = phase else { return [] }
+  private mutating func tryNextServer(
+    of pull: inout PullAttempt, after reason: ModelRejection, isNew: Bool = true
+  ) -> [Action] {
     let rejected = pull.server
     if isNew { filters.observe(reason) }
     if reason != .absent { notePresent(rejected) }
@@ -141,7 +137,7 @@ extension WorkerMachine {
 
   /// Accepts or rejects a candidate for its gradient.
   mutating func judge(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
-    guard candidate.source == .filtered, let pull = candidate.pull else {
+    guard candidate.source == .filtered, var pull = candidate.pull else {
       if candidate.source == .certified { filters.observe(candidate, gradient: gradient) }
       return finish(candidate, gradient: gradient, loss: loss)
     }
@@ -152,9 +148,7 @@ extension WorkerMachine {
     guard let reason = filters.rejection(ofGradient: gradient, at: candidate.step) else {
       return finish(candidate, gradient: gradient, loss: loss)
     }
-    var rejecting = pull
-    rejecting.reject(candidate.parameters, reason, gradient: (gradient, loss))
-    phase = .pulling(rejecting)
-    return tryNextServer(after: reason)
+    pull.reject(candidate.parameters, reason, gradient: (gradient, loss))
+    return tryNextServer(of: &pull, after: reason)
   }
 }
