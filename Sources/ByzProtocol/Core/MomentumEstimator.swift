@@ -20,7 +20,7 @@ public struct MomentumEstimator: Sendable {
   public init(_ training: TrainingParameters, statistics: Int = 0, after state: Vector? = nil) {
     self.training = training
     self.statistics = statistics
-    recursion = MomentumRecursion(training.momentum?.place == .worker ? training.momentum : nil, state: state)
+    recursion = MomentumRecursion(training, at: .worker, state: state)
   }
 
   /// Starts without a momentum in a run that has reached `step`.

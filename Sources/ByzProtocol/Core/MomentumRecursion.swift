@@ -7,9 +7,9 @@ struct MomentumRecursion: Sendable {
   /// The momentum m of the last step; nil, which means zeros, before the first step.
   private(set) var state: Vector?
 
-  /// Without `momentum`, `update` returns gradients unchanged.
-  init(_ momentum: Momentum?, state: Vector? = nil) {
-    self.momentum = momentum
+  /// If `training` has no momentum at `place`, `update` returns gradients unchanged.
+  init(_ training: TrainingParameters, at place: Momentum.Place, state: Vector? = nil) {
+    momentum = training.momentum?.place == place ? training.momentum : nil
     self.state = momentum == nil ? nil : state
   }
 

@@ -58,7 +58,7 @@ public struct ServerMachine: Machine {
   /// The last aggregate, if the aggregation rule starts its search there. After catching up, an older one will do.
   private var lastAggregate: Vector?
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
-  private var recursion: MomentumRecursion?
+  private var recursion: MomentumRecursion
   private var checkpoint: Checkpoint
   /// The checkpoints of earlier steps whose models are kept.
   private var formerCheckpoints: [Checkpoint] = []
@@ -98,9 +98,7 @@ public struct ServerMachine: Machine {
     peerModels = PeerHistory(
       steps: configuration.timeouts.retainedSteps, commonTo: configuration.quorumOfForwarded)
     peerGatherModels = PeerHistory(steps: configuration.timeouts.retainedSteps)
-    if let momentum = configuration.training.momentum, momentum.place == .server {
-      recursion = MomentumRecursion(momentum)
-    }
+    recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
     earlyEnd = EarlyEnd(by: id, configuration.quorums)
     replies = ReplyThrottle(configuration.timeouts)
@@ -364,7 +362,7 @@ extension ServerMachine {
     ledger.aggregate(step, contributors, selected: selected, at: now)
     momentums.failureDetector.record(present: contributors) { [ledger] in ledger.arrival(of: $0).timing == .early }
     let rate = Float(configuration.training.rate(at: step))
-    let direction = recursion?.update(gradient: aggregate.vector) ?? aggregate.vector
+    let direction = recursion.update(gradient: aggregate.vector)
     var updated = model.dropLast(statistics).adding(-rate, times: direction)
     if statistics > 0 {
       updated = updated.joined(with: coordinatewiseMedian(of: inputs.map { $0.vector.suffix(statistics) }))
@@ -401,7 +399,7 @@ extension ServerMachine {
     self.model = model
     skippedFrom = nil
     formerCheckpoints = (formerCheckpoints + [checkpoint]).filter { $0.step >= oldestKept && $0.step < step }
-    checkpoint = Checkpoint(step: step, model: model, momentum: recursion?.state, aggregate: lastAggregate)
+    checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: lastAggregate)
     resumption.discard(upTo: step)
     peerCheckpoints = Self.noCheckpoints(in: configuration)
     momentums.inbox.want(step)
@@ -423,9 +421,7 @@ extension ServerMachine {
   }
 
   mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
-    if let momentum = configuration.training.momentum, momentum.place == .server {
-      recursion = MomentumRecursion(momentum, state: checkpoint.momentum)
-    }
+    recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
     lastAggregate = checkpoint.aggregate
     aggregated = nil
     return [.report(.resumed(step: checkpoint.step, parameters: model))] + move(to: checkpoint.step, with: model)
