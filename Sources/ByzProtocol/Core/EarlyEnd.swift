@@ -62,9 +62,6 @@ extension ServerMachine {
     skippedFrom = step
     aggregated = nil
     guard !others.isEmpty else { return [report(model)] + move(to: last, with: model) }
-    step = last - 1
-    momentums.inbox.want(step)
-    gatherModels.inbox.want(step)
-    return gather(model)
+    return join(gatherAfter: last - 1, with: model)
   }
 }

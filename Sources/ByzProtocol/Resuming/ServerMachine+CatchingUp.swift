@@ -133,7 +133,7 @@ extension ServerMachine {
       // If vectors are signed, the server would never have a model of that step to serve.
       gatherStep == step || !configuration.areVectorsSigned
     else { return nil }
-    return join(gatherAfter: gatherStep, with: models)
+    return join(gatherAfter: gatherStep, with: coordinatewiseMedian(of: models.map(\.vector)))
   }
 
   /// Lets a restarted server join the gather of a run that ends early. The others have skipped to it from different steps, so that too few may have
@@ -142,15 +142,14 @@ extension ServerMachine {
     let last = configuration.training.steps - 2
     let models = gatherModels.inbox.vectors(of: last)
     guard configuration.canEndEarly, models.count >= configuration.adoptionQuorum else { return nil }
-    return join(gatherAfter: last, with: models)
+    return join(gatherAfter: last, with: coordinatewiseMedian(of: models.map(\.vector)))
   }
 
-  private mutating func join(gatherAfter gatherStep: Int, with models: [(sender: NodeID, vector: Vector)]) -> [Action] {
+  mutating func join(gatherAfter gatherStep: Int, with model: Vector) -> [Action] {
     step = gatherStep
     aggregated = nil
-    momentums.inbox.want(gatherStep)
     gatherModels.inbox.want(gatherStep)
-    return gather(coordinatewiseMedian(of: models.map(\.vector)))
+    return gather(model)
   }
 
   /// Whether this server may adopt others' models. In a synchronous run it must have waited for its quorum for Delta: then it is one of the f_ps
