@@ -90,8 +90,6 @@ public struct ProtocolConfiguration: Sendable {
   /// Whether nodes sign their vectors.
   public var areVectorsSigned: Bool { timeouts.areVectorsSigned }
 
-  var keepsQuorums: Bool { timeouts.areVectorsSigned }
-
   /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
   var quorumOfForwarded: Int? { timeouts.areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
 

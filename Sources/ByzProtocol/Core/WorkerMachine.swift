@@ -295,7 +295,7 @@ extension WorkerMachine {
     for server in servers where !contributors.contains(server) { noteAbsent(server) }
     for server in contributors { notePresent(server) }
     waitPolicy.close(wait)
-    if configuration.keepsQuorums { keptQuorum.keep(vectors, of: step) }
+    if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
     models.inbox.want(step + 1)
     return compute(
       Candidate(

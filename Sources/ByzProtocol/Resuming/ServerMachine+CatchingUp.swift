@@ -78,7 +78,7 @@ extension ServerMachine {
     let models = peerModels.vectors(of: newest)
     let median = coordinatewiseMedian(of: models.map(\.vector))
     let report = Report.adopted(step: newest, parameters: median, contributors: models.map(\.sender))
-    keepQuorum(models, of: newest)
+    if configuration.areVectorsSigned { keptQuorum.keep(models, of: newest) }
     keepGatherModels(before: newest)
     let actions = move(to: newest, with: median)
     keepMedians()
@@ -98,10 +98,6 @@ extension ServerMachine {
     // A model of step t exists only after an honest worker's momentum of step t - 1.
     return peerModels.steps(heldFrom: 1).filter { $0 > step && isHonestWorker(past: $0 - 2) }
       .max { (peerModels.vectors(of: $0).count, $0) < (peerModels.vectors(of: $1).count, $1) }
-  }
-
-  mutating func keepQuorum(_ models: [(sender: NodeID, vector: Vector)], of step: Int, as kind: VectorKind = .model) {
-    if configuration.keepsQuorums { keptQuorum.keep(models, of: step, as: kind) }
   }
 
   /// Keeps the others' models of a gather that this server is about to skip.

@@ -132,7 +132,7 @@ extension ServerMachine {
       resumption.add(Checkpoint(step: step, model: coordinatewiseMedian(of: models.map(\.vector))))
     }
     if resumesFromSignedCheckpoints, let checkpoint = resumption[step], let model = checkpoint.model {
-      keepQuorum([(sender: id, vector: model)] + models, of: step, as: .checkpoint)
+      keptQuorum.keep([(sender: id, vector: model)] + models, of: step, as: .checkpoint)
       return resume(from: checkpoint, model)
     }
     _ = resumption.updateReady()
