@@ -173,6 +173,10 @@ struct WaitPolicy {
       orShare: step == 0 ? nil : share)
   }
 
+  func scheduleRetry(of wait: QuorumWait) -> Action {
+    .schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
+  }
+
   func waitAfterPulling(step: Int) -> QuorumWait {
     QuorumWait(
       .model, step: step, round: step, graceInParts: [pullDelay.milliseconds], followsPull: true)

@@ -8,7 +8,7 @@ extension ServerMachine {
 
   mutating func retry() -> [Action] {
     wait.requestCount += 1
-    let again = Action.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
+    let again = waitPolicy.scheduleRetry(of: wait)
     // Unless the step is late, the missing vectors may well be in flight.
     guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }
     if isHonestWorker(past: step) { wait.requestsWhileBehind += 1 }

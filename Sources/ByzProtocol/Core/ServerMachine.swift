@@ -317,7 +317,7 @@ extension ServerMachine {
 
   private mutating func awaitQuorum(of kind: VectorKind) -> [Action] {
     wait = waitPolicy.wait(for: kind, step: step)
-    return [.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)]
+    return [waitPolicy.scheduleRetry(of: wait)]
   }
 
   private mutating func advance() -> [Action] {

@@ -154,7 +154,7 @@ public struct WorkerMachine: Machine {
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
-      return retry()
+      return ask(missing) + askForNewer() + [waitPolicy.scheduleRetry(of: wait)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
     case (.lingering, .timer(.linger)):
@@ -259,7 +259,7 @@ extension WorkerMachine {
     wait =
       afterPulling
       ? waitPolicy.waitAfterPulling(step: models.wanted) : waitPolicy.wait(for: .model, step: models.wanted)
-    return [.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)]
+    return [waitPolicy.scheduleRetry(of: wait)]
   }
 
   mutating func collectFromAll(afterPulling: Bool) -> [Action] {
@@ -351,11 +351,6 @@ extension WorkerMachine {
 
   func ask(_ peers: [NodeID]) -> [Action] {
     peers.isEmpty ? [] : [.send(.request(.model, step: models.wanted), to: peers)]
-  }
-
-  private func retry() -> [Action] {
-    let again = Action.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
-    return ask(missing) + askForNewer() + [again]
   }
 
   /// Some servers may have jumped over the wanted step, or may no longer keep it. If a server is ahead, the worker also requests newer

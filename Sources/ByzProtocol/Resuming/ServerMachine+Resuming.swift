@@ -47,7 +47,6 @@ extension ServerMachine {
   /// - Parameter peer: the only receiver; nil for all other servers.
   mutating func negotiateResumption(with peer: NodeID? = nil) -> [Action] {
     let peers = peer.map { [$0] } ?? others
-    let timer = Action.schedule(wait.retryTimer, afterMilliseconds: configuration.timeouts.retryMilliseconds)
     let wanted = wantedCheckpoint
     if peer == nil {
       wait.requestCount += 1
@@ -58,7 +57,7 @@ extension ServerMachine {
         .send(.resumption(resumption.vote(isWaiting: true)), to: peers),
         .send(.request(.model, step: 0), to: peers),
       ] + requestFromWorker(modelsFrom: 0) + (wanted.map { requestCheckpoints(of: $0, from: peers) } ?? [])
-    return (peers.isEmpty ? [] : requests) + (peer == nil ? [timer] : [])
+    return (peers.isEmpty ? [] : requests) + (peer == nil ? [waitPolicy.scheduleRetry(of: wait)] : [])
   }
 
   /// Requests the checkpoints of `step`. A peer whose newest checkpoint has not arrived yet is asked for that one: on a slow link it may still be in
