@@ -22,10 +22,7 @@ struct EquivocationDetector {
 
   private let signer: any Signer
   private let maxStatements: Int
-  private let servers: Int
-  private let workers: Int
-  /// f_ps + f_w.
-  private let byzantine: Int
+  private let quorums: Quorums
   /// The known statements of each step, by `slot`.
   private var known: [Int: [Known?]] = [:]
   private var oldest = 0
@@ -38,9 +35,7 @@ struct EquivocationDetector {
   init(_ configuration: ProtocolConfiguration, checkedBy signer: any Signer) {
     self.signer = signer
     maxStatements = configuration.maxStatements
-    servers = configuration.quorums.servers.count
-    workers = configuration.quorums.workers.count
-    byzantine = configuration.quorums.servers.byzantine + configuration.quorums.workers.byzantine
+    quorums = configuration.quorums
   }
 
   /// Whether it is too early to report a statement, because others would not keep it.
@@ -55,7 +50,8 @@ struct EquivocationDetector {
     if let former, former.reporters == nil, former.signed.statement.hash == signed.statement.hash { return nil }
     unreported.append(signed)
     if let former, let evidence = Evidence(former.signed, signed), isGenuine(former) {
-      return convict(evidence)
+      proofs[evidence.author] = evidence
+      return evidence
     }
     store(Known(signed: signed))
     return nil
@@ -84,7 +80,8 @@ struct EquivocationDetector {
       }
       guard isGenuine(Known(signed: signed, reporters: [reporter])) else { continue }
       if isGenuine(known), let evidence {
-        if let evidence = convict(evidence) { found.append(evidence) }
+        proofs[evidence.author] = evidence
+        found.append(evidence)
       } else if isNear(signed, step) {
         store(Known(signed: signed))
       }
@@ -109,10 +106,6 @@ struct EquivocationDetector {
     abs(signed.statement.step - step) <= Self.window
   }
 
-  private mutating func convict(_ evidence: Evidence) -> Evidence? {
-    proofs.updateValue(evidence, forKey: evidence.author) == nil ? evidence : nil
-  }
-
   private mutating func isGenuine(_ known: Known) -> Bool {
     guard let reporters = known.reporters else { return true }
     if signer.isGenuine(known.signed) { return true }
@@ -134,12 +127,13 @@ struct EquivocationDetector {
   private mutating func store(_ new: Known) {
     let (step, slot) = (new.signed.statement.step, slot(of: new.signed))
     guard step >= oldest else { return }
-    let slots = 2 * servers + workers
+    let slots = 2 * quorums.servers.count + quorums.workers.count
     known[step, default: Array(repeating: nil, count: slots)][slot] = new
   }
 
   /// Adds a reporter. Of f_ps + f_w + 1 one is honest, so no more are needed.
   private mutating func confirm(_ known: Known, by reporter: NodeID) {
+    let byzantine = quorums.servers.byzantine + quorums.workers.byzantine
     guard let reporters = known.reporters, reporters.count <= byzantine, !reporters.contains(reporter) else { return }
     store(Known(signed: known.signed, reporters: reporters + [reporter]))
   }
@@ -147,7 +141,7 @@ struct EquivocationDetector {
   /// The index of a statement in its step: two for each server, for its models after and before a gather, and one for each worker's momentum.
   private func slot(of signed: SignedStatement) -> Int {
     let author = signed.statement.author
-    guard author.role == .server else { return 2 * servers + author.index }
+    guard author.role == .server else { return 2 * quorums.servers.count + author.index }
     if case .vector(.gatherModel, _) = signed.statement.subject { return 2 * author.index + 1 }
     return 2 * author.index
   }

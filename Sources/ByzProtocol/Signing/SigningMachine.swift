@@ -97,8 +97,7 @@ public struct SigningMachine: Machine {
         step = reached
         proofs += recordEarly()
       }
-      var isLast = false
-      if case .send(.done, _) = action { isLast = true }
+      let isLast = if case .send(.done, _) = action { true } else { false }
       if isLast || step >= reportedAt + configuration.reportInterval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded(let kind, let step, _, let author) = message {
         if let signed = signatures[author]?[.vector(kind, step: step)] {

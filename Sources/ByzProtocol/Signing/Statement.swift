@@ -72,11 +72,6 @@ public struct Evidence: Hashable, Sendable {
     guard one.isProvable, one.author == other.author, one.subject == other.subject, one.hash != other.hash else {
       return nil
     }
-    self.init(first, contradicting: second)
-  }
-
-  /// - Precondition: both statements have the same author.
-  init(_ first: SignedStatement, contradicting second: SignedStatement) {
     statements = [first, second].sorted { $0.statement.hash.words.isBefore($1.statement.hash.words) }
   }
 }
