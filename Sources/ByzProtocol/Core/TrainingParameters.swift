@@ -331,20 +331,13 @@ extension Timeouts {
       schema: ["type": ["boolean", "string", "null"]], yaml: { $0.signatures ?? "false" },
       read: { field, timeouts in
         guard let name = field.text() else { return }
-        let isGood = 1...64 ~= name.utf8.count && name.utf8.allSatisfy(Self.isOfName)
-        if !isGood {
+        let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
+        if !isPlain || !(1...64).contains(name.utf8.count) {
           field.report("must be true, false or a name of at most 64 letters, digits and '-', not '\(name.shown())'")
         }
         timeouts.signatures = name == "false" ? nil : name
       }),
   ]
-
-  @Sendable private static func isOfName(_ byte: UInt8) -> Bool {
-    switch byte {
-    case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"), 48...57, UInt8(ascii: "-"): true
-    default: false
-    }
-  }
 
   /// The section `checkpoint` of a topology.
   package static let checkpointFields: [FieldDeclaration<Self>] = [
