@@ -80,8 +80,8 @@ import Testing
   @Test func theOutliersBoundIsThatOfThePaper() {
     // T = 10, n_w = 7, f_w = 2: (3 T + 2) (n_w - f_w) / (4 f_w) = 32 * 5 / 8 = 20, and up to 2 * 9 more.
     var filter = OutliersFilter(workers: 7, byzantine: 2, gatherEvery: 10)
-    #expect(!filter.hasReference && filter.bound(at: 3) == .infinity)
-    filter.setReference(step: 20, learningRate: 0.5, gradient: 3)
+    #expect(filter.reference == nil && filter.bound(at: 3) == .infinity)
+    filter.reference = 1.5
     for (step, steps) in [(21, 20.0), (22, 22), (25, 28), (29, 36), (30, 38)] {
       #expect(filter.steps(at: step) == steps, "step \(step)")
       #expect(filter.bound(at: step) == 1.5 * steps, "step \(step)")

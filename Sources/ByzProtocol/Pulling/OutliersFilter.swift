@@ -16,22 +16,11 @@ public struct OutliersFilter: Sendable {
   let byzantine: Int
   /// T.
   let gatherEvery: Int
-  /// The last step s right after a gather, and eta_s |g_s|; nil before the first such step.
-  private(set) var reference: (step: Int, length: Double)?
-
-  /// Whether the worker has computed a gradient right after a gather, on which the bound depends.
-  public var hasReference: Bool { reference != nil }
-
-  /// Sets s = `step`, eta_s = `learningRate` and |g_s| = `gradient`.
-  public mutating func setReference(step: Int, learningRate: Double, gradient: Double) {
-    reference = (step, learningRate * gradient)
-  }
+  /// eta_s |g_s| for the last step s right after a gather; nil before the first such step.
+  var reference: Double?
 
   /// The distance from the expected model at which the filter rejects a model of `step`; infinity without a reference.
-  public func bound(at step: Int) -> Double {
-    guard let reference else { return .infinity }
-    return reference.length * steps(at: step)
-  }
+  func bound(at step: Int) -> Double { reference.map { $0 * steps(at: step) } ?? .infinity }
 
   /// The bound, divided by the length of the update right after the last gather.
   public func steps(at step: Int) -> Double {
@@ -41,7 +30,7 @@ public struct OutliersFilter: Sendable {
   }
 
   /// Checks a model at `distance` from the expected one; nil if it passes.
-  public func rejection(distance: Double, at step: Int) -> (value: Double, bound: Double)? {
+  func rejection(distance: Double, at step: Int) -> (value: Double, bound: Double)? {
     let bound = bound(at: step)
     return distance < bound ? nil : (distance, bound)
   }

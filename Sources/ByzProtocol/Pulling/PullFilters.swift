@@ -43,8 +43,8 @@ struct PullFilters {
     let (step, gradient, momentum) = (candidate.step, trained(gradient), trained(momentum))
     let rate = configuration.training.rate(at: step)
     // A worker that has skipped steps needs a new reference.
-    if configuration.isReference(step) || !outliers.hasReference || previous?.step != step - 1 {
-      outliers.setReference(step: step, learningRate: rate, gradient: gradient.norm)
+    if configuration.isReference(step) || outliers.reference == nil || previous?.step != step - 1 {
+      outliers.reference = rate * gradient.norm
     }
     previous = PreviousStep(
       step: step, parameters: candidate.parameters, gradient: gradient, momentum: momentum, learningRate: rate)
