@@ -75,7 +75,7 @@ struct LittleIsEnoughOnModels: VectorFault {
     return Interception(events: [event])
   }
 
-  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector? {
+  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
     if kind == .gatherModel { learn(vector, of: node, step: step) }
     let samples = models.sorted { $0.key < $1.key }.map(\.value).filter { $0.count == vector.count }
     guard samples.count > 1 else { return vector }

@@ -7,7 +7,7 @@ struct Stale: VectorFault {
   let retainedSteps: Int
   private(set) var vectors: [VectorKind: [Int: Vector]] = [:]
 
-  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector? {
+  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
     var known = vectors[kind] ?? [:]
     known[step] = known[step] ?? vector
     // Vectors for gathers do not exist at every step.
@@ -21,7 +21,7 @@ struct Stale: VectorFault {
 struct Frozen: VectorFault {
   private var first: [VectorKind: Vector] = [:]
 
-  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector? {
+  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
     if let known = first[kind] { return known }
     first[kind] = vector
     return vector

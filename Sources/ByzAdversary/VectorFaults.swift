@@ -3,8 +3,8 @@ import ByzProtocol
 
 /// A fault that replaces vectors, with the same vector for all receivers.
 protocol VectorFault: Fault {
-  /// The vector to send in place of `vector`; nil to send nothing.
-  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector?
+  /// The vector to send in place of `vector`.
+  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector
 }
 
 extension VectorFault {
@@ -14,15 +14,14 @@ extension VectorFault {
       return [.send(.digest(step: step, digest.complement), to: receivers)]
     }
     guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
-    guard let forgery = forged(vector, kind, step: step) else { return [] }
-    return [.send(.vector(kind, step: step, forgery), to: receivers)]
+    return [.send(.vector(kind, step: step, forged(vector, kind, step: step)), to: receivers)]
   }
 }
 
 struct Forging: VectorFault {
   let forge: @Sendable (Vector) -> Vector
 
-  func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector? { forge(vector) }
+  func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector { forge(vector) }
 }
 
 /// Draws new random coordinates for each kind of vector and each step, the same for all receivers.
@@ -32,7 +31,7 @@ struct Drawing: VectorFault {
   let node: NodeID
   let draw: @Sendable (_ element: Float, _ generator: inout SeededGenerator) -> Float
 
-  func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector? {
+  func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
     // The seed needs no role, since the kind of vector implies it.
     var generator = SeededGenerator(
       seed: seed, path: [purpose, UInt64(kind.rawValue), UInt64(node.index), UInt64(step)])
