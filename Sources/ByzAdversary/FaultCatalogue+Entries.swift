@@ -24,11 +24,11 @@ extension FaultCatalogue {
       summary: "sends every vector times a large negative factor: a server its models, a worker its momentums",
       formula: "y = -scale x",
       source: "Garfield (Guerraoui et al., DSN 2021, arXiv 2010.05888), with the factor 100"
-    ) { setting in Forging { $0.scaled(by: -setting.float("scale")) } },
+    ) { Forging(scalingBy: -$0.float("scale")) },
     FaultDescription(
       "sign-flip", summary: "sends every vector with the opposite sign", formula: "y = -x",
       source: "Allen-Zhu et al., Byzantine-Resilient Non-Convex SGD (ICLR 2021, arXiv 2012.14368)"
-    ) { _ in Forging { $0.scaled(by: -1) } },
+    ) { _ in Forging(scalingBy: -1) },
     FaultDescription(
       "random", [scale(200, "the standard deviation of every coordinate")],
       summary: "sends normally distributed noise in place of every vector, drawn for each step",
@@ -143,7 +143,12 @@ extension FaultCatalogue {
       ],
       summary: "sends wrong models only in Gather rounds, or only in Scatter rounds",
       formula: "y = -scale x in these rounds, else x"
-    ) { TwoFaced(factor: -$0.float("scale"), isInGather: $0.integer("gather") == 1) },
+    ) { setting in
+      Selective(fault: Forging(scalingBy: -setting.float("scale"))) { action in
+        guard case .send(.vector(let kind, _, _), _) = action else { return false }
+        return (kind == .gatherModel) == (setting.integer("gather") == 1)
+      }
+    },
     FaultDescription(
       "false-accusation", [.integer("times", 1, in: 1...100, "the number of accusations with every vector")],
       summary:
@@ -212,7 +217,11 @@ extension FaultCatalogue {
       "before-gather", of: [.server], [scale(100, "the factor, without its sign")],
       summary: "sends wrong models right before and in every gather, and is honest otherwise",
       formula: "y = -scale x if T divides t + 1, else x"
-    ) { BeforeGather(factor: -$0.float("scale"), configuration: $0.configuration) },
+    ) { setting in
+      Selective(fault: Forging(scalingBy: -setting.float("scale"))) {
+        $0.step.map(setting.configuration.gathers(after:)) ?? false
+      }
+    },
     FaultDescription(
       "unfair", of: [.server], [scale(100, "the factor, without its sign")],
       summary: "sends true models to workers of even index, and wrong ones to workers of odd index",
@@ -228,7 +237,11 @@ extension FaultCatalogue {
     FaultDescription(
       "intermittent", [.integer("steps", 10, in: 1...1e6, "the length of a period")],
       summary: "is honest and silent in turns"
-    ) { Intermittent(period: $0.integer("steps"), silent: Silent(node: $0.node, configuration: $0.configuration)) },
+    ) { setting in
+      Selective(fault: Silent(node: setting.node, configuration: setting.configuration)) {
+        !(($0.step ?? 0) / setting.integer("steps")).isMultiple(of: 2)
+      }
+    },
     FaultDescription(
       "partial",
       [

@@ -17,16 +17,6 @@ struct Silent: Fault {
   }
 }
 
-/// Silent in every second period.
-struct Intermittent: Fault {
-  let period: Int
-  let silent: Silent
-
-  func rewrite(_ action: Action) -> [Action] {
-    ((action.step ?? 0) / period).isMultiple(of: 2) ? [action] : silent.rewrite(action)
-  }
-}
-
 struct FalseArrivals: Fault {
   let isLate: Bool
 

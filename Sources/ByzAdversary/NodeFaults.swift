@@ -106,6 +106,14 @@ struct Greedy: Fault {
   }
 }
 
+/// Limits another fault, which only rewrites actions, to some of them.
+struct Selective: Fault {
+  private(set) var fault: any Fault
+  let applies: @Sendable (Action) -> Bool
+
+  mutating func rewrite(_ action: Action) -> [Action] { applies(action) ? fault.rewrite(action) : [action] }
+}
+
 /// Limits another fault to some steps. At all other steps the node is honest.
 struct Scheduled: Fault {
   private(set) var fault: any Fault

@@ -71,22 +71,6 @@ struct Drift: Fault {
   }
 }
 
-struct BeforeGather: Fault {
-  let factor: Float
-  let configuration: ProtocolConfiguration
-
-  func rewrite(_ action: Action) -> [Action] {
-    switch action {
-    case .send(.vector(let kind, let step, let vector), let receivers) where configuration.gathers(after: step):
-      return [.send(.vector(kind, step: step, vector.scaled(by: factor)), to: receivers)]
-    case .send(.digest(let step, let digest), let receivers) where configuration.gathers(after: step):
-      return [.send(.digest(step: step, digest.complement), to: receivers)]
-    default:
-      return [action]
-    }
-  }
-}
-
 struct Unfair: Fault {
   let factor: Float
 

@@ -24,6 +24,10 @@ struct Forging: VectorFault {
   func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector { forge(vector) }
 }
 
+extension Forging {
+  init(scalingBy factor: Float) { self.init { $0.scaled(by: factor) } }
+}
+
 /// Draws new random coordinates for each kind of vector and each step, the same for all receivers.
 struct Drawing: VectorFault {
   let purpose: UInt64

@@ -52,18 +52,6 @@ struct Split: Fault {
   }
 }
 
-struct TwoFaced: Fault {
-  let factor: Float
-  let isInGather: Bool
-
-  func rewrite(_ action: Action) -> [Action] {
-    guard case .send(.vector(let kind, let step, let vector), let receivers) = action,
-      (kind == .gatherModel) == isInGather
-    else { return [action] }
-    return [.send(.vector(kind, step: step, vector.scaled(by: factor)), to: receivers)]
-  }
-}
-
 private func direction(_ generator: SeededGenerator, asLongAs vector: Vector) -> Vector {
   var generator = generator
   let size = Float(vector.norm / Double(max(vector.count, 1)).squareRoot())
