@@ -38,10 +38,7 @@ struct FalseCheckpoint: Fault {
 
   mutating func rewrite(_ action: Action) -> [Action] {
     guard case .send(.vector(.model, let step, let model), let receivers) = action else { return [action] }
-    let servers = receivers.filter { $0.role == .server }
-    let workers = receivers.filter { $0.role == .worker }
-    let forged = Message.forwarded(.checkpoint, step: step, model.scaled(by: factor), of: node)
-    return (workers.isEmpty ? [] : [action.addressed(to: workers)])
-      + (servers.isEmpty ? [] : [.send(forged, to: servers)])
+    let forged = Action.send(.forwarded(.checkpoint, step: step, model.scaled(by: factor), of: node), to: receivers)
+    return action.restricted { $0.role == .worker } + forged.restricted { $0.role == .server }
   }
 }

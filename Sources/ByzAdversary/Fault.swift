@@ -85,4 +85,10 @@ extension Action {
     default: self
     }
   }
+
+  /// The same transmission to those of its receivers that are included; none if no receiver is left.
+  func restricted(to isIncluded: (NodeID) -> Bool) -> [Action] {
+    let receivers = transmission?.receivers.filter(isIncluded) ?? []
+    return receivers.isEmpty ? [] : [addressed(to: receivers)]
+  }
 }

@@ -66,13 +66,12 @@ struct Dawdle: Fault {
   mutating func advance(to time: Duration) { clock.now = time }
 
   mutating func rewrite(_ action: Action) -> [Action] {
-    guard let (message, receivers) = action.transmission else { return [action] }
+    guard let message = action.transmission?.message else { return [action] }
     if case .vector(_, let step, _) = message { clock.reach(step) }
-    let spared = receivers.filter { victims > 0 && $0.index >= victims }
-    let late = receivers.filter { !spared.contains($0) }
     let delay = Int(share * limit(for: message))
-    return (spared.isEmpty ? [] : [action.addressed(to: spared)])
-      + (late.isEmpty ? [] : [held.hold(action.addressed(to: late), afterMilliseconds: delay)])
+    func isSpared(_ node: NodeID) -> Bool { victims > 0 && node.index >= victims }
+    let late = action.restricted { !isSpared($0) }
+    return action.restricted(to: isSpared) + late.map { held.hold($0, afterMilliseconds: delay) }
   }
 
   private func limit(for message: Message) -> Double {

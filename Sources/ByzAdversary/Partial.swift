@@ -11,9 +11,7 @@ struct Partial: Fault {
 
   mutating func rewrite(_ action: Action) -> [Action] {
     if let step = action.stepOfVector, step >= self.step { hasBegun = true }
-    guard hasBegun, let (_, receivers) = action.transmission else { return [action] }
-    let favoured = receivers.filter(isFavoured)
-    return favoured.isEmpty ? [] : [action.addressed(to: favoured)]
+    return hasBegun && action.transmission != nil ? action.restricted(to: isFavoured) : [action]
   }
 
   private func isFavoured(_ node: NodeID) -> Bool {

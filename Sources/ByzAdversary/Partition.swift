@@ -12,15 +12,13 @@ struct Partition: Fault {
   enum State { case before, cut, over }
 
   mutating func rewrite(_ action: Action) -> [Action] {
-    guard let (_, receivers) = action.transmission else { return [action] }
+    guard action.transmission != nil else { return [action] }
     var begun: [Action] = []
     if let step = action.stepOfVector, state == .before, step >= self.step {
       state = .cut
       begun = [.schedule(.fault(0), afterMilliseconds: milliseconds)]
     }
-    guard state == .cut else { return [action] }
-    let reached = receivers.filter(group.contains)
-    return begun + (reached.isEmpty ? [] : [action.addressed(to: reached)])
+    return state == .cut ? begun + action.restricted(to: group.contains) : [action]
   }
 
   mutating func intercept(_ event: Event) -> Interception {

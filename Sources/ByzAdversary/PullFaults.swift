@@ -76,15 +76,13 @@ struct Unfair: Fault {
 
   func rewrite(_ action: Action) -> [Action] {
     guard let (message, receivers) = action.transmission else { return [action] }
-    let disfavoured = receivers.filter { $0.role == .worker && $0.index % 2 == 1 }
     let bad: Message
     switch message {
     case .vector(.model, let step, let model): bad = .vector(.model, step: step, model.scaled(by: factor))
     case .digest(let step, let digest): bad = .digest(step: step, digest.complement)
     default: return [action]
     }
-    let others = receivers.filter { !disfavoured.contains($0) }
-    return (others.isEmpty ? [] : [action.addressed(to: others)])
-      + (disfavoured.isEmpty ? [] : [.send(bad, to: disfavoured)])
+    func isDisfavoured(_ node: NodeID) -> Bool { node.role == .worker && node.index % 2 == 1 }
+    return action.restricted { !isDisfavoured($0) } + Action.send(bad, to: receivers).restricted(to: isDisfavoured)
   }
 }
