@@ -6,12 +6,10 @@ import ByzProtocol
 /// It also forwards each server's own model back to that server.
 struct FalseAccusation: Fault {
   let times: Int
-  private var seen: [SignedStatement] = []
-  private var made = 0
+  private(set) var seen: [SignedStatement] = []
+  private(set) var made = 0
 
   private static let maxSeen = 16
-
-  init(times: Int) { self.times = times }
 
   mutating func intercept(_ event: Event) -> Interception {
     guard case .received(let message, let sender, let signed?) = event else { return Interception(events: [event]) }

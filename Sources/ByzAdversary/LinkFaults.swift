@@ -52,16 +52,10 @@ struct Unreliable: Fault {
 struct Dawdle: Fault {
   let share: Double
   /// How many nodes of a role get their messages late; 0 for all.
-  let victims: Int
+  var victims = 0
   let configuration: ProtocolConfiguration
   private(set) var held = HeldMessages()
-  private var clock = StepClock()
-
-  init(share: Double, victims: Int = 0, configuration: ProtocolConfiguration) {
-    self.share = share
-    self.victims = victims
-    self.configuration = configuration
-  }
+  private(set) var clock = StepClock()
 
   mutating func advance(to time: Duration) { clock.now = time }
 
