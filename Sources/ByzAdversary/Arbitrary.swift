@@ -33,38 +33,36 @@ struct Arbitrary: Fault {
     }
   }
 
-  /// `message` with another vector (small or huge noise, NaN or infinity), or with other false content.
+  /// `message` with another vector, or with other false content.
   private mutating func distorted(_ message: Message) -> Message {
-    if case .digest(let step, let digest) = message { return .digest(step: step, digest.complement) }
-    if case .resumption(let word) = message {
-      return .resumption(ResumeVote(saved: claimed(word.saved), ready: claimed(word.ready), isWaiting: true))
-    }
-    if case .statements(let topic, let statements) = message { return .statements(topic, falsified(statements)) }
-    let (kind, step, vector): (VectorKind, Int, Vector)
     switch message {
-    case .vector(let ownKind, let ownStep, let own): (kind, step, vector) = (ownKind, ownStep, own)
-    case .forwarded(let othersKind, let othersStep, let others, _):
-      (kind, step, vector) = (othersKind, othersStep, others)
-    default: return message
+    case .vector(let kind, let step, let vector): .vector(kind, step: step, distorted(vector))
+    case .forwarded(let kind, let step, let vector, let author):
+      .forwarded(kind, step: step, distorted(vector), of: author)
+    case .digest(let step, let digest): .digest(step: step, digest.complement)
+    case .resumption(let vote):
+      .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
+    case .statements(let topic, let statements): .statements(topic, falsified(statements))
+    case .request, .counts, .arrival, .stop, .done: message
     }
+  }
+
+  /// Small or huge noise, NaN or infinity, in place of `vector` or added to it.
+  private mutating func distorted(_ vector: Vector) -> Vector {
     let scales: [Float] = [0.001, 1, 1000, 1e30, .infinity, .nan]
     let scale = scales[generator.index(below: scales.count)]
     let isShift = generator.index(below: 2) == 0
-    let distorted = Vector(uninitialized: vector.count) { elements in
+    return Vector(uninitialized: vector.count) { elements in
       for index in elements.indices {
         elements[index] = scale * generator.normal() + (isShift ? vector[index] : 0)
       }
     }
-    if case .forwarded(_, _, _, let author) = message { return .forwarded(kind, step: step, distorted, of: author) }
-    return .vector(kind, step: step, distorted)
   }
 
   /// Changes a signed statement, or adds a second one as if its author had equivocated.
   private mutating func falsified(_ statements: [SignedStatement]) -> [SignedStatement] {
     let signed = statements[generator.index(below: statements.count)]
-    let other = Statement.Hash(signed.statement.hash.words &+ 1)
-    let forged = SignedStatement(
-      Statement(by: signed.statement.author, of: signed.statement.subject, other), signature: signed.signature)
+    let forged = signed.withOtherHash
     return generator.index(below: 2) == 0 ? [signed, forged] : statements.map { $0 == signed ? forged : $0 }
   }
 

@@ -8,8 +8,7 @@ struct ForgedSignatures: Fault {
 
   mutating func intercept(_ event: Event) -> Interception {
     guard case .received(_, _, let signed?) = event else { return Interception(events: [event]) }
-    let forged = SignedStatement(signed.statement, signature: signed.signature.map { ~$0 })
-    return Interception(events: [event], actions: [.send(.statements(.news, [forged]), to: servers)])
+    return Interception(events: [event], actions: [.send(.statements(.news, [signed.withOtherSignature]), to: servers)])
   }
 }
 

@@ -27,18 +27,26 @@ struct FalseAccusation: Fault {
 
   private mutating func accusation() -> [SignedStatement] {
     let signed = seen[made % seen.count]
-    let (author, subject, hash) = (signed.statement.author, signed.statement.subject, signed.statement.hash)
     defer { made += 1 }
-    guard case .vector(let kind, let step) = subject else { return [signed] }
-    let other = Statement.Hash(hash.words &+ 1)
+    guard case .vector(let kind, let step) = signed.statement.subject else { return [signed] }
     switch made % 3 {
-    case 0: return [signed, SignedStatement(Statement(by: author, of: subject, other), signature: signed.signature)]
+    case 0: return [signed, signed.withOtherHash]
     case 1:
-      let next = Statement.Subject.vector(kind, step: step + 1)
-      return [hash, other].map { SignedStatement(Statement(by: author, of: next, $0), signature: signed.signature) }
-    default:
-      let foreign = signed.signature.map { ~$0 }
-      return [signed, SignedStatement(Statement(by: author, of: subject, other), signature: foreign)]
+      let next = Statement(by: signed.statement.author, of: .vector(kind, step: step + 1), signed.statement.hash)
+      let moved = SignedStatement(next, signature: signed.signature)
+      return [moved, moved.withOtherHash]
+    default: return [signed, signed.withOtherHash.withOtherSignature]
     }
   }
+}
+
+extension SignedStatement {
+  /// The same signature under another vector.
+  var withOtherHash: SignedStatement {
+    let other = Statement(by: statement.author, of: statement.subject, Statement.Hash(statement.hash.words &+ 1))
+    return SignedStatement(other, signature: signature)
+  }
+
+  /// The same statement with an invalid signature.
+  var withOtherSignature: SignedStatement { SignedStatement(statement, signature: signature.map { ~$0 }) }
 }
