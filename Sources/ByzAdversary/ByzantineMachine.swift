@@ -49,17 +49,11 @@ struct ByzantineMachine<Honest: Machine>: Machine {
   private mutating func rewritten(_ actions: [Action], from first: Int) -> [Action] {
     if actions.isEmpty { return [] }
     var actions = actions
-    for index in first..<max(first, faults.count) {
-      var result: [Action] = []
-      for action in actions {
+    for index in faults.indices.dropFirst(first) {
+      actions = actions.flatMap { action in
         // A fault sees only its own timers.
-        if case .schedule(.fault, _) = action {
-          result.append(action)
-        } else {
-          result += tagged(faults[index].rewrite(action), by: index)
-        }
+        if case .schedule(.fault, _) = action { [action] } else { tagged(faults[index].rewrite(action), by: index) }
       }
-      actions = result
     }
     return actions
   }
@@ -67,10 +61,9 @@ struct ByzantineMachine<Honest: Machine>: Machine {
   // Each fault numbers its own timers. Callers see timer n of fault i as n * faults.count + i.
 
   private func tagged(_ actions: [Action], by index: Int) -> [Action] {
-    let count = faults.count
-    return actions.map { action in
+    actions.map { action in
       guard case .schedule(.fault(let number), let milliseconds) = action else { return action }
-      return .schedule(.fault(number * count + index), afterMilliseconds: milliseconds)
+      return .schedule(.fault(number * faults.count + index), afterMilliseconds: milliseconds)
     }
   }
 
