@@ -1,29 +1,26 @@
 import ByzNumerics
 import ByzProtocol
 
-/// A fault of workers as a function: the vector that a worker sends, computed from honest momentums.
-public struct Attack: Sendable {
-  private let description: FaultDescription
-
-  public var name: String { description.name }
-  public var summary: String { description.summary }
-  public var formula: String? { description.formula }
-  public var source: String? { description.source }
-  public var parameters: [Parameter] { description.parameters.filter { !Self.ofRuns.contains($0.name) } }
-
+/// Faults of workers as functions: the vector that a worker sends, computed from honest momentums.
+public enum Attack {
   /// Parameters that say when a worker attacks, and from what it estimates momentums.
   private static let ofRuns: Set = ["from", "until", "known", "batches"]
 
   /// The attacks for which one vector depends only on the honest momentums of a step.
-  public static let all: [Attack] = (FaultCatalogue.informed + FaultCatalogue.vectors)
-    .filter { ![CustomFunction.prefix, "label-flip"].contains($0.name) }.map(Attack.init)
+  public static let all: [FaultDescription] = (FaultCatalogue.informed + FaultCatalogue.vectors)
+    .filter { ![CustomFunction.prefix, "label-flip"].contains($0.name) }
+
+  /// The parameters that `attack` has as a function.
+  public static func parameters(of attack: FaultDescription) -> [Parameter] {
+    attack.parameters.filter { !ofRuns.contains($0.name) }
+  }
 
   /// A sentence that says why there is no such attack; nil if there is.
   public static func violation(of specification: Specification) -> String? {
     guard let attack = all.first(where: { $0.name == specification.name }) else {
       return "there is no attack '\(specification.name)'; there are: \(all.map(\.name).joined(separator: ", "))"
     }
-    return attack.parameters.violation(of: specification.parameters, for: attack.name)
+    return parameters(of: attack).violation(of: specification.parameters, for: attack.name)
       ?? FaultCatalogue.violation(of: FaultSpecification([specification]), on: .worker(0))
   }
 

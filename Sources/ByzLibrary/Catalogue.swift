@@ -36,7 +36,7 @@ public func catalogue(
       JSONValue($0.name, $0.summary, $0.parameters).adding(["condition": .text($0.condition)])
     }
     let attacks = Attack.all.map {
-      JSONValue($0.name, $0.summary, $0.parameters).adding([
+      JSONValue($0.name, $0.summary, Attack.parameters(of: $0)).adding([
         "formula": $0.formula.map { .text($0) } ?? .null, "source": $0.source.map { .text($0) } ?? .null,
       ])
     }
