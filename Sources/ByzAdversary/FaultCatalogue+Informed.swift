@@ -21,7 +21,7 @@ private func conflict(of given: String, with values: [String: Double], for fault
 
 extension FaultSetting {
   fileprivate func informed(forging forge: @escaping InformedAttack.Forge) -> InformedAttack {
-    let honest = configuration.quorums.workerIDs.count { faultPlan.faults[$0] == nil }
+    let honest = faultPlan.honestWorkers(in: configuration.quorums).count
     let count = faultPlan.neededMomentums(in: configuration.quorums).map {
       min(optional("known").map { Int($0) } ?? $0, honest)
     }
@@ -129,9 +129,8 @@ extension FaultCatalogue {
         "Karimireddy, He and Jaggi, Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing (ICLR 2022, "
         + "arXiv 2006.09365)"
     ) { setting in
-      let quorums = setting.configuration.quorums
-      let copied =
-        setting.faultPlan.neededMomentums(in: quorums) == nil ? nil : setting.faultPlan.firstHonestWorker(in: quorums)
+      let (plan, quorums) = (setting.faultPlan, setting.configuration.quorums)
+      let copied = plan.neededMomentums(in: quorums) == nil ? nil : plan.honestWorkers(in: quorums).first
       return InformedAttack(
         need: copied.map { .of($0) }, batches: 1, node: setting.node, configuration: setting.configuration,
         forge: { samples, _, _ in samples[0] })

@@ -59,7 +59,7 @@ extension FaultPlan {
   /// Together with the accomplices' momentums they make a quorum, so that its own momentum arrives before a server can
   /// continue without it. With `omniscience` it always arrives in time.
   func neededMomentums(in quorums: Quorums) -> Int? {
-    let honest = quorums.workerIDs.count { faults[$0] == nil }
+    let honest = honestWorkers(in: quorums).count
     let quorum = quorums.workers.quorum
     guard honest > 0 else { return nil }
     switch channel {
@@ -69,7 +69,7 @@ extension FaultPlan {
     }
   }
 
-  func firstHonestWorker(in quorums: Quorums) -> NodeID? { quorums.workerIDs.first { faults[$0] == nil } }
+  func honestWorkers(in quorums: Quorums) -> [NodeID] { quorums.workerIDs.filter { faults[$0] == nil } }
 }
 
 /// Forwards the honest momentums that a faulty server receives to its accomplices.
