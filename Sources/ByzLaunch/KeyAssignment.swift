@@ -59,6 +59,7 @@ public struct KeyAssignment {
   ///   the file.
   public init(file path: String, folder: KeyFolder, nodes: Set<NodeID>? = nil) throws {
     let draft = try TopologyDraft(file: path)
+    try draft.checkNodesAreListed()
     if let unknown = nodes?.filter({ draft.topology.nodes[$0] == nil }).min() {
       throw Failure(description: "there is no node '\(unknown)' in \(path)")
     }

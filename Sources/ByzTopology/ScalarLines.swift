@@ -14,7 +14,8 @@ struct ScalarLines {
     let breaks = scalars.indices.filter {
       Self.isBreak(scalars[$0]) && !scalars[$0...].starts(with: "\r\n".unicodeScalars)
     }
-    starts = [0] + breaks.map { $0 + 1 }
+    // libyaml does not get the byte order mark.
+    starts = [scalars.first == "\u{FEFF}" ? 1 : 0] + breaks.map { $0 + 1 }
   }
 
   private static func isBreak(_ scalar: Unicode.Scalar) -> Bool {
@@ -100,12 +101,5 @@ extension Node {
 extension String {
   var withoutByteOrderMark: String {
     unicodeScalars.first == "\u{FEFF}" ? String(unicodeScalars.dropFirst()) : self
-  }
-
-  /// The text with `insertions`, whose offsets don't count a byte order mark.
-  func inserting(_ insertions: [Insertion]) -> String {
-    let body = withoutByteOrderMark
-    let mark = unicodeScalars.count > body.unicodeScalars.count ? "\u{FEFF}" : ""
-    return mark + ScalarLines(body).inserting(insertions)
   }
 }

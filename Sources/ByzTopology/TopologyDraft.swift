@@ -1,20 +1,20 @@
 import ByzFields
 import ByzKeys
 import ByzProtocol
+import ByzWorkload
+import Foundation
 import Yams
 
-/// A topology's text, into which public keys are inserted. The rest of the text, comments included, stays as it is.
+/// A topology's text, into which public keys or the description of a model are inserted. The rest of the text, comments included, stays as it is.
 public struct TopologyDraft {
   /// The file's path, for error messages.
   public let path: String
   /// The file's text.
   public let text: String
-  /// The text as a topology with keys, read as with `security: none`, since keys may still be missing.
+  /// The text as a topology, read as with `security: none`, since keys may still be missing.
   public let topology: Topology
 
-  private let entries: [NodeID: Node]
-
-  /// Reads the file at `path`, which must list its nodes.
+  /// Reads the file at `path`.
   ///
   /// - Parameters:
   ///   - text: the file's text; nil to read the file.
@@ -23,10 +23,16 @@ public struct TopologyDraft {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
     topology = try Topology.draft(yaml: self.text, file: path)
-    entries = try Self.entries(in: self.text, of: path)
   }
+}
 
-  private static func entries(in text: String, of path: String) throws(TopologyError) -> [NodeID: Node] {
+// MARK: - Keys
+
+extension TopologyDraft {
+  /// - Throws: if the nodes of a role are counted and not listed, so that they cannot get keys.
+  public func checkNodesAreListed() throws(TopologyError) { _ = try nodeEntries() }
+
+  private func nodeEntries() throws(TopologyError) -> [NodeID: Node] {
     let root = try Node.root(of: text, in: path)
     var entries: [NodeID: Node] = [:]
     for role in Role.allCases {
@@ -47,7 +53,8 @@ public struct TopologyDraft {
   ///
   /// - Throws: if an entry is written in a way that permits no insertion, or the insertion would change anything else.
   public func inserting(_ keys: [NodeID: PublicKey]) throws(TopologyError) -> String {
-    let (lines, field) = (ScalarLines(text.withoutByteOrderMark), NodeKey.publicKey.rawValue)
+    let entries = try nodeEntries()
+    let (lines, field) = (ScalarLines(text), NodeKey.publicKey.rawValue)
     var insertions: [Insertion] = []
     for (id, key) in keys {
       guard let entry = entries[id] else {
@@ -65,19 +72,57 @@ public struct TopologyDraft {
       }
       insertions.append(insertion)
     }
-    let result = text.inserting(insertions)
-    guard means(result, the: keys) else {
+    let result = lines.inserting(insertions)
+    let expected = topology.with { for (id, key) in keys { $0.nodes[id]?.publicKey = key } }
+    guard (try? Topology.draft(yaml: result, file: path)) == expected else {
       throw Origin.line(1, of: path).error(
         "cannot insert keys into these lists of nodes; write each node as {id: \(NodeID.server(0)), ...}, or add each public_key by hand"
       )
     }
     return result
   }
+}
 
-  private func means(_ result: String, the keys: [NodeID: PublicKey]) -> Bool {
-    var places = topology.nodes
-    for (id, key) in keys { places[id]?.publicKey = key }
+// MARK: - The description of a model
+
+extension TopologyDraft {
+  /// The text with the description, after the program's path or in place of an earlier description.
+  ///
+  /// With the description, other users can compute the run's digest without running the program.
+  ///
+  /// - Parameter described: the model that the program has described.
+  /// - Throws: if the section `model` is written in a way that permits no insertion.
+  public func inserting(_ described: PythonModel) throws(TopologyError) -> String {
+    let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
     let read = try? Topology.draft(yaml: result, file: path)
-    return read == topology.placing(places, security: .none)
+    var expected = topology.computing(with: described)
+    // The default momentum may depend on the optimiser.
+    if let read { expected.training.momentum = read.training.momentum }
+    guard read == expected else { throw descriptionRefusal }
+    return result
+  }
+
+  private func replacing(with described: PythonModel) -> String {
+    let former = (topology.model as? PythonModel)?.descriptionFields ?? []
+    guard former.count > 1, let first = text.range(of: former[0]),
+      let second = text.range(of: former[1], range: first.upperBound..<text.endIndex)
+    else { return text }
+    // A comma or a line break.
+    let separator = String(text[first.upperBound..<second.lowerBound])
+    return text.replacing(
+      former.joined(separator: separator), with: described.descriptionFields.joined(separator: separator))
+  }
+
+  private func inserted(_ described: PythonModel) throws(TopologyError) -> String {
+    let lines = ScalarLines(text)
+    guard let model = try Node.root(of: text, in: path)?.field("model")?.value,
+      let insertion = lines.insertion(of: described.descriptionFields, behind: "python", in: model)
+    else { throw descriptionRefusal }
+    return lines.inserting([insertion])
+  }
+
+  private var descriptionRefusal: TopologyError {
+    Origin.line(1, of: path).error(
+      "model: cannot insert the program's description; write only the program there, as model: {python: FILE.py}")
   }
 }

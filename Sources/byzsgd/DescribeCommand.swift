@@ -18,7 +18,7 @@ struct DescribeCommand: Command {
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
-    let draft = try checkingUsage { try DescriptionDraft(file: topology) }
+    let draft = try checkingUsage { try TopologyDraft(file: topology) }
     let consent = try code.consent(beside: topology, assignments: [])
     let running = try checkingUsage {
       try draft.topology.running(by: consent, for: draft.topology.quorums.nodeIDs, from: topology)

@@ -25,11 +25,11 @@ import Testing
     ("\u{FEFF}model: {python: \"my model.py\"}\n", "\u{FEFF}model: {python: \"my model.py\", \(fields)}\n"),
   ])
   func isWrittenBehindTheProgram(model: String, expected: String) throws {
-    let draft = try DescriptionDraft(yaml: model + Self.rest, file: "/t/x.yaml")
+    let draft = try TopologyDraft(yaml: model + Self.rest, file: "/t/x.yaml")
     let text = try draft.inserting(described())
     #expect(text == expected + Self.rest)
     // A second insertion changes nothing.
-    #expect(try DescriptionDraft(yaml: text, file: "/t/x.yaml").inserting(described()) == text)
+    #expect(try TopologyDraft(yaml: text, file: "/t/x.yaml").inserting(described()) == text)
   }
 
   @Test func unsupportedStylesAreRejected() throws {
@@ -37,7 +37,7 @@ import Testing
       "model: {python: \"my\\x20model.py\"}\n", "model:\n  ? python\n  : my model.py\n",
       "model: {python: >-\n  my\n  model.py\n  }\n",
     ] {
-      guard let draft = try? DescriptionDraft(yaml: model + Self.rest, file: "/t/x.yaml") else { continue }
+      guard let draft = try? TopologyDraft(yaml: model + Self.rest, file: "/t/x.yaml") else { continue }
       let error = #expect(throws: TopologyError.self) { try draft.inserting(described()) }
       #expect(error?.description.contains("write only the program there, as model: {python: FILE.py}") == true)
     }
@@ -46,12 +46,12 @@ import Testing
   @Test func anotherProgramReplacesWhatIsThere() throws {
     for separator in [", ", "\n  "] {
       let model = separator == ", " ? "model: {python: my model.py}\n" : "model:\n  python: my model.py\n"
-      let first = try DescriptionDraft(yaml: model + Self.rest, file: "/t/x.yaml").inserting(described())
+      let first = try TopologyDraft(yaml: model + Self.rest, file: "/t/x.yaml").inserting(described())
       let other = try #require(
         Topology(yaml: "model: {python: my model.py, loss: l1, tensors: {v: [7]}}\n\(Self.rest)", file: "/t/x.yaml")
           .model
           as? PythonModel)
-      let second = try DescriptionDraft(yaml: first, file: "/t/x.yaml").inserting(other)
+      let second = try TopologyDraft(yaml: first, file: "/t/x.yaml").inserting(other)
       #expect(second.contains(["loss: l1", "tensors: {v: [7]}", "statistics: {}"].joined(separator: separator)))
       // Adding and removing an optimiser.
       let moving = try #require(
@@ -59,9 +59,9 @@ import Testing
           yaml: "model: {python: my model.py, optimizer: own, loss: l1, tensors: {v: [7]}}\n\(Self.rest)",
           file: "/t/x.yaml"
         ).model as? PythonModel)
-      let third = try DescriptionDraft(yaml: second, file: "/t/x.yaml").inserting(moving)
+      let third = try TopologyDraft(yaml: second, file: "/t/x.yaml").inserting(moving)
       #expect(third.contains("optimizer: own\(separator)loss: l1"))
-      #expect(try DescriptionDraft(yaml: third, file: "/t/x.yaml").inserting(other) == second)
+      #expect(try TopologyDraft(yaml: third, file: "/t/x.yaml").inserting(other) == second)
     }
   }
 
@@ -72,7 +72,7 @@ import Testing
       servers: {nodes: [{id: server-0, address: "tcp://alpha:7000"}]}
       workers: {count: 3}
       """
-    let draft = try DescriptionDraft(yaml: text, file: "/t/x.yaml")
+    let draft = try TopologyDraft(yaml: text, file: "/t/x.yaml")
     #expect(try draft.inserting(described()).contains("my model.py, loss: mse"))
   }
 
