@@ -72,21 +72,20 @@ extension Field {
 
   package func text() -> String? { read("a string", \.text) }
 
-  /// One of `options`, by name. If nothing is given: `defaultValue`, or an error if there is none.
-  package func choice<Choice>(of options: [(name: String, choice: Choice)], defaultValue: String?) -> Choice? {
-    let names = options.map(\.name)
-    if value == nil, defaultValue == nil { reportMissing(names.listed(or: "or")) }
-    guard let name = value == nil ? defaultValue : text() else { return nil }
+  /// One of `options`, by name; nil if nothing is given, and after an error.
+  package func choice<Choice>(of options: [(name: String, choice: Choice)]) -> Choice? {
+    guard let name = text() else { return nil }
     if let option = options.first(where: { $0.name == name }) { return option.choice }
+    let names = options.map(\.name)
     let possible = names.count == 1 ? "only '\(names[0])' is available" : "must be \(names.listed(or: "or"))"
     return fail("\(possible), not '\(name.shown())'")
   }
 
-  package func choice<Choice: RawRepresentable<String> & CaseIterable>(defaultValue: Choice) -> Choice {
-    choice(of: Choice.allCases.map { ($0.rawValue, $0) }, defaultValue: defaultValue.rawValue) ?? defaultValue
+  package func choice<Choice: RawRepresentable<String> & CaseIterable>(of type: Choice.Type) -> Choice? {
+    choice(of: Choice.allCases.map { ($0.rawValue, $0) })
   }
 
-  package func bool() -> Bool { choice(of: [("true", true), ("false", false)], defaultValue: "false") ?? false }
+  package func bool() -> Bool { choice(of: [("true", true), ("false", false)]) ?? false }
 
   /// The finite number that `text` spells in decimal. Returns zero for negative zero.
   package static func decimal(_ text: String) -> Double? {

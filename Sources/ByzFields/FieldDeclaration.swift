@@ -90,8 +90,7 @@ extension FieldDeclaration {
     FieldDeclaration(
       key, agreed: agreement, meaning, schema: .choice(of: names), yaml: name, digest: digest,
       read: { field, owner in
-        guard field.value != nil, let name = field.choice(of: names.map { ($0, $0) }, defaultValue: nil) else { return }
-        take(name, &owner)
+        if let name = field.choice(of: names.map { ($0, $0) }) { take(name, &owner) }
       })
   }
 }

@@ -40,7 +40,7 @@ extension Grid {
 
     axes.reportOverwritten(settings, options: options, to: problems)
     let columns = root["columns"].columns(of: axes)
-    let figure = root["figure"].value == nil ? nil : root["figure"].figure()
+    let figure = root["figure"].figure()
     var (base, restricted) = (topology.tree, axes)
     for assignment in settings + options {
       do { try assignment.apply(to: &base) } catch { problems.add(error) }
@@ -74,7 +74,7 @@ extension Field {
       return .metric(String(name.dropFirst(Grid.Figure.metricPrefix.count)))
     }
     let own = (name: "\(Grid.Figure.metricPrefix)NAME", choice: Grid.Figure.metric("NAME"))
-    return choice(of: Grid.Figure.named + [own], defaultValue: nil)
+    return choice(of: Grid.Figure.named + [own])
   }
 
   /// The index of the named axis, or of the first one other than the seed.

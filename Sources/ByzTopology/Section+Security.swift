@@ -10,8 +10,7 @@ struct SecurityValues {
 
   init(_ field: Field) {
     self.field = field
-    wanted =
-      field.value == nil ? nil : field.choice(of: Security.allCases.map { ($0.rawValue, $0) }, defaultValue: nil)
+    wanted = field.choice(of: Security.self)
   }
 
   /// `curve` if there are keys, unless `none` is given. Reports missing and shared keys, and reachable servers without protection.

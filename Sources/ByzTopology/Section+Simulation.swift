@@ -82,7 +82,8 @@ struct ScheduleValues {
     if to < from { section["to_ms"].report("a cut from \(from) ms cannot end at \(to) ms") }
     schedule.cuts.append(
       Schedule.Cut(
-        Set(nodes), from: from, to: to, direction: section["direction"].choice(defaultValue: .both),
+        Set(nodes), from: from, to: to,
+        direction: section["direction"].choice(of: Schedule.Cut.Direction.self) ?? .both,
         isLossy: section["lossy"].bool()))
   }
 
@@ -137,7 +138,8 @@ extension Field {
   fileprivate func adversary() -> Schedule.NetworkAdversary? {
     guard value != nil else { return nil }
     let section = Section<String>(self, known: ["delays", "hold_ms", "silent_at_gap", "silent_after_catch_ups"])
-    let delays: Schedule.NetworkAdversary.Target = section["delays"].choice(defaultValue: .none)
+    typealias Target = Schedule.NetworkAdversary.Target
+    let delays = section["delays"].choice(of: Target.self) ?? Target.none
     let (gap, catchUps) = (section["silent_at_gap"], section["silent_after_catch_ups"])
     if gap.value != nil && catchUps.value != nil {
       catchUps.report("give either silent_at_gap or silent_after_catch_ups")

@@ -36,7 +36,7 @@ extension AnalyticProblem: WorkloadKind {
 
   package static func read(_ model: Section<String>, data: Field, folder: String) -> AnalyticProblem? {
     let dimension = model["dimension"].integer(in: 1...maxInputs, defaultValue: defaultValue.dimension)
-    switch model["analytic"].choice(of: ["quadratic", "logistic"].map { ($0, $0) }, defaultValue: nil) {
+    switch model["analytic"].choice(of: ["quadratic", "logistic"].map { ($0, $0) }) {
     case "quadratic"?:
       if model["examples"].value != nil {
         model["examples"].report("not a field of quadratic, which has dimension and noise")

@@ -110,15 +110,12 @@ extension Network: WorkloadKind {
   ]
 
   package static func read(_ model: Section<String>, data: Field, folder: String) -> Network? {
-    let named = model["architecture"]
-    if named.value == nil {
-      let names = Architecture.allCases.map(\.rawValue).listed(or: "or")
-      named.reportMissing("\(names), or a problem without data as model.analytic")
-    }
-    let architecture: Architecture? =
-      named.value == nil ? nil : named.choice(of: Architecture.allCases.map { ($0.rawValue, $0) }, defaultValue: nil)
+    let names = Architecture.allCases.map(\.rawValue).listed(or: "or")
+    let architecture = model["architecture"].required("\(names), or a problem without data as model.analytic")
+      .choice(of: Architecture.self)
     let section = Section<String>(data, known: ["dataset", "path", "partition"])
-    let dataset = section["dataset"].choice(of: NamedDataset.allCases.map { ($0.rawValue, $0) }, defaultValue: nil)
+    let dataset = section["dataset"].required(NamedDataset.allCases.map(\.rawValue).listed(or: "or"))
+      .choice(of: NamedDataset.self)
     if section["path"].value == nil { section["path"].reportMissing("the directory of the data set") }
     let partition = Partition.read(section["partition"])
     guard let path = section["path"].path(in: folder), let dataset, let architecture else { return nil }

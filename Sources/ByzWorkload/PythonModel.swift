@@ -192,16 +192,14 @@ extension PythonModel: WorkloadKind {
       description = PythonDescription(
         tensors: shapes(in: model["tensors"]) + statistics, statistics: statistics.count,
         loss: model["loss"].text() ?? "loss",
-        hasOwnOptimizer: model["optimizer"].value != nil
-          && model["optimizer"].choice(of: [("own", true)], defaultValue: nil) == true,
-        hasOwnLoop: model["loop"].value != nil
-          && model["loop"].choice(of: [("own", true)], defaultValue: nil) == true)
+        hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
+        hasOwnLoop: model["loop"].choice(of: [("own", true)]) ?? false)
       if let problem = description?.problem { model["tensors"].report(problem) }
     }
     return PythonModel(
       program: PythonProgram(path), dataPath: dataPath, description: description,
       partition: Partition.read(section["partition"]),
-      isShared: model["process"].choice(of: [("worker", false), ("host", true)], defaultValue: "worker") ?? false)
+      isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false)
   }
 
   private static func shapes(in field: Field) -> [ParameterShape] {

@@ -223,12 +223,10 @@ extension FieldDeclaration<TrainingParameters> {
         let section = Section<String>(field, known: ["coefficient", "form", "at"])
         let defaultValue = Momentum.default
         let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: defaultValue.coefficient)
-        let form = section["form"].choice(
-          of: Momentum.Form.allCases.map { ($0.rawValue, $0) }, defaultValue: defaultValue.form.rawValue)
-        let place = section["at"].choice(
-          of: Momentum.Place.allCases.map { ($0.rawValue, $0) } + [("none", nil)],
-          defaultValue: defaultValue.place.rawValue)
-        guard let form, let place else { return }
+        let form = section["form"].choice(of: Momentum.Form.self) ?? defaultValue.form
+        let places: [(name: String, choice: Momentum.Place?)] =
+          Momentum.Place.allCases.map { ($0.rawValue, $0) } + [("none", nil)]
+        let place: Momentum.Place? = section["at"].choice(of: places) ?? .some(defaultValue.place)
         training.momentum = place.map { Momentum(coefficient: coefficient, form: form, at: $0) }
       })
   }
