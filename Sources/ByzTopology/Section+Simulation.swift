@@ -30,13 +30,8 @@ struct ScheduleValues {
     schedule.loss = section["loss"].share(and: "again_ms", "after how long a transmission is repeated").map {
       Schedule.Loss(share: $0.share, again: $0.milliseconds)
     }
-    for entry in section["slow_ms"].entries(wanted: "a mapping from nodes to milliseconds, such as {server-0: 20}") {
-      let member = section["slow_ms"].member(entry)
-      guard let id = member.nodeID(entry.key) else { continue }
-      mentions.append(([id], member))
-      schedule.slow[id] = member.milliseconds(defaultValue: 0)
-    }
-    schedule.workerGradients = byWorker(section["worker_gradient_ms"], "milliseconds", only: "compute gradients") {
+    schedule.slow = byNode(section["slow_ms"], "milliseconds") { $0.milliseconds(defaultValue: 0) }
+    schedule.workerGradients = byNode(section["worker_gradient_ms"], "milliseconds", onlyWorkers: "compute gradients") {
       $0.milliseconds(defaultValue: 0)
     }
     for item in section["cuts"].items() ?? [] { read(cut: item) }
@@ -51,20 +46,22 @@ struct ScheduleValues {
           after: outage["after_ms"].milliseconds(defaultValue: 0),
           isOrderly: outage["orderly"].bool(), joining: Set(joining)))
     }
-    schedule.loopEnds = byWorker(section["loop_ends"], "steps", only: "have training loops") {
+    schedule.loopEnds = byNode(section["loop_ends"], "steps", onlyWorkers: "have training loops") {
       $0.integer(in: 0...NumberBounds.largest, defaultValue: 0)
     }
     schedule.adversary = section["adversary"].adversary()
   }
 
-  private mutating func byWorker<Value>(_ field: Field, _ unit: String, only ability: String, _ read: (Field) -> Value)
-    -> [NodeID: Value]
-  {
+  /// - Parameter ability: what servers cannot do, if the keys must be workers.
+  private mutating func byNode<Value>(
+    _ field: Field, _ unit: String, onlyWorkers ability: String? = nil, _ read: (Field) -> Value
+  ) -> [NodeID: Value] {
+    let (keys, example) = ability == nil ? ("nodes", "server-0") : ("workers", "worker-0")
     var values: [NodeID: Value] = [:]
-    for entry in field.entries(wanted: "a mapping from workers to \(unit), such as {worker-0: 20}") {
+    for entry in field.entries(wanted: "a mapping from \(keys) to \(unit), such as {\(example): 20}") {
       let member = field.member(entry)
       guard let id = member.nodeID(entry.key) else { continue }
-      if id.role == .server { member.report("only workers \(ability)") }
+      if let ability, id.role == .server { member.report("only workers \(ability)") }
       mentions.append(([id], member))
       values[id] = read(member)
     }
