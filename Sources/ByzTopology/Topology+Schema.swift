@@ -106,26 +106,24 @@ extension Topology {
     sole: (String) -> String? = { _ in nil }
   ) -> JSONValue {
     let names = things.map { "(\($0.name))" }.joined(separator: "|")
-    let mappings = things.filter { !$0.parameters.isEmpty || $0.name == CustomFunction.prefix }.map { thing in
-      if thing.name == CustomFunction.prefix {
-        return JSONValue.Member(
-          name: thing.name, value: JSONValue.anyText.described("`FILE.py:NAME`: \(thing.summary)"))
+    let mappings = things.compactMap { name, summary, parameters -> JSONValue.Member? in
+      if name == CustomFunction.prefix {
+        return .init(name: name, value: .anyText.described("`FILE.py:NAME`: \(summary)"))
       }
-      let parameters = JSONValue.mapping(
-        thing.parameters.map { parameter in
-          JSONValue.Member(
-            name: parameter.name,
-            value: JSONValue.number(in: NumberBounds(parameter.range)).described(
-              parameter.explanation, defaultValue: parameter.defaultValue.map { .number($0) }))
-        })
-      return JSONValue.Member(
-        name: thing.name,
-        value: (sole(thing.name) == nil ? parameters : .either(parameters, .number(in: .finite))).described(
-          thing.summary))
+      if parameters.isEmpty { return nil }
+      let numbers = JSONValue.mapping(parameters.map { JSONValue.Member(name: $0.name, value: $0.schema) })
+      let value: JSONValue = sole(name) == nil ? numbers : .either(numbers, .number(in: .finite))
+      return .init(name: name, value: value.described(summary))
     }
     return .either(
       .choice(of: things.map(\.name)), ["type": "string", "pattern": .text("^(\(names))($|\(separator))")],
       JSONValue.mapping(mappings).adding(["minProperties": 1, "maxProperties": 1]))
+  }
+}
+
+extension Parameter {
+  fileprivate var schema: JSONValue {
+    .number(in: NumberBounds(range)).described(explanation, defaultValue: defaultValue.map { .number($0) })
   }
 }
 

@@ -9,29 +9,21 @@ extension AnalyticProblem: WorkloadKind {
   package static let keys = ["analytic", "dimension", "noise", "examples"]
   package static let hasData = false
 
-  package static let schema: [JSONValue.Member] = [
-    .init(
-      name: "analytic",
-      value: .choice(of: ["quadratic", "logistic"]).described(
-        "In place of an architecture, a problem with a formula for its gradients: `quadratic` (half the squared distance to a "
-          + "random point, without accuracy) or `logistic` (two classes, with 5 % wrong labels)."
-          + FieldAgreement.sentence)),
-    .init(
-      name: "dimension",
-      value: .integer(in: 1...maxInputs).described(
-        "Of an analytic problem: d, the number of parameters." + FieldAgreement.sentence,
-        defaultValue: .integer(defaultValue.dimension))),
-    .init(
-      name: "noise",
-      value: .number(in: .notNegative).described(
-        "Of `quadratic`: the standard deviation of each element of one example's gradient. For a batch, it is divided by "
-          + "sqrt(batch)." + FieldAgreement.sentence, defaultValue: .number(defaultValue.noise))),
-    .init(
-      name: "examples",
-      value: .integer(in: 1...1_000_000).described(
-        "Of `logistic`: the number of training examples, which are divided among the workers. The test set has 1000 others."
-          + FieldAgreement.sentence,
-        defaultValue: .integer(defaultValue.examples))),
+  package static let schema: JSONValue = [
+    "analytic": .choice(of: ["quadratic", "logistic"]).described(
+      "In place of an architecture, a problem with a formula for its gradients: `quadratic` (half the squared distance to a "
+        + "random point, without accuracy) or `logistic` (two classes, with 5 % wrong labels)."
+        + FieldAgreement.sentence),
+    "dimension": .integer(in: 1...maxInputs).described(
+      "Of an analytic problem: d, the number of parameters." + FieldAgreement.sentence,
+      defaultValue: .integer(defaultValue.dimension)),
+    "noise": .number(in: .notNegative).described(
+      "Of `quadratic`: the standard deviation of each element of one example's gradient. For a batch, it is divided by "
+        + "sqrt(batch)." + FieldAgreement.sentence, defaultValue: .number(defaultValue.noise)),
+    "examples": .integer(in: 1...1_000_000).described(
+      "Of `logistic`: the number of training examples, which are divided among the workers. The test set has 1000 others."
+        + FieldAgreement.sentence,
+      defaultValue: .integer(defaultValue.examples)),
   ]
 
   package static func read(_ model: Section<String>, data: Field, folder: String) -> AnalyticProblem? {

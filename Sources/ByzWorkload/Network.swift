@@ -102,11 +102,9 @@ extension Network: WorkloadKind {
   package static let keys = ["architecture"]
   package static let hasData = true
 
-  package static let schema = [
-    JSONValue.Member(
-      name: "architecture",
-      value: .choice(of: Architecture.allCases.map(\.rawValue)).described(
-        "A network on a data set: `logistic` (784-10) or `mlp` (784-100-10). All nodes must agree on it."))
+  package static let schema: JSONValue = [
+    "architecture": .choice(of: Architecture.allCases.map(\.rawValue)).described(
+      "A network on a data set: `logistic` (784-10) or `mlp` (784-100-10). All nodes must agree on it.")
   ]
 
   package static func read(_ model: Section<String>, data: Field, folder: String) -> Network? {

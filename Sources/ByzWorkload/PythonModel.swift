@@ -149,26 +149,24 @@ extension PythonModel: WorkloadKind {
   package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics", "process"]
   package static let hasData = true
 
-  package static var schema: [JSONValue.Member] {
-    let program = JSONValue.anyText.described(
-      "A Python program that calls `byzsgd.train`, with your own model and data. Each node runs its own copy, beside the topology or named with `--code`."
-    )
+  package static var schema: JSONValue {
     let shapes = JSONValue.mapping(from: ".*", to: .items(.integer(in: 1...Int(Int32.max))))
-    let trained: [(name: String, value: JSONValue, meaning: String)] = [
-      ("loss", .anyText, "The name of the program's loss."),
-      ("optimizer", .choice(of: ["own"]), "Set to `own` if the program has its own optimiser."),
-      ("loop", .choice(of: ["own"]), "Set to `own` if the program has its own training loop, and calls `byzsgd.join`."),
-      ("tensors", shapes, "The trained tensors: shapes by name."),
-      ("statistics", shapes, "Tensors that are measured and not trained, such as running means: shapes by name."),
+    let written = " `byzsgd describe` writes it here.\(FieldAgreement.sentence)"
+    return [
+      "python": .anyText.described(
+        "A Python program that calls `byzsgd.train`, with your own model and data. Each node runs its own copy, beside the topology or named with `--code`."
+      ),
+      "process": .choice(of: ["worker", "host"]).described(
+        "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
+        defaultValue: "worker"),
+      "loss": .anyText.described("The name of the program's loss.\(written)"),
+      "optimizer": .choice(of: ["own"]).described("Set to `own` if the program has its own optimiser.\(written)"),
+      "loop": .choice(of: ["own"]).described(
+        "Set to `own` if the program has its own training loop, and calls `byzsgd.join`.\(written)"),
+      "tensors": shapes.described("The trained tensors: shapes by name.\(written)"),
+      "statistics": shapes.described(
+        "Tensors that are measured and not trained, such as running means: shapes by name.\(written)"),
     ]
-    let process = JSONValue.choice(of: ["worker", "host"]).described(
-      "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
-      defaultValue: "worker")
-    return [JSONValue.Member(name: "python", value: program), JSONValue.Member(name: "process", value: process)]
-      + trained.map { name, value, meaning in
-        let written = "\(meaning) `byzsgd describe` writes it here.\(FieldAgreement.sentence)"
-        return JSONValue.Member(name: name, value: value.described(written))
-      }
   }
 
   package static func read(_ model: Section<String>, data: Field, folder: String) -> PythonModel? {

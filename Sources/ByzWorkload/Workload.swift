@@ -166,7 +166,8 @@ public struct WorkloadRun: Sendable {
 package protocol WorkloadKind: Workload {
   /// Its keys in the section `model`. The first key identifies the kind.
   static var keys: [String] { get }
-  static var schema: [JSONValue.Member] { get }
+  /// An object with the JSON Schema of each key.
+  static var schema: JSONValue { get }
   /// Whether the topology can have a section `data`, and nodes their own data directories.
   static var hasData: Bool { get }
 
@@ -206,7 +207,7 @@ package enum Workloads {
 
   package static func reportUnusedData(_ field: Field) { field.report("this model needs no data; leave it out") }
 
-  package static let schema: JSONValue = .mapping(kinds.flatMap { $0.schema })
+  package static let schema: JSONValue = .mapping(kinds.flatMap { $0.schema.members })
 }
 
 /// The result of a worker's mini-batch.
