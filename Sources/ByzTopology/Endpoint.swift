@@ -48,9 +48,10 @@ enum Endpoint {
       && contains(only: "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_", host)
   }
 
-  /// Whether `character` is valid in `HOST` or `USER@HOST`.
-  static func isOfHost(_ character: UInt8) -> Bool {
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:@".utf8.contains(character)
+  /// Whether `text` is valid as `HOST` or `USER@HOST` for ssh.
+  static func isHostName(_ text: String) -> Bool {
+    (1...253).contains(text.utf8.count) && !text.hasPrefix("-")
+      && contains(only: "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:@", text[...])
   }
 
   /// The host in a TCP address, without the brackets of IPv6; nil for other addresses.

@@ -94,8 +94,7 @@ extension Field {
   /// Reads a host name, optionally with a user: `ada@host`.
   fileprivate func host() -> String? {
     guard let name = text() else { return nil }
-    let isGood = (1...253).contains(name.utf8.count) && !name.hasPrefix("-") && name.utf8.allSatisfy(Endpoint.isOfHost)
-    if !isGood { report("must be a host name or USER@HOST, not '\(name.shown())'") }
+    if !Endpoint.isHostName(name) { report("must be a host name or USER@HOST, not '\(name.shown())'") }
     return name
   }
 

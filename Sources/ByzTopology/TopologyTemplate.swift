@@ -169,8 +169,7 @@ private struct TemplateHost {
     self.bareHost = bareHost
     name = (parts.dropLast() + [bareHost]).joined(separator: "@")
     let address = ServerAddress(host: bareHost, port: 1).address
-    guard !name.hasPrefix("-"), name.utf8.count <= 253, name.utf8.allSatisfy(Endpoint.isOfHost),
-      case .success = Endpoint.parse(address, folder: "/", binding: false)
+    guard Endpoint.isHostName(name), case .success = Endpoint.parse(address, folder: "/", binding: false)
     else { throw refusal }
   }
 }
