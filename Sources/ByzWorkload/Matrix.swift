@@ -6,20 +6,15 @@ struct Matrix {
   let elements: UnsafeMutablePointer<Float>
   let rows, columns: Int
   /// Whether the memory is column-major instead.
-  private(set) var isTransposed = false
+  let isTransposed: Bool
 
-  init(_ elements: UnsafeMutablePointer<Float>, rows: Int, columns: Int) {
-    (self.elements, self.rows, self.columns) = (elements, rows, columns)
+  init(_ elements: UnsafeMutablePointer<Float>, rows: Int, columns: Int, isTransposed: Bool = false) {
+    (self.elements, self.rows, self.columns, self.isTransposed) = (elements, rows, columns, isTransposed)
   }
 
   var count: Int { rows * columns }
 
-  private init(transposing matrix: Matrix) {
-    self.init(matrix.elements, rows: matrix.columns, columns: matrix.rows)
-    isTransposed = !matrix.isTransposed
-  }
-
-  var transposed: Matrix { Matrix(transposing: self) }
+  var transposed: Matrix { Matrix(elements, rows: columns, columns: rows, isTransposed: !isTransposed) }
 
   func row(_ index: Int) -> UnsafeMutableBufferPointer<Float> {
     UnsafeMutableBufferPointer(start: elements + index * columns, count: columns)

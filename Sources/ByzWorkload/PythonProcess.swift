@@ -75,11 +75,7 @@ final class PythonProcess {
   var failure: PythonError? {
     guard !isRunning, process.ending != .exited(0) else { return nil }
     // The program may have reported an exception.
-    do { let _: PythonAcknowledgement = try Self.answer(in: try readLine(), of: program) } catch let error
-      as PythonError
-    {
-      return error
-    } catch {}
+    do { let _: PythonAcknowledgement = try Self.answer(in: try readLine(), of: program) } catch { return error }
     return error("its process \(process)")
   }
 
@@ -143,7 +139,7 @@ final class PythonProcess {
     }
   }
 
-  private func readLine() throws -> Data {
+  private func readLine() throws(PythonError) -> Data {
     while true {
       if let end = received.firstIndex(of: UInt8(ascii: "\n")) {
         defer { received = Data(received[(end + 1)...]) }
@@ -152,11 +148,7 @@ final class PythonProcess {
       var buffer = [UInt8](repeating: 0, count: 1 << 16)
       // A child of the program, such as one that loads data, keeps the socket open after the program died.
       var event = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
-      let ready = poll(&event, 1, 500)
-      if ready < 1 {
-        process.reap()
-        if process.isRunning { continue }
-      }
+      if poll(&event, 1, 500) < 1, isRunning { continue }
       let count = recv(socket, &buffer, buffer.count, Int32(MSG_DONTWAIT))
       if count < 0 && errno == EINTR { continue }
       guard count > 0 else { throw death() }
