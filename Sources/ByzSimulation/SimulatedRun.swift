@@ -63,7 +63,7 @@ public final class SimulatedRun {
     defer { interruption.cancel() }
     let start = ContinuousClock.now
     var simulation = try Simulation(
-      of: topology.aggregating(by: AggregateCache(of: topology.rule)),
+      of: topology.with { $0.rule = AggregateCache(of: topology.rule) },
       observer: { [unowned self] event in
         try trace?(event)
         try note(event)

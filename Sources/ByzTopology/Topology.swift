@@ -163,8 +163,6 @@ extension Topology {
     }
   }
 
-  package func aggregating(by rule: any AggregationRule) -> Topology { with { $0.rule = rule } }
-
   /// The same run for a new execution: if vectors are signed, it gets a new name.
   package func withNewRunName() -> Topology {
     guard timeouts.areVectorsSigned else { return self }

@@ -40,14 +40,6 @@ public enum Architecture: String, CaseIterable, Sendable {
       ]
     }
   }
-
-  /// The number d of parameters.
-  public var dimension: Int { parameters.dimension }
-
-  /// The initial parameters theta_0 of every honest node: uniform in ±1 / sqrt(fan-in), weights and biases alike, as in PyTorch's `nn.Linear`.
-  ///
-  /// Equal seeds give equal bits on every platform, unlike PyTorch's own initialisation.
-  public func initialParameters(seed: UInt64) -> Vector { parameters.initialParameters(seed: seed) }
 }
 
 extension [ParameterShape] {
@@ -67,8 +59,10 @@ extension [ParameterShape] {
     return "\(name) differs by \((100 * share).rounded()) %"
   }
 
-  /// Draws each element uniformly from ±1 / sqrt(fan-in) of its tensor.
-  func initialParameters(seed: UInt64) -> Vector {
+  /// Draws each element uniformly from ±1 / sqrt(fan-in) of its tensor, weights and biases alike, as in PyTorch's `nn.Linear`.
+  ///
+  /// Equal seeds give equal bits on every platform, unlike PyTorch's own initialisation.
+  public func initialParameters(seed: UInt64) -> Vector {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.initialParameters])
     return Vector(uninitialized: dimension) { elements in
       var index = 0

@@ -15,7 +15,7 @@ import Testing
   @Test func readsWhatItWrites() throws {
     defer { try? FileManager.default.removeItem(atPath: path) }
     for architecture in Architecture.allCases {
-      let parameters = architecture.initialParameters(seed: 5)
+      let parameters = architecture.parameters.initialParameters(seed: 5)
       try Safetensors.write([.init(vector: parameters, tensors: architecture.parameters)], to: path)
       #expect(try read(architecture) == parameters)
     }
@@ -24,7 +24,7 @@ import Testing
   /// The format's own terms: a length, a header of that length, elements at the offsets that the header gives.
   @Test func isLaidOutAsTheFormatSays() throws {
     defer { try? FileManager.default.removeItem(atPath: path) }
-    let parameters = Architecture.logistic.initialParameters(seed: 5)
+    let parameters = Architecture.logistic.parameters.initialParameters(seed: 5)
     try Safetensors.write([.init(vector: parameters, tensors: Architecture.logistic.parameters)], to: path)
     let data = try Data(contentsOf: URL(filePath: path))
     let length = Int(data[0]) + Int(data[1]) << 8
@@ -42,7 +42,8 @@ import Testing
   @Test func rejectsOtherCheckpoints() throws {
     defer { try? FileManager.default.removeItem(atPath: path) }
     try Safetensors.write(
-      [.init(vector: Architecture.mlp.initialParameters(seed: 5), tensors: Architecture.mlp.parameters)], to: path)
+      [.init(vector: Architecture.mlp.parameters.initialParameters(seed: 5), tensors: Architecture.mlp.parameters)],
+      to: path)
     let whole = try Data(contentsOf: URL(filePath: path))
     #expect(throws: Safetensors.Malformed.self) { try read(.logistic) }
     for count in [0, 7, 8, 100, whole.count - 1] {

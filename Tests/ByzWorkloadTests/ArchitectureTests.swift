@@ -12,8 +12,8 @@ import Testing
   }
 
   @Test func dimensions() {
-    #expect(Architecture.logistic.dimension == 7_850)
-    #expect(Architecture.mlp.dimension == 79_510)
+    #expect(Architecture.logistic.parameters.dimension == 7_850)
+    #expect(Architecture.mlp.parameters.dimension == 79_510)
     #expect(Architecture.allCases.allSatisfy { $0.layerWidths.first == 784 && $0.layerWidths.last == 10 })
   }
 
@@ -25,11 +25,11 @@ import Testing
       // 1/28 and 1/10 with the 24 bits of a Float.
       return Float(uniform * Double(index < 78_500 ? Float(1) / 28 : Float(1) / 10))
     }
-    #expect(Architecture.mlp.initialParameters(seed: 5).elements == expected)
+    #expect(Architecture.mlp.parameters.initialParameters(seed: 5).elements == expected)
   }
 
   @Test(arguments: Architecture.allCases) func initialParametersFillTheirRange(architecture: Architecture) {
-    let elements = architecture.initialParameters(seed: 3).elements
+    let elements = architecture.parameters.initialParameters(seed: 3).elements
     var start = 0
     for parameter in architecture.parameters {
       let bound = 1 / Double(parameter.fanIn).squareRoot()
@@ -48,7 +48,9 @@ import Testing
   }
 
   @Test func initialParametersDependOnTheSeedAlone() {
-    #expect(Architecture.mlp.initialParameters(seed: 1) == Architecture.mlp.initialParameters(seed: 1))
-    #expect(Architecture.mlp.initialParameters(seed: 1) != Architecture.mlp.initialParameters(seed: 2))
+    #expect(
+      Architecture.mlp.parameters.initialParameters(seed: 1) == Architecture.mlp.parameters.initialParameters(seed: 1))
+    #expect(
+      Architecture.mlp.parameters.initialParameters(seed: 1) != Architecture.mlp.parameters.initialParameters(seed: 2))
   }
 }

@@ -14,7 +14,7 @@ import Testing
       sampler: BatchSampler(seed: 1, worker: 0, batchSize: 32))
     let evaluator = NetworkEvaluator(
       model: model, dataset: try MNIST.load(.test, in: PublishedMNIST.directory, keeping: Array(0..<1_000)))
-    var theta = Architecture.mlp.initialParameters(seed: 1)
+    var theta = Architecture.mlp.parameters.initialParameters(seed: 1)
     let before = evaluator.evaluate(theta)
     for step in 0..<150 {
       let gradient = try source.gradient(at: theta, step: step, draw: 0).gradient
