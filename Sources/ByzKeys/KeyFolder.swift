@@ -75,14 +75,12 @@ public struct KeyFolder: Sendable {
       throw Failure(
         description: "\(file) exists and is not overwritten: move it away to make a new key for \(name)")
     }
+    defer { close(descriptor) }
     let text = Array("\(key.text)\n".utf8)
-    let isWritten = Glibc.write(descriptor, text, text.count) == text.count && fsync(descriptor) == 0
-    let code = errno
-    close(descriptor)
-    guard isWritten else {
+    guard Glibc.write(descriptor, text, text.count) == text.count, fsync(descriptor) == 0 else {
+      let failure = failure(making: file)
       unlink(file)
-      errno = code
-      throw failure(making: file)
+      throw failure
     }
   }
 

@@ -18,15 +18,14 @@ public struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
     guard bytes.count == Self.length else { return nil }
     self.bytes = Array(bytes)
     var converted = [UInt8](repeating: 0, count: Self.length)
-    guard crypto_sign_ed25519_pk_to_curve25519(&converted, self.bytes) == 0 else { return nil }
-    linkKey = LinkKey(trusted: converted)
+    guard crypto_sign_ed25519_pk_to_curve25519(&converted, self.bytes) == 0, let linkKey = LinkKey(bytes: converted)
+    else { return nil }
+    self.linkKey = linkKey
   }
 
   /// Nil if `text` is not a valid key.
   public init?(_ text: String) {
-    guard text.hasPrefix(Self.prefix), let bytes = Z85.decode(String(text.dropFirst(Self.prefix.count))) else {
-      return nil
-    }
+    guard let bytes = Z85.decode(text, after: Self.prefix) else { return nil }
     self.init(bytes: bytes)
   }
 
@@ -66,15 +65,10 @@ public enum Signature {
 public struct LinkKey: Hashable, Codable, Sendable, CustomStringConvertible {
   public let bytes: [UInt8]
 
-  init(trusted bytes: [UInt8]) {
-    precondition(bytes.count == PublicKey.length, "a key has 32 bytes")
-    self.bytes = bytes
-  }
-
   /// Nil unless there are 32 bytes.
   public init?(bytes: some Collection<UInt8>) {
     guard bytes.count == PublicKey.length else { return nil }
-    self.init(trusted: Array(bytes))
+    self.bytes = Array(bytes)
   }
 
   public var description: String { Z85.encode(bytes) }

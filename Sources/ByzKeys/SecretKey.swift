@@ -30,9 +30,7 @@ public struct SecretKey: Sendable {
   }
 
   package init?(_ text: String) {
-    guard text.hasPrefix(Self.prefix), let seed = Z85.decode(String(text.dropFirst(Self.prefix.count))) else {
-      return nil
-    }
+    guard let seed = Z85.decode(text, after: Self.prefix) else { return nil }
     self.init(seed: seed)
   }
 

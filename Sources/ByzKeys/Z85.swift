@@ -17,10 +17,10 @@ enum Z85 {
     return String(decoding: text, as: UTF8.self)
   }
 
-  /// Nil if `text` is invalid.
-  static func decode(_ text: String) -> [UInt8]? {
-    let characters = Array(text.utf8)
-    guard characters.count.isMultiple(of: 5) else { return nil }
+  /// Nil if `text` does not begin with `prefix`, or the rest is invalid.
+  static func decode(_ text: String, after prefix: String = "") -> [UInt8]? {
+    let characters = Array(text.dropFirst(prefix.count).utf8)
+    guard text.hasPrefix(prefix), characters.count.isMultiple(of: 5) else { return nil }
     var bytes: [UInt8] = []
     for start in stride(from: 0, to: characters.count, by: 5) {
       var value: UInt64 = 0
