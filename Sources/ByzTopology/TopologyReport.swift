@@ -5,6 +5,8 @@ import ByzProtocol
 public struct TopologyReport {
   private let topology: Topology
   private let path: String
+  private var servers: Group { topology.quorums.servers }
+  private var workers: Group { topology.quorums.workers }
 
   /// - Parameters:
   ///   - topology: the topology to report on.
@@ -54,7 +56,6 @@ public struct TopologyReport {
   }
 
   private var bounds: String {
-    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
     return """
       bounds:
         servers: n_ps = \(servers.count), of which f_ps = \(servers.byzantine) may be Byzantine; a quorum is q_ps = \
@@ -70,7 +71,6 @@ public struct TopologyReport {
   /// The guarantees of a synchronous run; empty for an asynchronous one.
   private var pulls: String {
     guard let pull = topology.training.mode.pull else { return "" }
-    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
     let delay = topology.timeouts.delay
     let isSafe = servers.count > 3 * servers.byzantine && workers.count > 3 * workers.byzantine
     let otherwise = topology.usesFilters ? "the filters decide" : "the median of all counts"
@@ -94,7 +94,6 @@ public struct TopologyReport {
     if !topology.isDescribed {
       return "the guarantees of \(topology.aggregation) depend on the model's size, which is not known yet"
     }
-    let workers = topology.quorums.workers
     let counts = workers.quorum == workers.count ? [workers.count] : [workers.quorum, workers.count]
     let tolerated = counts.map { topology.quorums.tolerance(of: $0) }
     let proven = counts.map(topology.guarantee(of:))
@@ -133,7 +132,7 @@ public struct TopologyReport {
 
   /// How long servers wait for slow workers, and what that can cost.
   private var waiting: String? {
-    let (workers, timeouts) = (topology.quorums.workers, topology.timeouts)
+    let timeouts = topology.timeouts
     var lines: [String] = []
     if !topology.training.mode.isSynchronous, workers.quorum < workers.count {
       let share = timeouts.graceShare
@@ -155,7 +154,6 @@ public struct TopologyReport {
 
   /// For each site, whether the run tolerates it as Byzantine, and continues without it; nil unless there are several.
   private var sites: String? {
-    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
     var nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedSite }
     let unknown = nodes.removeValue(forKey: nil) ?? []
     guard nodes.count > 1 || !unknown.isEmpty && topology.nodes.values.contains(where: { $0.site != nil }) else {
@@ -195,7 +193,7 @@ public struct TopologyReport {
     }
     // Only a user's program may have no lines. Otherwise the data files cannot be read.
     if lines.isEmpty { return topology.model.sources.isEmpty ? nil : problem.map { "training data: \($0)" } }
-    let hidden = topology.quorums.workers.count - shown.count
+    let hidden = workers.count - shown.count
     return (["training data:"] + lines + (hidden > 0 ? ["  and \(hidden) more workers"] : [])).joined(
       separator: "\n")
   }
@@ -203,7 +201,7 @@ public struct TopologyReport {
   private static let mostShares = 20
 
   private var costs: String {
-    let (n_ps, n_w) = (topology.quorums.servers.count, topology.quorums.workers.count)
+    let (n_ps, n_w) = (servers.count, workers.count)
     let vector = 4 * Double(topology.model.dimension)
     let models = modelsToWorkers
     let gathers = Double(n_ps * (n_ps - 1)) / Double(topology.training.gatherEvery)
@@ -243,8 +241,7 @@ public struct TopologyReport {
 
   /// The number of models that servers send to workers in a step: the average without attacks.
   private var modelsToWorkers: Double {
-    let (servers, workers) = (topology.quorums.servers, Double(topology.quorums.workers.count))
-    let count = Double(servers.count)
+    let (count, workers) = (Double(servers.count), Double(workers.count))
     guard let pull = topology.training.mode.pull else { return workers * count }
     if pull.isCertified { return workers }
     return workers * (1 + (count - 1) / Double(topology.training.gatherEvery) + Double(servers.byzantine) / count)
