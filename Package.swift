@@ -51,7 +51,9 @@ let package = Package(
       ]),
     .target(
       name: "ByzWorkload",
-      dependencies: ["ByzFields", "ByzProcess", "CProcess", "ByzNumerics", "CKernels", "CZlib", "CDNNL"],
+      dependencies: [
+        "ByzFields", "ByzProcess", "CProcess", "ByzAggregation", "ByzNumerics", "CKernels", "CZlib", "CDNNL",
+      ],
       resources: [.copy("Python")]),
     .target(name: "ByzKeys", dependencies: ["ByzProtocol", "CSodium"]),
     .target(
@@ -83,7 +85,7 @@ let package = Package(
       name: "ByzLaunch",
       dependencies: [
         "ByzReport", "ByzRecord", "ByzTopology", "ByzFields", "ByzProcess", "ByzTransport", "ByzKeys", "ByzProtocol",
-        "ByzWorkload", "CProcess",
+        "ByzWorkload", "ByzAdversary", "ByzNumerics", "CProcess",
       ]),
     .target(
       name: "ByzSimulation",
@@ -91,7 +93,11 @@ let package = Package(
         "ByzNode", "ByzReport", "ByzRecord", "ByzTopology", "ByzProcess", "ByzTransport", "ByzAdversary",
         "ByzAggregation", "ByzWorkload", "ByzProtocol", "ByzNumerics",
       ]),
-    .target(name: "ByzReport", dependencies: ["ByzRecord", "ByzTopology", "ByzFields", "ByzProcess", "ByzProtocol"]),
+    .target(
+      name: "ByzReport",
+      dependencies: [
+        "ByzRecord", "ByzTopology", "ByzFields", "ByzProcess", "ByzProtocol", "ByzWorkload", "ByzAggregation",
+      ]),
     .target(name: "ByzSweep", dependencies: ["ByzRecord", "ByzTopology", "ByzProtocol", "ByzFields", "ByzProcess"]),
     .target(
       name: "ByzBenchmark",
@@ -127,8 +133,7 @@ let package = Package(
       name: "ByzTopologyTests",
       dependencies: [
         "ByzNode", "ByzTopology", "ByzFields", "ByzProtocol", "ByzAdversary", "ByzAggregation", "ByzWorkload",
-        "ByzKeys",
-        "ByzNumerics",
+        "ByzKeys", "ByzReport", "ByzNumerics",
       ]),
     .testTarget(
       name: "ByzSimulationTests",

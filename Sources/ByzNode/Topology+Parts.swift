@@ -5,6 +5,14 @@ import ByzTopology
 import ByzWorkload
 
 extension Topology {
+  /// What the faulty nodes of a real run know of each other.
+  public var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
+
+  /// What the faulty nodes know of each other if they get honest momentums through `channel`.
+  package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {
+    FaultPlan(faults, channel: channel) { CustomFunctions.shared.call($0, of: $1, knowing: $2) }
+  }
+
   /// The initial state machine of `id`, wrapped in its fault if it has one. Real and simulated nodes use the same.
   ///
   /// - Parameters:

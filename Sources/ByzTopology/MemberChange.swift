@@ -4,7 +4,7 @@ import ByzProtocol
 /// How the members of a resumed run differ from those before.
 package struct MemberChange {
   private let former: Topology
-  private let next: Topology
+  package let next: Topology
   private let joining: [NodeID]
   private let leaving: [NodeID]
   /// The nodes that have another host, and so lose their checkpoints.
@@ -53,16 +53,6 @@ package struct MemberChange {
       return old == new ? nil : "\(name): from \(old.text) to \(new.text)"
     }
     return nodes + groups
-  }
-
-  /// What changes, and the guarantees after that.
-  package var text: String {
-    let chosen = next.chosenQuorums.map {
-      "  warning: quorum.\($0.role.rawValue)s is set to \($0.quorum); without that field it would be \($0.default)"
-    }
-    return
-      (["the members change:"] + changes.map { "  \($0)" } + chosen + ["", TopologyReport(next, file: "").promises, ""])
-      .joined(separator: "\n")
   }
 }
 

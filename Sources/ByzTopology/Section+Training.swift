@@ -1,3 +1,4 @@
+import ByzWorkload
 import ByzAggregation
 import ByzFields
 import ByzNumerics

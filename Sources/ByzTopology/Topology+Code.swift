@@ -165,7 +165,7 @@ public struct CodeConsent: Sendable {
   /// The state and digest of a file that a topology names, so that organisations can compare what they have read.
   ///
   /// Files in other directories are not opened: they may be secret.
-  func state(of file: CodeFile) -> String {
+  package func state(of file: CodeFile) -> String {
     guard isBeside(file.path) else { return "not beside the topology, so it runs only with --code" }
     guard let path = Self.resolved(file.path) else { return "missing" }
     guard let contents = try? UntrustedFile(path).read(atMost: 1 << 24) else {
@@ -183,7 +183,7 @@ public struct CodeConsent: Sendable {
     return lines.contains { $0.harmless(atMost: .max) != $0 }
   }
 
-  func importable(by file: CodeFile) -> [String] {
+  package func importable(by file: CodeFile) -> [String] {
     guard isBeside(file.path) else { return [] }
     let folder = parentFolder(of: file.path)
     let names = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []

@@ -1,6 +1,5 @@
 import ByzAdversary
 import ByzFields
-import ByzNumerics
 import ByzProtocol
 import ByzWorkload
 import Foundation
@@ -32,11 +31,10 @@ extension Topology {
   /// Whether the model's tensors are known. Without them, the digest and the costs of a step are unknown.
   public var isDescribed: Bool { model.isDescribed }
 
-  /// The same run with the model's tensors. This may start the user's program.
+  /// The same run with `model`, the result of ``Workload/described(seed:)``.
   ///
-  /// - Throws: errors in the program, and in the combination of program and topology.
-  public func described() throws -> Topology {
-    let model = try self.model.described(seed: seed)
+  /// - Throws: errors in the combination of program and topology.
+  public func described(by model: any Workload) throws -> Topology {
     if let pull = training.mode.pull, !pull.isCertified,
       model.hasOwnOptimizer || (model.usesStatistics && quorums.servers.byzantine > 0)
     {
@@ -61,29 +59,5 @@ extension Topology {
     let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"
     let problems = flipping + (n > 3 * f ? [] : [few]) + ((model as? PythonModel)?.isShared == true ? [shared] : [])
     if !problems.isEmpty { throw TopologyError(problems: problems) }
-  }
-
-  /// The number of training examples of each class that `worker` has; see ``Workload/examples(of:in:)``.
-  func examples(of worker: NodeID) throws -> [Int]? { try model.examples(of: worker.index, in: run(of: worker)) }
-
-  /// Data files that `nodes` need and this host lacks, a sentence each, after the field that names them.
-  public func missingData(for nodes: [NodeID]) -> [String] {
-    func paths(of role: Role) -> Set<String?> { Set(nodes.filter { $0.role == role }.map { self.nodes[$0]?.dataPath }) }
-    return nodes.isEmpty ? [] : model.missingFiles(trainingPaths: paths(of: .worker), testPaths: paths(of: .server))
-  }
-
-  /// Errors in the Python files that `nodes` execute, a sentence each, after the field that names the file. Starts Python if they contain functions.
-  public func problemsOfCode(for nodes: [NodeID]) -> [String] {
-    let unreadable = code(of: nodes).filter { access($0.path, R_OK) != 0 }.map {
-      "\($0.field): \($0.path): \(String(cString: strerror(errno)))"
-    }
-    guard unreadable.isEmpty else { return unreadable }
-    let rules = nodes.contains { $0.role == .server } ? [aggregation.rule].compactMap { CustomFunction($0) } : []
-    let attacks = nodes.compactMap { faults[$0] }.flatMap(\.parts).compactMap { fault in
-      // Some parameters configure the fault, not the function.
-      CustomFunction(fault)?.without(
-        (FaultCatalogue.named(CustomFunction.prefix)?.ownParameters(in: fault.parameters) ?? [:]).keys)
-    }
-    return [CustomFunctions.shared.problem(with: Set(rules + attacks))].compactMap(\.self)
   }
 }

@@ -22,7 +22,7 @@ extension Topology {
   }
 
   /// The quorums that differ from their default.
-  var chosenQuorums: [(role: Role, quorum: Int, default: Int)] {
+  package var chosenQuorums: [(role: Role, quorum: Int, default: Int)] {
     let (servers, workers) = (quorums.servers, quorums.workers)
     let derived = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: training.mode,

@@ -201,8 +201,8 @@ extension Topology {
   /// The nodes' public keys; empty if links are not protected.
   public var publicKeys: [NodeID: PublicKey] { security == .curve ? nodes.compactMapValues(\.publicKey) : [:] }
 
-  /// Whether the filters of a synchronous run work for this model. If not, `described()` rejects `pull: filtered`.
-  var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics }
+  /// Whether the filters of a synchronous run work for this model. If not, `described(by:)` rejects `pull: filtered`.
+  package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics }
 
   /// Whether the run ends when the training loops of most workers have ended. In simulations, `loop_ends` can replace these loops.
   public var canEndEarly: Bool { model.hasOwnLoop || !schedule.loopEnds.isEmpty }

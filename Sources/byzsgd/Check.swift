@@ -1,3 +1,5 @@
+import ByzReport
+import ByzLaunch
 import ArgumentParser
 import ByzTopology
 

@@ -1,3 +1,4 @@
+import ByzReport
 import ArgumentParser
 import ByzLaunch
 import ByzTopology

@@ -1,3 +1,4 @@
+import ByzLaunch
 import ArgumentParser
 import ByzProcess
 import ByzRecord

@@ -1,3 +1,6 @@
+import ByzReport
+import ByzWorkload
+import ByzLaunch
 import ArgumentParser
 import ByzProtocol
 import ByzRecord
@@ -113,7 +116,7 @@ extension CodeConsent {
     }
     let missing = (running.missingData(for: nodes) + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
-    return try checkingUsage { try running.described() }
+    return try checkingUsage { try running.described(by: running.model.described(seed: running.seed)) }
   }
 }
 

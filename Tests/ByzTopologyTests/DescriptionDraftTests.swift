@@ -1,3 +1,4 @@
+import ByzReport
 import ByzFields
 import ByzWorkload
 import Testing

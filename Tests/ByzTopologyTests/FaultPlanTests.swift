@@ -1,3 +1,4 @@
+import ByzNode
 import ByzAdversary
 import ByzProtocol
 import Testing

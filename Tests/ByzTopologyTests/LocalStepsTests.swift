@@ -221,3 +221,7 @@ import Testing
     _ = try Topology(yaml: topology.yaml, file: "/a/b.yaml", overriding: ["training.mode=synchronous"]).described()
   }
 }
+
+extension Topology {
+  fileprivate func described() throws -> Topology { try described(by: model.described(seed: seed)) }
+}

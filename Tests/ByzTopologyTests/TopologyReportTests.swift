@@ -1,3 +1,4 @@
+import ByzReport
 import Testing
 
 @testable import ByzTopology

@@ -1,16 +1,7 @@
 import ByzAdversary
 import ByzProtocol
-import ByzWorkload
 
 extension Topology {
-  /// What the faulty nodes of a real run know of each other.
-  public var faultPlan: FaultPlan { faultPlan(channel: buses.isEmpty ? .none : .bus) }
-
-  /// What the faulty nodes know of each other if they get honest momentums through `channel`.
-  package func faultPlan(channel: FaultPlan.Channel) -> FaultPlan {
-    FaultPlan(faults, channel: channel) { CustomFunctions.shared.call($0, of: $1, knowing: $2) }
-  }
-
   /// The addresses at which faulty servers forward what they receive to accomplices: beside the server's own socket, or as the topology says.
   public var buses: [NodeID: String] {
     let servers = FaultPlan(faults).leakingServers.compactMap { server -> (NodeID, String)? in

@@ -1,26 +1,25 @@
 import ByzAggregation
 import ByzNumerics
-import ByzWorkload
 
 /// The user's own aggregation rule in Python. It has no guarantee, and permits any n and f.
-struct CustomRule: AggregationRule {
-  let specification: AggregationSpecification
+package struct CustomRule: AggregationRule {
+  package let specification: AggregationSpecification
   private let function: CustomFunction
 
   /// Nil if `specification` names a built-in rule.
-  init?(_ specification: Specification) {
+  package init?(_ specification: Specification) {
     guard let function = CustomFunction(specification) else { return nil }
     self.function = function
     self.specification = AggregationSpecification(rule: specification)
   }
 
-  func violation(inputs count: Int, tolerating f: Int) -> String? { nil }
+  package func violation(inputs count: Int, tolerating f: Int) -> String? { nil }
 
-  func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
+  package func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     Guarantee(remark: "it is your own function")
   }
 
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+  package func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
     let facts = CustomFunction.Facts(n: inputs.count, f: f, seed: round.seed)
     return Aggregate(
       vector: CustomFunctions.shared.call(function, of: inputs, knowing: facts), selected: Array(inputs.indices))

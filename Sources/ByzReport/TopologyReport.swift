@@ -1,3 +1,6 @@
+import ByzWorkload
+import ByzFields
+import ByzTopology
 import ByzAggregation
 import ByzProtocol
 
@@ -21,7 +24,7 @@ public struct TopologyReport {
   }
 
   /// The parts that depend on the members.
-  var promises: String { [bounds, sites].compactMap(\.self).joined(separator: "\n\n") }
+  fileprivate var promises: String { [bounds, sites].compactMap(\.self).joined(separator: "\n\n") }
 
   /// What to do if the topology does not describe its program's model.
   public static func howToDescribe(_ path: String) -> String {
@@ -180,7 +183,9 @@ public struct TopologyReport {
     var problem: (any Error)?
     let lines = shown.compactMap { worker -> String? in
       var known: [Int]?
-      do { known = try topology.examples(of: worker) } catch { problem = problem ?? error }
+      do { known = try topology.model.examples(of: worker.index, in: topology.run(of: worker)) } catch {
+        problem = problem ?? error
+      }
       guard let classes = known else { return nil }
       let total = classes.reduce(0, +)
       if classes.count == 1 { return "  \(worker): \(total) examples" }
@@ -279,5 +284,17 @@ extension Topology {
       guarantee(of: count).varianceToNorm(of: honest, arriving: count - quorums.tolerance(of: count)) ?? 0
     }
     return bounds.min() ?? 0
+  }
+}
+
+extension MemberChange {
+  /// What changes, and the guarantees after that.
+  package var text: String {
+    let chosen = next.chosenQuorums.map {
+      "  warning: quorum.\($0.role.rawValue)s is set to \($0.quorum); without that field it would be \($0.default)"
+    }
+    return
+      (["the members change:"] + changes.map { "  \($0)" } + chosen + ["", TopologyReport(next, file: "").promises, ""])
+      .joined(separator: "\n")
   }
 }
