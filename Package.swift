@@ -55,7 +55,7 @@ let package = Package(
         "ByzFields", "ByzProcess", "CProcess", "ByzAggregation", "ByzNumerics", "CKernels", "CZlib", "CDNNL",
       ],
       resources: [.copy("Python")]),
-    .target(name: "ByzKeys", dependencies: ["ByzProtocol", "CSodium"]),
+    .target(name: "ByzKeys", dependencies: ["ByzFields", "ByzProtocol", "CSodium"]),
     .target(
       name: "ByzTopology",
       dependencies: [

@@ -1,3 +1,4 @@
+import ByzFields
 import ByzProtocol
 
 extension SignedStatement {
@@ -14,20 +15,7 @@ extension Statement {
       case .vector(let kind, let step): "\(kind.signedName) \(step)"
       case .incarnation: "beginning"
       }
-    return Array("byzsgd ".utf8) + Self.digits(of: run) + Array(": \(what) of \(author) is ".utf8)
-      + Self.digits(of: hash.bytes)
-  }
-
-  private static let digits = Array("0123456789abcdef".utf8)
-
-  private static func digits(of bytes: [UInt8]) -> [UInt8] {
-    [UInt8](unsafeUninitializedCapacity: 2 * bytes.count) { text, count in
-      for (index, byte) in bytes.enumerated() {
-        text[2 * index] = digits[Int(byte >> 4)]
-        text[2 * index + 1] = digits[Int(byte & 15)]
-      }
-      count = 2 * bytes.count
-    }
+    return Array("byzsgd \(run.hexadecimal): \(what) of \(author) is \(hash.bytes.hexadecimal)".utf8)
   }
 }
 

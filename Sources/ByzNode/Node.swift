@@ -273,7 +273,7 @@ extension Node {
     case .differingTopology(let peer, let theirs):
       let name = peer?.description ?? "a node that is not in this topology"
       logger.error(
-        "\(name) runs another topology: digest \(Topology.text(ofDigest: theirs)) there, \(topology.digestText) here")
+        "\(name) runs another topology: digest \(theirs.hexadecimal) there, \(topology.digestText) here")
     case .rejected(let key, let owner, let address):
       let reason = owner.map { "\($0) does not connect to \(id)" } ?? "no node of this topology has it"
       logger.warning("rejected a connection from \(address) with the key \(key): \(reason)")

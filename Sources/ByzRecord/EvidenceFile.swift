@@ -28,7 +28,7 @@ public struct EvidenceFile: Codable, Sendable {
     kind = if case .vector(let kind, _) = evidence.subject { kind.signedName } else { "" }
     step = evidence.statements[0].statement.step
     vectors = evidence.statements.map {
-      Vector(hash: Topology.text(ofDigest: $0.statement.hash.bytes), signature: Topology.text(ofDigest: $0.signature))
+      Vector(hash: $0.statement.hash.bytes.hexadecimal, signature: $0.signature.hexadecimal)
     }
   }
 

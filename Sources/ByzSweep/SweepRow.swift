@@ -58,7 +58,7 @@ struct SweepRow {
   var outcome: String? { ending?.outcome }
 }
 
-func digest(of contents: Data) -> String { Topology.text(ofDigest: sha256(of: Array(contents))) }
+func digest(of contents: Data) -> String { sha256(of: Array(contents)).hexadecimal }
 
 struct SweptRun {
   let topology: Topology
@@ -71,6 +71,6 @@ struct SweptRun {
     self.topology = topology
     self.kind = kind
     let text = "program \(program)\n\(kind.rawValue)\n\(sources.digests(for: topology))\(topology.yaml)"
-    id = String(Topology.text(ofDigest: sha256(of: text)).prefix(16))
+    id = String(sha256(of: text).hexadecimal.prefix(16))
   }
 }

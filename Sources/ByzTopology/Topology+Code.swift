@@ -171,7 +171,7 @@ public struct CodeConsent: Sendable {
     guard let contents = try? UntrustedFile(path).read(atMost: 1 << 24) else {
       return "cannot be read, or is too large"
     }
-    let digest = "SHA-256 \(Topology.text(ofDigest: sha256(of: Array(contents))))"
+    let digest = "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
     return Self.mayHide(String(decoding: contents, as: UTF8.self))
       ? "\(digest); WITH CHARACTERS THAT CAN HIDE CODE on a terminal: look at it with cat -v" : digest
   }

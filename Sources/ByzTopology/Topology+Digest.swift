@@ -23,11 +23,7 @@ extension Topology {
   public var digest: [UInt8] { sha256(of: agreement) }
 
   /// The digest in hexadecimal.
-  public var digestText: String { Self.text(ofDigest: digest) }
-
-  package static func text(ofDigest digest: [UInt8]) -> String {
-    digest.map { byte in String(byte >> 4, radix: 16) + String(byte & 15, radix: 16) }.joined()
-  }
+  public var digestText: String { digest.hexadecimal }
 
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits, on every platform.
   var agreement: String {

@@ -95,7 +95,7 @@ extension Launch {
     guard over == .slurm, !options.hosts.script, let job = Allocation.job else { return nil }
     if let path = place.runDirectory { return path }
     // A job may launch several runs.
-    let command = Topology.text(ofDigest: sha256(of: programArguments.dropFirst().joined(separator: "\0"))).prefix(6)
+    let command = sha256(of: programArguments.dropFirst().joined(separator: "\0")).hexadecimal.prefix(6)
     let path = "runs/\(try options.overrides.read(topology).name)-job-\(job)-\(command)"
     return try Allocation.isRequeued || RunDirectory.isUnused(path) ? path : nil
   }

@@ -31,7 +31,7 @@ package struct ProgramBundle: Sendable {
       guard FileManager.default.fileExists(atPath: file, isDirectory: &isFolder), !isFolder.boolValue else { continue }
       digests += sha256(of: Array(try Data(contentsOf: URL(filePath: file), options: .alwaysMapped)))
     }
-    let name = String(Topology.text(ofDigest: sha256(of: digests)).prefix(16))
+    let name = String(sha256(of: digests).hexadecimal.prefix(16))
     let archive = cache.appending(path: "\(name).tar.gz")
     if !FileManager.default.fileExists(atPath: archive.path) {
       try pack(["byzsgd": path, "byzsgd_ByzWorkload.resources": resources], libraries, into: archive)

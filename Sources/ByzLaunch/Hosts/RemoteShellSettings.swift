@@ -39,7 +39,7 @@ package struct RemoteShellSettings: Codable, Equatable {
     let parts: [any Encodable] =
       [topology.launch] + (shell == .ssh ? [places, [(topology.model as? PythonModel)?.dataPath]] : [])
     // Encoding texts and integers cannot fail.
-    return Topology.text(ofDigest: sha256(of: parts.flatMap { Array((try? JSON.text(of: $0)) ?? Data()) }))
+    return sha256(of: parts.flatMap { Array((try? JSON.text(of: $0)) ?? Data()) }).hexadecimal
   }
 
   /// The directory with a file of settings for each run.

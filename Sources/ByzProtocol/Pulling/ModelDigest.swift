@@ -1,3 +1,4 @@
+import ByzFields
 import ByzNumerics
 import CSodium
 
@@ -36,7 +37,5 @@ public struct ModelDigest: Hashable, Sendable {
 
 extension ModelDigest: CustomStringConvertible {
   /// The first 8 hexadecimal digits.
-  public var description: String {
-    bytes.prefix(4).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
-  }
+  public var description: String { Array(bytes.prefix(4)).hexadecimal }
 }
