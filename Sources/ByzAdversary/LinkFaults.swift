@@ -52,7 +52,7 @@ struct Unreliable: Fault {
 struct Dawdle: Fault {
   let share: Double
   /// How many nodes of a role get their messages late; 0 for all.
-  var victims = 0
+  let victims: Int
   let configuration: ProtocolConfiguration
   private(set) var held = HeldMessages()
   private(set) var clock = StepClock()

@@ -120,6 +120,8 @@ struct Scheduled: Fault {
   let steps: Range<Int>
   private(set) var now = 0
 
+  mutating func advance(to time: Duration) { fault.advance(to: time) }
+
   mutating func rewrite(_ action: Action) -> [Action] {
     now = max(now, action.step ?? 0)
     return steps.contains(action.step ?? now) ? fault.rewrite(action) : [action]

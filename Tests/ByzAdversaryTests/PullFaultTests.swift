@@ -142,14 +142,16 @@ import Testing
   }
 
   @Test func inAnAsynchronousRunTheDelayFollowsTheStepDuration() {
-    var dawdling = Dawdle(share: 0.9, configuration: configuration())
-    var delays: [Int?] = []
-    for (step, time) in [(4, 1_000), (5, 1_800)] {
-      dawdling.advance(to: .milliseconds(time))
-      for kind in [VectorKind.model, .momentum] {
-        let actions = dawdling.rewrite(.send(.vector(kind, step: step, Vector([1, 2, 3])), to: workers))
-        if case .schedule(_, let milliseconds)? = actions.first { delays.append(milliseconds) }
-      }
+    let script = [4, 5].map { step in
+      [VectorKind.model, .momentum].map { Action.send(.vector($0, step: step, Vector([1, 2, 3])), to: workers) }
+    }
+    var machine = FaultCatalogue.machine(
+      Clockwork(id: .server(2), script: script), playing: FaultSpecification(name: "dawdle"), in: configuration(),
+      seed: 1)
+    var delays: [Int] = []
+    for time in [1_000, 1_800] {
+      let actions = machine.handle(.timer(.linger), at: .milliseconds(time))
+      for case .schedule(_, let milliseconds) in actions { delays.append(milliseconds) }
     }
     // It does not know the duration of the first step. The second takes 800 ms: workers wait 100 ms for the last
     // models, servers 200 ms for the last momentums.
