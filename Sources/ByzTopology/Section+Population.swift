@@ -79,7 +79,7 @@ extension Field {
 
   fileprivate func endpoint(folder: String, binding: Bool) -> String? {
     guard let text = text() else { return nil }
-    switch Endpoint.parse(text, folder: folder, binding: binding) {
+    switch AddressSyntax.parse(text, folder: folder, binding: binding) {
     case .success(let endpoint): return endpoint
     case .failure(let reason): return fail("\(reason.message), not '\(text.shown())'")
     }
@@ -87,14 +87,14 @@ extension Field {
 
   fileprivate func proxy() -> String? {
     guard let text = text() else { return nil }
-    if text.hasPrefix("socks5://"), Endpoint.isHostAndPort(text.dropFirst(9), binding: false) { return text }
+    if text.hasPrefix("socks5://"), AddressSyntax.isHostAndPort(text.dropFirst(9), binding: false) { return text }
     return fail("must be socks5://HOST:PORT with a port from 1 to 65535, not '\(text.shown())'")
   }
 
   /// Reads a host name, optionally with a user: `ada@host`.
   fileprivate func host() -> String? {
     guard let name = text() else { return nil }
-    if !Endpoint.isHostName(name) { report("must be a host name or USER@HOST, not '\(name.shown())'") }
+    if !AddressSyntax.isHostName(name) { report("must be a host name or USER@HOST, not '\(name.shown())'") }
     return name
   }
 

@@ -24,7 +24,7 @@ struct SecurityValues {
     }
     for entry in listing where entry.id.role == .server {
       let reachable = [(entry.place.address, NodeKey.address), (entry.place.bind, .bind)]
-      for case (let address?, let key) in reachable where !Endpoint.isLocal(address) {
+      for case (let address?, let key) in reachable where !AddressSyntax.isLocal(address) {
         entry.section[key].report(
           "'\(address.shown())' can be reached from other hosts, where anyone could impersonate the nodes: make keys with byzsgd keys, or "
             + "set security: none")

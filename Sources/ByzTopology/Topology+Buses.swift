@@ -15,6 +15,6 @@ extension Topology {
   private static func bus(besideSocketAt address: String) -> String? {
     guard address.hasPrefix("ipc://") else { return nil }
     let path = "\(address.dropFirst(6)).bus"
-    return path.utf8.count <= Endpoint.longestSocketPath ? "ipc://\(path)" : nil
+    return path.utf8.count <= AddressSyntax.longestSocketPath ? "ipc://\(path)" : nil
   }
 }

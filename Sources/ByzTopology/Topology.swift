@@ -124,7 +124,7 @@ public struct NodePlace: Hashable, Sendable {
   }
 
   /// `host`, or for a server without one the host in its address.
-  package var resolvedHost: String? { host ?? address.flatMap { Endpoint.host(in: $0).map(String.init) } }
+  package var resolvedHost: String? { host ?? address.flatMap { AddressSyntax.host(in: $0).map(String.init) } }
 
   /// `site`, or else the host.
   package var resolvedSite: String? { site ?? resolvedHost }
@@ -229,7 +229,7 @@ extension Topology {
   /// A warning if anyone on a server's network could impersonate nodes.
   private var exposureWarnings: [String] {
     let exposed = nodes.filter { _, place in
-      [place.address, place.bind].compactMap(\.self).contains { !Endpoint.isLocal($0) }
+      [place.address, place.bind].compactMap(\.self).contains { !AddressSyntax.isLocal($0) }
     }
     guard security == .none, let first = exposed.keys.min() else { return [] }
     return [

@@ -169,7 +169,7 @@ private struct TemplateHost {
     self.bareHost = bareHost
     name = (parts.dropLast() + [bareHost]).joined(separator: "@")
     let address = ServerAddress(host: bareHost, port: 1).address
-    guard Endpoint.isHostName(name), case .success = Endpoint.parse(address, folder: "/", binding: false)
+    guard AddressSyntax.isHostName(name), case .success = AddressSyntax.parse(address, folder: "/", binding: false)
     else { throw refusal }
   }
 }

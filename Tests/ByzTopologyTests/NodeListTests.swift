@@ -70,7 +70,7 @@ import Testing
     "ipc://@name",
   ])
   func goodAddresses(text: String) throws {
-    #expect(try Endpoint.parse(text, folder: "/f", binding: false).get() == text)
+    #expect(try AddressSyntax.parse(text, folder: "/f", binding: false).get() == text)
   }
 
   @Test(arguments: [
@@ -80,15 +80,15 @@ import Testing
     "ipc://a\0b", "tcp://host:1/", "tcp://host:99999999999999999999",
   ])
   func badAddresses(text: String) {
-    #expect(throws: Endpoint.ParseError.self) { try Endpoint.parse(text, folder: "/f", binding: false).get() }
+    #expect(throws: AddressSyntax.ParseError.self) { try AddressSyntax.parse(text, folder: "/f", binding: false).get() }
   }
 
   @Test func socketPathsAreLimitedAfterResolution() throws {
     let name = String(repeating: "n", count: 104)
-    #expect(try Endpoint.parse("ipc://\(name)", folder: "/f", binding: false).get() == "ipc:///f/\(name)")
-    #expect(throws: Endpoint.ParseError.self) {
-      try Endpoint.parse("ipc://\(name)n", folder: "/f", binding: false).get()
+    #expect(try AddressSyntax.parse("ipc://\(name)", folder: "/f", binding: false).get() == "ipc:///f/\(name)")
+    #expect(throws: AddressSyntax.ParseError.self) {
+      try AddressSyntax.parse("ipc://\(name)n", folder: "/f", binding: false).get()
     }
-    #expect(try Endpoint.parse("tcp://*:1", folder: "/f", binding: true).get() == "tcp://*:1")
+    #expect(try AddressSyntax.parse("tcp://*:1", folder: "/f", binding: true).get() == "tcp://*:1")
   }
 }

@@ -1,7 +1,7 @@
 import ByzFields
 
 /// ZeroMQ addresses: `tcp://host:port` and `ipc://path`.
-enum Endpoint {
+enum AddressSyntax {
   struct ParseError: Error {
     /// A requirement, as "must be ...".
     let message: String
