@@ -27,8 +27,7 @@ struct LocalSteps: GradientSource {
     var clipping = MomentumEstimator(single, statistics: statistics)
     let count = work?.localSteps ?? training.localSteps
     let rate = Float(descent.rate)
-    let trained = 0..<parameters.count - statistics
-    var (position, sum, statistic, loss, skippedExamples) = (parameters, nil as Vector?, nil as Vector?, 0.0, 0)
+    var (position, sum, loss, skippedExamples) = (parameters, nil as Vector?, 0.0, 0)
     var (validation, ignoresWork) = (nil as Evaluation?, false)
     for local in 0..<count {
       // Reduced work omits the first gradients of a step, because programs save their state with the last one.
@@ -50,15 +49,12 @@ struct LocalSteps: GradientSource {
         }
         continue
       }
-      let (own, counted) = (gradient.part(trained), gradient.part(trained.upperBound..<gradient.count))
+      let own = gradient.dropLast(statistics)
       sum = sum?.adding(1 / Float(count), times: own) ?? own.scaled(by: 1 / Float(count))
-      position = position.part(trained).adding(-rate, times: own)
-      if statistics > 0 { position = position.joined(with: counted) }
-      statistic = counted
+      position = position.dropLast(statistics).adding(-rate, times: own).joined(withLast: statistics, of: gradient)
     }
-    let mean = sum ?? parameters
     return GradientSample(
-      gradient: statistics > 0 ? statistic.map(mean.joined) ?? mean : mean, loss: loss,
+      gradient: sum?.joined(withLast: statistics, of: position) ?? parameters, loss: loss,
       skippedExamples: skippedExamples, validation: validation, ignoresWork: ignoresWork
     )
   }

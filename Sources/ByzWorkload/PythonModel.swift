@@ -288,9 +288,8 @@ private final class PythonGradientSource: DescendingSource {
       at: parameters, step: step, draw: draw, flippingLabels: flippingLabels, work: work)
     if let work, work.localSteps < run.localSteps, answer.unread?.contains("local_steps") != true {
       // Extrapolates the optimiser's steps, so that the vector is as long as other workers'.
-      let trained = 0..<gradient.count - model.statistics
-      gradient = gradient.part(trained).scaled(by: Float(run.localSteps) / Float(work.localSteps))
-        .joined(with: gradient.part(trained.upperBound..<gradient.count))
+      gradient = gradient.dropLast(model.statistics).scaled(by: Float(run.localSteps) / Float(work.localSteps))
+        .joined(withLast: model.statistics, of: gradient)
     }
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
     return try answer.sample(of: gradient, by: model.program.path)
