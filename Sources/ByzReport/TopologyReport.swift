@@ -1,8 +1,8 @@
-import ByzWorkload
-import ByzFields
-import ByzTopology
 import ByzAggregation
+import ByzFields
 import ByzProtocol
+import ByzTopology
+import ByzWorkload
 
 /// The guarantees and costs of a topology, as `byzsgd check` prints them. No code that the topology names is executed for it.
 public struct TopologyReport {

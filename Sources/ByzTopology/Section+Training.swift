@@ -1,8 +1,8 @@
-import ByzWorkload
 import ByzAggregation
 import ByzFields
 import ByzNumerics
 import ByzProtocol
+import ByzWorkload
 
 struct TrainingValues {
   private(set) var parameters = TrainingParameters()

@@ -1,6 +1,6 @@
-import ByzReport
-import ByzLaunch
 import ArgumentParser
+import ByzLaunch
+import ByzReport
 import ByzTopology
 
 struct Check: Command {

@@ -1,6 +1,6 @@
-import ByzReport
 import ArgumentParser
 import ByzLaunch
+import ByzReport
 import ByzTopology
 import ByzWorkload
 

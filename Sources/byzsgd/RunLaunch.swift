@@ -1,9 +1,9 @@
-import ByzReport
 import ByzFields
 import ByzKeys
 import ByzLaunch
 import ByzProcess
 import ByzRecord
+import ByzReport
 import ByzTopology
 import ByzWorkload
 import Foundation

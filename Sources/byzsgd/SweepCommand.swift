@@ -1,5 +1,5 @@
-import ByzLaunch
 import ArgumentParser
+import ByzLaunch
 import ByzProcess
 import ByzRecord
 import ByzSweep

@@ -1,10 +1,10 @@
-import ByzReport
-import ByzWorkload
-import ByzLaunch
 import ArgumentParser
+import ByzLaunch
 import ByzProtocol
 import ByzRecord
+import ByzReport
 import ByzTopology
+import ByzWorkload
 import Foundation
 
 struct FieldOverrides: ParsableArguments {

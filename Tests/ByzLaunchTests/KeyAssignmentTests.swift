@@ -1,6 +1,6 @@
-import ByzProcess
 import ByzFields
 import ByzKeys
+import ByzProcess
 import ByzProtocol
 import ByzTopology
 import Foundation

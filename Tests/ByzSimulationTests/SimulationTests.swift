@@ -1,5 +1,5 @@
-import ByzAggregation
 import ByzAdversary
+import ByzAggregation
 import ByzNode
 import ByzNumerics
 import ByzProtocol

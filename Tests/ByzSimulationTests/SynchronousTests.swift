@@ -1,5 +1,5 @@
-import ByzAggregation
 import ByzAdversary
+import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 import ByzTopology

@@ -1,5 +1,5 @@
-import ByzReport
 import ByzFields
+import ByzReport
 import ByzWorkload
 import Testing
 

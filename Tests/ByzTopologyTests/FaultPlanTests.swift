@@ -1,5 +1,5 @@
-import ByzNode
 import ByzAdversary
+import ByzNode
 import ByzProtocol
 import Testing
 

@@ -1,8 +1,8 @@
-import ByzReport
 import ByzFields
 import ByzProcess
 import ByzProtocol
 import ByzRecord
+import ByzReport
 import ByzTopology
 import ByzWorkload
 import Foundation

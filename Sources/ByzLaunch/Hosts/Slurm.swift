@@ -1,5 +1,5 @@
-import ByzProcess
 import ByzKeys
+import ByzProcess
 import ByzProtocol
 import ByzTopology
 import Foundation

@@ -1,6 +1,6 @@
-import ByzReport
 import ByzFields
 import ByzKeys
+import ByzReport
 import Foundation
 
 @testable import ByzTopology
