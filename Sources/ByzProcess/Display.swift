@@ -17,7 +17,10 @@ public final class Display {
   private var line = ""
   private var lastPlain: MonotonicTime?
 
-  /// - Parameter isQuiet: show messages only, no progress.
+  /// - Parameters:
+  ///   - isQuiet: show messages only, no progress.
+  ///   - output: where messages and progress go.
+  ///   - environment: says what the terminal can show.
   public init(
     isQuiet: Bool, output: FileHandle = .standardError,
     environment: [String: String] = ProcessInfo.processInfo.environment

@@ -31,7 +31,7 @@ extension Topology {
   /// Whether the model's tensors are known. Without them, the digest and the costs of a step are unknown.
   public var isDescribed: Bool { model.isDescribed }
 
-  /// The same run with `model`, the result of ``Workload/described(seed:)``.
+  /// The same run with `model`, the result of `Workload.described(seed:)`.
   ///
   /// - Throws: errors in the combination of program and topology.
   public func described(by model: any Workload) throws -> Topology {
