@@ -29,7 +29,14 @@ final class Running {
   private let errors = Pipe()
   private var errorText = Data()
 
+  /// Under nohup, programs would inherit that SIGHUP is ignored. They do not inherit a handler.
+  private static let restoreHangUp: Void = {
+    let former = signal(SIGHUP) { _ in }
+    if unsafeBitCast(former, to: Int.self) != unsafeBitCast(SIG_IGN, to: Int.self) { signal(SIGHUP, former) }
+  }()
+
   init(_ arguments: [String], program: String = Program.path) throws {
+    Self.restoreHangUp
     process.executableURL = URL(filePath: program)
     process.arguments = arguments
     process.standardOutput = output
