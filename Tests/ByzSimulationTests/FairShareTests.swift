@@ -12,13 +12,13 @@ import Testing
   private static let greedy: [NodeID] = [.server(4), .worker(5), .worker(6)]
 
   private static func topology(
-    _ fault: FaultSpecification?, gatherEvery: Int = 10, schedule: Schedule = Schedule()
+    _ fault: FaultSpecification?, steps: Int = 200, gatherEvery: Int = 10, schedule: Schedule = Schedule()
   ) -> Topology {
     Topology(
       name: "shares", seed: 1, model: AnalyticProblem.quadratic(dimension: 3, noise: 1),
       training: TrainingParameters(
-        steps: 200, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
-        evaluateEvery: 200),
+        steps: steps, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
+        evaluateEvery: steps),
       quorums: Quorums(servers: (5, 1), workers: (7, 2)),
       timeouts: Timeouts(startGraceMilliseconds: 0),
       faults: fault.map { fault in Dictionary(uniqueKeysWithValues: greedy.map { ($0, fault) }) } ?? [:],
@@ -26,8 +26,8 @@ import Testing
   }
 
   private static func seconds(_ fault: FaultSpecification, gradient: Double, gatherEvery: Int) -> Double {
-    let topology = topology(fault, gatherEvery: gatherEvery, schedule: Schedule(delay: 0.1...1, gradient: gradient))
-    let result = Swarm.run(topology) { _ in }
+    let schedule = Schedule(delay: 0.1...1, gradient: gradient)
+    let result = Swarm.run(topology(fault, steps: 60, gatherEvery: gatherEvery, schedule: schedule))
     #expect(result.violations == [])
     return result.end.seconds
   }

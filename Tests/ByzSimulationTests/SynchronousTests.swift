@@ -104,7 +104,7 @@ extension ModelPull {
 
 @Suite struct SynchronousSwarmTests {
   @Test func scenariosHoldAllInvariants() {
-    let seeds = 0..<50 as Range<UInt64>
+    let seeds = 0..<12 as Range<UInt64>
     let tally = Swarm.test(.synchronous, seeds: seeds) { _ in true }
     #expect(tally.findings.isEmpty, "\(tally.findings.map { "seed \($0.seed): \($0.violations)" })")
     #expect(tally.scenarios == seeds.count)

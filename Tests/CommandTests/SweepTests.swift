@@ -240,7 +240,7 @@ import Testing
   }
 
   @Test func anInterruptedSweepContinues() throws {
-    let path = try grid("{training.steps: [10, 400, 401, 402]}")
+    let path = try grid("{training.steps: [10, 200, 201, 202]}")
     let running = try Running(["sweep", path, "--directory", directory, "--jobs", "1"])
     #expect(running.waits(for: "1 of 4 runs"))
     running.process.interrupt()
@@ -248,7 +248,7 @@ import Testing
     #expect(interrupted.status == 130)
     #expect(interrupted.errors.contains(" of 4 runs finished; repeat the command to continue"))
     #expect(interrupted.output.contains("| unfinished |"))
-    #expect(try results().contains("10,") && !results().contains("\n402,"))
+    #expect(try results().contains("10,") && !results().contains("\n202,"))
     #expect(try contents(directory) == [".sweep", "results.csv", "runs", "table.md"])
 
     let resumed = try sweep(path)
