@@ -317,26 +317,40 @@ class Restarts(unittest.TestCase):
             self.assertEqual(printed, [[0, 1, 2], [2, 3, 4]])
 
     def test_a_state_of_another_program(self):
-        """PyTorch loads the state of another optimiser without an error, and fails in the next step."""
-        def sgd(parameters):
-            return torch.optim.SGD(parameters, 0.1, momentum=0.9)
+        """PyTorch loads the state of another optimiser or scheduler without an error. Training then fails, or has the former learning rate."""
+        schedulers = torch.optim.lr_scheduler
 
-        def train(state, optimizer):
-            with Node(Script(optimizer=optimizer), state=state) as node:
+        def train(state, kind=torch.optim.SGD, rate=0.1, order=1, schedule=lambda optimizer: schedulers.LambdaLR(optimizer, lambda step: 0.5**step)):
+            """Returns whether the worker started anew, and the rate after its first step."""
+            def program():
+                model = nn.Linear(4, 1)
+                optimizer = kind(list(model.parameters())[::order], rate)
+                kept = [schedule(optimizer)] if schedule else []
+                run = byzsgd.join(model)
+                run.keep(optimizer, *kept)
+                while True:
+                    model(torch.ones(4)).backward()
+                    for part in optimizer, *kept:
+                        part.step()
+                    print("rate", optimizer.param_groups[0]["lr"])
+                    run.step()
+
+            with Node(program, state=state) as node:
                 start = node.start()
                 node.gradient(start)
                 # The state of the last step is saved before the script answers.
                 node.evaluate(start)
-                return [line.partition(", because")[0] for line in node.printed().splitlines() if "is reset" in line]
+                return "the worker starts anew" in node.printed(), float(node.printed().split("rate ")[1].split()[0])
 
-        def adam(parameters):
-            return torch.optim.Adam(parameters, 0.1)
+        def cycle(optimizer):
+            return schedulers.OneCycleLR(optimizer, 1, total_steps=10)
 
-        for first, second, reset in [(sgd, sgd, None), (sgd, adam, "Adam"), (adam, sgd, "SGD"), (sgd, lambda parameters: sgd(list(parameters)[::-1]), "SGD")]:
-            with self.subTest(reset), tempfile.TemporaryDirectory() as folder:
+        changes = [{}, dict(kind=torch.optim.Adam, rate=0.001), dict(order=-1), dict(schedule=cycle), dict(schedule=None)]
+        for change in changes:
+            with self.subTest(change), tempfile.TemporaryDirectory() as folder:
                 state = os.path.join(folder, "state")
-                self.assertEqual(train(state, first), [])
-                self.assertEqual(train(state, second), [f"an object of type {reset} is reset"] if reset else [])
+                self.assertEqual(train(state), (False, 0.05))
+                self.assertEqual(train(state, **change), (True, train(None, **change)[1]) if change else (False, 0.025))
 
     def test_a_file_that_is_no_state(self):
         with tempfile.TemporaryDirectory() as folder:

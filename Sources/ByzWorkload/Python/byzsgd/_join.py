@@ -36,6 +36,8 @@ class JoinedRun:
         self._bridge, self._task, self._test = Bridge.opened(), None, test
         # What a restarted worker continues with: the objects with a state, their saved states, and the number of completed epochs.
         self._kept, self._saved, self._epoch = [], None, 0
+        # The kinds of the parts in each call of `keep`.
+        self._kinds = []
         # When to save next, whether a save waits for the next epoch, and whether the script uses `epochs`.
         self._save_after, self._is_postponed, self._has_epochs = 0, False, False
         if self._bridge is None:
@@ -107,6 +109,12 @@ class JoinedRun:
                 raise ProgramError(f"{describe(part)} has no state_dict and load_state_dict, so a restarted worker cannot continue with it")
         if self._task is None:
             return
+        self._kinds.append([kind_of(part) for part in parts])
+        # All parts or none: a scheduler's state has the rates of its optimiser, and the optimiser's state has the scheduler's settings.
+        if self._saved and self._saved.get("kinds", [])[:len(self._kinds)] != self._kinds:
+            self._saved = None
+            log(f"{self._task.state} has the state of other types of objects, or of other parameters, so "
+                + ("the parts that the script keeps from now on are reset" if self._kept else "the worker starts anew"))
         if self._saved and not self._kept:
             # Only once: the script may keep further parts later.
             self._epoch = self._saved["epoch"]
@@ -196,7 +204,7 @@ class JoinedRun:
     def _save(self):
         start, self._is_postponed = time.monotonic(), False
         parts = [without_functions(part.state_dict()) for part in self._kept]
-        state = {"parts": parts, "kinds": [kind_of(part) for part in self._kept], "epoch": self._epoch, "random": torch.get_rng_state()}
+        state = {"parts": parts, "kinds": self._kinds, "epoch": self._epoch, "random": torch.get_rng_state()}
         limit = max_state_size(self._network.trained.values())
         self._task.save(lambda file: _safetensors.write_state(file, state, limit))
         now = time.monotonic()
@@ -216,8 +224,6 @@ class JoinedRun:
             saved, now = self._saved["parts"][number], part.state_dict()
             # It can be large.
             self._saved["parts"][number] = None
-            if self._saved["kinds"][number] != kind_of(part):
-                raise ValueError("it belongs to another type of object, or to other parameters")
             if isinstance(now, Mapping):
                 # A scheduler can need a special dictionary, such as a Counter.
                 saved = {
@@ -230,6 +236,9 @@ class JoinedRun:
 
 def kind_of(part):
     """What a saved state must have in common with the part that loads it. Optimisers and schedulers load the state of any other one without an error."""
+    if isinstance(part, DataLoader):
+        # `Position` changes its type.
+        return ["DataLoader"]
     if isinstance(part, torch.optim.Optimizer):
         # Accelerate and Lightning wrap optimisers.
         return [type(getattr(part, "optimizer", part)).__name__, [[list(tensor.shape) for tensor in group["params"]] for group in part.param_groups]]
