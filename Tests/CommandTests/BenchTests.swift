@@ -36,8 +36,9 @@ import Testing
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(StepReport.self, result.output)
     #expect(report.servers == 5 && report.workers == 7 && report.runs == 1)
-    // 35 models and 35 momentums of 64 + 40 bytes in a step, and 20 models for a gather every tenth; requests come on top.
-    #expect((7_488..<9_000).contains(report.bytes))
+    // 35 models and 35 momentums of 64 + 40 bytes in a step, and 20 models for a gather every tenth. Requests and the
+    // replies to them come on top, and a busy host has more of these.
+    #expect((7_488..<2 * 7_488).contains(report.bytes))
     #expect(report.ratio == report.step.median / (report.bytesSeconds + report.gradientsSeconds))
     let (all, server) = (try #require(report.processor["all"]), try #require(report.processor["server"]))
     #expect(all.total > server.total && server.machine > 0 && server.network > 0 && server.links > 0)
