@@ -22,17 +22,29 @@ extension FaultSetting {
 
   fileprivate var layers: [HiddenLayer] { HiddenLayer.all(in: faultPlan.tensors) }
 
-  /// Opposes the sign of a moving average of the honest mean. Weights in `inflated` are pushed away from zero instead.
-  fileprivate func opposingTrend(inflating inflated: Range<Int>? = nil) -> InformedAttack {
+  /// The elements of the last tensor that has several dimensions.
+  fileprivate var lastMatrix: Range<Int>? {
+    let tensors = faultPlan.tensors
+    return tensors.lastIndex { $0.shape.count > 1 }.map { index in
+      let start = tensors[..<index].reduce(0) { $0 + $1.count }
+      return start..<start + tensors[index].count
+    }
+  }
+
+  /// Opposes the sign of a moving average of the honest mean. Weights in `inflated` are pushed away from zero instead,
+  /// `weight` times as much.
+  fileprivate func opposingTrend(
+    inflating inflated: Range<Int>? = nil, weight: Float = 1, farEvery period: Int = 0
+  ) -> InformedAttack {
     let (signs, kept) = (signs, 1 - 1 / float("window"))
-    return searching { knowledge, honest, state in
-      var trend = state.trend?.scaled(by: kept, adding: 1 - kept, times: honest.mean) ?? honest.mean
+    return searching(farEvery: period) { knowledge, honest, state in
+      let trend = state.trend?.scaled(by: kept, adding: 1, times: honest.mean) ?? honest.mean
       state.trend = trend
-      if let inflated, let model = knowledge.model {
-        trend = trend.part(0..<inflated.lowerBound).joined(with: model.part(inflated))
-          .joined(with: trend.part(inflated.upperBound..<trend.count))
-      }
-      return trend.signs(times: signs).scaled(by: -1)
+      let direction = trend.signs(times: signs).scaled(by: -1)
+      guard let inflated, let model = knowledge.model else { return direction }
+      return direction.part(0..<inflated.lowerBound)
+        .joined(with: model.part(inflated).signs(times: signs.part(inflated)).scaled(by: -weight))
+        .joined(with: direction.part(inflated.upperBound..<direction.count))
     }
   }
 
@@ -46,7 +58,9 @@ extension FaultSetting {
   }
 }
 
-private let window = Parameter.integer("window", 20, in: 1...1e6, "over how many steps it averages the honest mean")
+private func window(_ steps: Double) -> Parameter {
+  .integer("window", steps, in: 1...1e6, "over how many steps it averages the honest mean")
+}
 
 private let poisoning: [Parameter] = [
   .integer("search", 1, in: 0...1, "0 to send the momentum of the poisoned examples as it is"),
@@ -63,6 +77,21 @@ private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -
 }
 
 extension FaultCatalogue {
+  /// Inflation with these defaults. Which ones are strongest depends on the data.
+  private static func inflation(
+    _ name: String, steps: Double, every: Double, weight: Double, summary: String
+  ) -> FaultDescription {
+    let parameters: [Parameter] = [
+      window(steps),
+      .integer("every", every, in: 0...1e9, "every how many steps it sends mean + 300 deviations; 0 for never"),
+      Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
+    ]
+    return FaultDescription(
+      searching: name, parameters, needs: .model, summary: summary,
+      direction: "of smoothed-fang, and -w sign(weight) in the last matrix"
+    ) { $0.opposingTrend(inflating: $0.lastMatrix, weight: $0.float("weight"), farEvery: $0.integer("every")) }
+  }
+
   static let searching: [FaultDescription] = [
     FaultDescription(
       searching: "fang", summary: "opposes the sign of the honest mean in every coordinate",
@@ -73,22 +102,19 @@ extension FaultCatalogue {
       return setting.searching { _, honest, _ in honest.mean.signs(times: signs).scaled(by: -1) }
     },
     FaultDescription(
-      searching: "smoothed-fang", [window],
+      searching: "smoothed-fang", [window(20)],
       summary: "does the same as fang with a moving average, so that its lasting deviation keeps its signs",
       direction: "-sign(moving average of mean(honest))"
     ) { $0.opposingTrend() },
-    FaultDescription(
-      searching: "inflation", [window], needs: .model,
-      summary: "does the same as smoothed-fang, but pushes the weights of the last layer away from zero",
-      direction: "of smoothed-fang, and -sign(weight) in the last matrix"
-    ) { setting in
-      let tensors = setting.faultPlan.tensors
-      let last = tensors.lastIndex { $0.shape.count > 1 }.map { index in
-        let start = tensors[..<index].reduce(0) { $0 + $1.count }
-        return start..<start + tensors[index].count
-      }
-      return setting.opposingTrend(inflating: last)
-    },
+    inflation(
+      "inflation", steps: 20, every: 0, weight: 1,
+      summary: "does the same as smoothed-fang, but pushes the weights of the last layer away from zero"),
+    inflation(
+      "burst-inflation", steps: 200, every: 4, weight: 4,
+      summary: "does the same as inflation, but now and then sends a far vector, which moves the memory of the rule"),
+    inflation(
+      "far-inflation", steps: 1e6, every: 1, weight: 1,
+      summary: "always sends the far vector of burst-inflation, which rules leave out, but which shifts all ranks"),
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"

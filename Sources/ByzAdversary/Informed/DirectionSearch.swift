@@ -24,7 +24,7 @@ struct DirectionSearch: Sendable {
   /// How many momentums of the others reach the servers in time.
   let arriving: Int
 
-  /// The distance of the last candidate, in honest deviations.
+  /// The distance of the far vector, in honest deviations.
   private static let far: Float = 300
 
   /// - Parameters:
@@ -64,9 +64,14 @@ struct DirectionSearch: Sendable {
       rule.isotropicPart.map { target.strongest(of: shapes, against: $0) }
       ?? shapes.map { target.strongest(from: moments.mean, along: $0).vector }
     if isIsotropic { return candidates[0] }
-    let far = moments.mean.adding(Self.far, times: direction.signs(times: moments.deviation))
+    let far = Self.farVector(along: direction, moments)
     candidates.append(far)
     return candidates.map { ($0, target.damage(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? far
+  }
+
+  /// The vector that is far outside of the honest values in each coordinate, on the side of `direction`.
+  static func farVector(along direction: Vector, _ moments: Moments) -> Vector {
+    moments.mean.adding(far, times: direction.signs(times: moments.deviation))
   }
 
   /// Updates `memory` as a server does that aggregates `forgery`.

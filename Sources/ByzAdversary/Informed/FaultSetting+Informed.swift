@@ -38,15 +38,21 @@ extension FaultSetting {
   }
 
   /// The attack that sends the strongest vector in a `direction`. A step moves the model against it.
+  ///
+  /// - Parameter period: every so many steps, it sends the far vector without a search; 0 for never. The search sees
+  ///   only one step, but the far vector also moves the rule's memory, which pays in later ones.
   func searching(
-    usingOwnData usesOwnData: Bool = false,
+    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0,
     along direction: @escaping @Sendable (Knowledge, Moments, inout AttackState) -> Vector
   ) -> InformedAttack {
     let search = search
     return informed(usingOwnData: usesOwnData) { knowledge, state in
       let moments = LittleIsEnough.moments(of: knowledge.samples)
       let direction = direction(knowledge, moments, &state)
-      let forgery = search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
+      let forgery =
+        period > 0 && knowledge.step % period == 0
+        ? DirectionSearch.farVector(along: direction, moments)
+        : search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
       search.predict(&state.memory, after: forgery, knowing: knowledge, moments)
       state.last = knowledge.model.map { ($0, forgery) }
       return [forgery]

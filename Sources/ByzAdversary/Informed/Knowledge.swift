@@ -25,7 +25,7 @@ struct Knowledge: Sendable {
 struct AttackState: Sendable {
   /// The predicted memory of the servers' rule. It is exact if the attacker knows all vectors that they aggregate.
   var memory = RuleMemory()
-  /// A moving average of the honest mean.
+  /// The sum of the honest means, in which older ones decay.
   var trend: Vector?
   /// The model that the attacker knew in its last step, and the vector that it forged then.
   var last: (model: Vector, forgery: Vector)?

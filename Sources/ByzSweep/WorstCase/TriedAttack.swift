@@ -9,10 +9,10 @@ public struct TriedAttack: Hashable, Sendable {
   let fault: String
 
   private static let strongest = [
-    "last-step", "dead-units", "smoothed-fang", "inflation", "little-is-enough:search=1",
+    "last-step", "dead-units", "burst-inflation", "far-inflation", "little-is-enough:search=1", "smoothed-fang",
   ]
   private static let further = [
-    "fang", "fall-of-empires:search=1", "constant", "poisoned-fl", "min-max", "min-sum", "backdoor",
+    "inflation", "fang", "fall-of-empires:search=1", "constant", "poisoned-fl", "min-max", "min-sum", "backdoor",
     "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
   ]
   private static let ofServers = ["little-is-enough", "equivocation", "reversed"]
