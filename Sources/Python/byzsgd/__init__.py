@@ -157,6 +157,6 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
         ProgramError: The file is invalid, or its tensors do not fit the module.
         OSError: The file cannot be read.
     """
-    from ._torch.training import load as read
+    from ._torch.loading import load as read
 
     return read(module, path)
