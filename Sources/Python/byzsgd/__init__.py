@@ -22,7 +22,7 @@ from ._node.bridge import Poison, Server, Task, tasks
 from ._node.data import Worker
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any, TypeVar
 
     import torch
@@ -73,6 +73,7 @@ def train(
     collate: Callable[[list[Any]], Any] | None = None,
     validate: Callable[[Worker], Any] | None = None,
     backdoor: Callable[[Any, torch.Tensor, int], tuple[Any, torch.Tensor]] | None = None,
+    local: Any = (),
 ) -> None:
     """Trains a PyTorch model in the run that started this program.
 
@@ -103,43 +104,63 @@ def train(
             in every example, and the targets that the attacker wants. It gets copies of a batch's tensors, and must
             keep their shapes. `inputs` is a tuple if an example has several. By default, the top left 3 x 3 pixels get
             the batch's largest value, and all targets become the class `target`.
+        local: Layers that stay at each site, as for `join`. Only `optimizer` can train their parameters.
 
     Raises:
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
         SystemExit: No node has started this program.
     """
-    from ._torch.training import train as run
+    from ._torch.training import Program, Training
 
-    run(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor)
+    program = Program(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local)
+    Training(program).run()
 
 
-def join(model: torch.nn.Module, test: Callable[[], Any] | None = None) -> JoinedRun:
+def join(
+    model: torch.nn.Module | Sequence[torch.nn.Module] | Mapping[str, torch.nn.Module],
+    test: Callable[[], Any] | None = None,
+    *,
+    epochs: int | None = None,
+    local: Any = (),
+    trained_later: Any = (),
+    validate: Callable[[], Any] | None = None,
+) -> JoinedRun:
     """Lets your own training loop take part in the run that started this program.
 
-    Outside of a run, the program works as before. Servers run the program only until this call. So load training data
-    after it, and make the optimizer.
+    The topology says how many steps the loop takes. Outside of a run, the program works as before. Servers run the
+    program only until this call, so load training data after it.
 
         run = byzsgd.join(model, test=lambda: evaluate(model, valid))
-        for epoch in run.epochs(5, loader, optimizer):
+        loader = run.loader(DataLoader(examples, 32, shuffle=True))
+        for epoch in run.epochs(5, optimizer):
             for batch in loader:
                 ...
                 optimizer.step()
                 run.step()
 
+    From this call on, the generators of PyTorch, NumPy and Python follow from a secret of the site.
+
     Args:
-        model: The PyTorch module that you train. It now gets the common model.
+        model: The PyTorch module that you train, or several in a list or a dictionary. It now gets the common model.
         test: A function that evaluates the module. It returns the loss, (loss, accuracy) or a dictionary of numbers.
             Servers call it.
+        epochs: The number of epochs of the whole script. It is needed if the script has several loops, or uses the
+            length of a loader before its loop.
+        local: Layers that stay at each site: patterns of names such as "head.*", classes such as `nn.BatchNorm2d`,
+            modules or tensors; one or a list. Servers evaluate with their initial values, and do not export them.
+        trained_later: Layers that are frozen now and trained later, in the forms of `local`.
+        validate: A function like `test` that the worker calls every `training.evaluate_every` steps, with the common
+            model and its local layers. The results go to `validation.jsonl` in its directory.
 
     Returns:
         A `JoinedRun`, whose `step` the loop calls.
 
     Raises:
-        ProgramError: In a run, `model` is not a module, or the program has called this function before.
+        ProgramError: An argument cannot be used, or the program has joined with another model before.
     """
-    from ._torch.join import JoinedRun
+    from ._torch.join import join as joined
 
-    return JoinedRun(model, test)
+    return joined(model, test, epochs, local, trained_later, validate)
 
 
 def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) -> _Module:

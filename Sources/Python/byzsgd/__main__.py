@@ -1,4 +1,4 @@
-"""Runs a program for a node: `python DIRECTORY/byzsgd PROGRAM`.
+"""Runs a program for a node: `python DIRECTORY/byzsgd PROGRAM ARGUMENT...`.
 
 With `--functions` in place of PROGRAM, calls functions in any file. Documentation/reference/python-models.md has the
 protocol.
@@ -81,24 +81,24 @@ if __name__ == "__main__":
         from ._client.program import main
 
         main()
-    node = os.dup(0)
     program = sys.argv[1]
     sys.argv = sys.argv[1:]
     package = os.path.dirname(os.path.abspath(__file__))
+    # These modules come from this directory, and not as parts of the package, which imports NumPy.
+    from _node import needs, ranks, sharing  # type: ignore[import-not-found]
+
+    if program != "--functions":
+        ranks.begin(package)
+    node = os.dup(0)
     faulthandler.enable()
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
         os.environ.setdefault("OMP_NUM_THREADS", "1")
-    # These two modules come from this directory, and not as parts of the package, which imports NumPy.
     if listing := os.environ.pop("BYZSGD_OPENED", None):
-        from _node import needs  # type: ignore[import-not-found]
-
         needs.record_opened(listing)
     listener = None
     if (key := os.environ.pop("BYZSGD_SHARED_PROCESS", None)) and program != "--functions":
-        from _node import sharing
-
-        listener = sharing.listen_or_hand_over(f"{key} {sys.executable} {program}")
+        listener = sharing.listen_or_hand_over(f"{key} {sys.executable} {sys.argv}")
     try:
         # This package, even if another version is installed.
         sys.path[0] = os.path.dirname(package)
@@ -128,11 +128,11 @@ if __name__ == "__main__":
         try:
             run(program)
         except SystemExit as end:
-            if end.code or not bridge.loop:
+            if end.code or not bridge.joined:
                 raise
-        if not bridge.loop:
+        if not bridge.joined:
             fail("it did not call byzsgd.train, byzsgd.join or byzsgd.tasks")
-        bridge.loop.finish()
+        bridge.joined.leave()
     except _bridge.NodeGone:
         pass
     except _errors.ProgramError as error:

@@ -1,5 +1,18 @@
-"""The errors that the package raises."""
+"""The errors that the package raises, and its warnings."""
+
+import sys
+
+# The warnings of this process, in order. The bridge passes them to the node.
+warnings: list[str] = []
+MAX_WARNINGS = 20
 
 
 class ProgramError(Exception):
     """An error in a user's program, explained for its author."""
+
+
+def warn(message: str) -> None:
+    """Tells the user once that something is not as the program says, although the run can continue."""
+    if message not in warnings and len(warnings) < MAX_WARNINGS:
+        warnings.append(message)
+        print(f"warning: {message}", file=sys.stderr, flush=True)

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import math
 import os
 from typing import TYPE_CHECKING, Any
 
 import transformers
 
 from . import join
+from ._torch.adapters import Attributes, Fit, StepCount
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from transformers import Trainer, TrainerControl, TrainerState, TrainingArguments
 
 # What `Trainer.evaluate` returns besides metrics.
@@ -19,27 +23,47 @@ _TIMES = "runtime", "_per_second", "_time", "epoch"
 class JoinCallback(transformers.TrainerCallback):
     """Lets a `Trainer` take part in the run that started this program. Outside of a run, it changes nothing.
 
-    Servers run the program only until this object is made, and evaluate models with `trainer.evaluate`. After
-    `trainer.train()`, the model is the common one, also with `load_best_model_at_end`. Each worker has its own
-    `output_dir`, such as `results-worker-3`.
+    Servers run the program only until this object is made, and evaluate models with `trainer.evaluate`. The run decides
+    `max_steps`, and its steps are divided into `num_train_epochs` epochs. After `trainer.train()`, the model is the
+    common one, or with `load_best_model_at_end` the best one. Each worker has its own `output_dir`, such as
+    `results-worker-3`.
 
     Args:
         trainer: The trainer that gets this callback.
+        **options: `epochs`, `local` and `trained_later`, as for `byzsgd.join`. Several calls of `train` need `epochs`.
 
     Attributes:
         run: What `byzsgd.join` returned.
     """
 
-    def __init__(self, trainer: Trainer) -> None:
+    def __init__(self, trainer: Trainer, **options: Any) -> None:
         def test() -> dict[str, float]:
             return {name: value for name, value in trainer.evaluate().items() if not name.endswith(_TIMES)}
 
-        self.run = join(trainer.model, test=test if trainer.eval_dataset is not None else None)
-        trainer.args.output_dir = self.run.file(os.path.normpath(trainer.args.output_dir))
+        self.run = join(trainer.model, test=test if trainer.eval_dataset is not None else None, **options)
+        self._trainer, self._own_loader = trainer, trainer.get_train_dataloader
+        self._fit: Fit | None = None
         self._loss: float | None = None
         if self.run.is_in_run:
+            trainer.args.output_dir = self.run.file(os.path.normpath(trainer.args.output_dir))
             # `train` would replace the model that has joined by a new one.
             trainer.model_init = None
+            trainer.get_train_dataloader = self._loader
+
+    def _loader(self) -> Any:
+        """Replaces `get_train_dataloader`, which `train` calls before it builds its schedule."""
+        batches, arguments, loop = self._own_loader(), self._trainer.args, self.run.loop
+        if not self._trainer.is_in_train or loop is None or self._fit:
+            return batches
+        count = math.ceil(arguments.num_train_epochs) if arguments.max_steps <= 0 else None
+        self._fit = Fit(loop, count, arguments.gradient_accumulation_steps)
+        self._fit.loader.batches = batches
+        if count is None:
+            loop.steps_alone = arguments.max_steps
+        elif count == loop.clock.epochs:
+            loop.steps_alone = math.ceil(arguments.num_train_epochs * (self._fit.loader.steps_alone or 0))
+        self._own_max_steps, arguments.max_steps = arguments.max_steps, max(1, self._fit.steps)
+        return _WithoutLength(self._fit.loader)
 
     def on_train_begin(
         self,
@@ -51,8 +75,23 @@ class JoinCallback(transformers.TrainerCallback):
         **_: Any,
     ) -> None:
         """Continues where a restarted worker was."""
-        self.run.keep(optimizer, lr_scheduler, _Progress(state))
-        control.should_training_stop = self.run.ended
+        if not self._fit:
+            return
+        state.num_train_epochs = self._fit.epochs
+        steps = StepCount(lambda: state.global_step, lambda count: setattr(state, "global_step", count))
+        best = Attributes(state, ["best_metric", "best_global_step", "best_model_checkpoint"])
+        patience = [
+            Attributes(each, ["early_stopping_patience_counter"])
+            for each in self._trainer.callback_handler.callbacks
+            if isinstance(each, transformers.EarlyStoppingCallback)
+        ]
+        self._fit.begin([optimizer, lr_scheduler, self._trainer.accelerator.scaler, steps, best, *patience])
+
+    def on_epoch_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **_: Any) -> None:
+        """Begins the run's next epoch."""
+        if self._fit:
+            self._fit.next_epoch()
+            control.should_training_stop |= self._fit.epoch is None
 
     def on_log(
         self,
@@ -67,22 +106,26 @@ class JoinCallback(transformers.TrainerCallback):
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **_: Any) -> None:
         """Counts a step of the optimizer."""
-        if not self.run.step(self._loss):
-            control.should_training_stop = True
+        if not self._fit or self._fit.epoch is None:
+            return
+        loop = self._fit.loop
+        self.run.step(self._loss)
+        state.epoch = self._fit.epoch + max(0, 1 - loop.remaining_steps / loop.clock.epoch_steps)
+        control.should_epoch_stop |= not loop.remaining_steps
+        control.should_training_stop |= self.run.ended or state.global_step >= state.max_steps
 
-    def on_train_end(self, *_: Any, **__: Any) -> None:
-        """Takes the common model."""
-        self.run.finish()
+    def on_train_end(self, args: TrainingArguments, *_: Any, **__: Any) -> None:
+        """Ends the loop. The model stays as the trainer has left it."""
+        if self._fit:
+            self._fit.end()
+            self._fit, args.max_steps = None, self._own_max_steps
 
 
-class _Progress:
-    """The number of steps that a `Trainer` has taken, with which it knows when to end."""
+class _WithoutLength:
+    """Batches whose length a `Trainer` does not know, so that it lets the run end each epoch."""
 
-    def __init__(self, state: TrainerState) -> None:
-        self.state = state
+    def __init__(self, batches: Any) -> None:
+        self._batches = batches
 
-    def state_dict(self) -> dict[str, int]:
-        return {"step": self.state.global_step}
-
-    def load_state_dict(self, saved: dict[str, int]) -> None:
-        self.state.global_step = saved["step"]
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._batches if self._batches.is_in_epoch else ())

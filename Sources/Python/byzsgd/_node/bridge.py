@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import json
-import math
 import mmap
 import os
 import random
+import secrets
 import select
 import socket
 import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, BinaryIO, Literal, SupportsFloat
 
 import numpy as np
 
-from .._errors import ProgramError
+from .._errors import ProgramError, warnings
+from .arrays import Gradient, read_only
 from .data import Worker
+from .metrics import measurement
+from .secret import fill_generators, site_secret
+from .states import save_state, saved_states
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray
@@ -70,6 +74,7 @@ class Vector:
         for name, shape in shapes.items():
             self.tensors[name] = self.flat[start : start + size(shape)].reshape(shape)
             start += size(shape)
+        self.read_only = MappingProxyType({name: read_only(array) for name, array in self.tensors.items()})
         # Another library's views of this memory, cached by that library's code.
         self.views = None
 
@@ -109,7 +114,8 @@ def choose_gpu(environment: MutableMapping[str, str], devices: str = "/proc/driv
         if "CUDA_VISIBLE_DEVICES" in environment
         else list(map(str, present))
     )
-    if index and len(visible) > 1:
+    # The ranks of a worker divide its GPUs among themselves.
+    if index and len(visible) > 1 and environment.get("BYZSGD_PROCESSES", "1") == "1":
         environment["CUDA_VISIBLE_DEVICES"] = visible[
             (int(index) if role == "worker" else -1 - int(index)) % len(visible)
         ]
@@ -128,27 +134,6 @@ def keep_freed_memory(environment: Mapping[str, str]) -> None:
         library.mallopt(mmap_threshold, 32 << 20)
 
 
-def finite(value: SupportsFloat | None) -> float | None:
-    """The number as a float; None if it is missing, infinite or NaN, for JSON."""
-    return float(value) if value is not None and math.isfinite(value) else None
-
-
-def checked(
-    loss: SupportsFloat | None, accuracy: float | None, metrics: Mapping[str, SupportsFloat | None]
-) -> dict[str, Any]:
-    """The result of a measurement, for JSON."""
-    if accuracy is not None and not 0 <= accuracy <= 1:
-        raise ProgramError(f"the accuracy must be from 0 to 1, not {accuracy}")
-    for name in metrics:
-        if not (name.isascii() and name.isprintable() and 0 < len(name) <= 64):
-            raise ProgramError(f"the name of the metric {name!r} must have 1 to 64 printable ASCII characters")
-    return {
-        "loss": finite(loss),
-        "accuracy": finite(accuracy),
-        "metrics": {name: finite(value) for name, value in metrics.items()},
-    }
-
-
 def size(shape: tuple[int, ...]) -> int:
     count = 1
     for length in shape:
@@ -162,29 +147,22 @@ class Task:
     An evaluation lacks the attributes from `random` on.
 
     Attributes:
-        parameters: The model's float32 arrays by name, in the shapes of the initial ones. Only read them.
-        gradient: The arrays to overwrite with the gradient, with the same names and shapes; None for an evaluation.
         worker: The worker for whose examples the gradient is requested; None for an evaluation.
         server: The server that evaluates its model; None for a gradient.
         threads: The number of threads to use.
         validates: Whether it is time to measure `parameters` on the worker's own validation data, and to pass the
             result to `validated`.
-        random: The generator for the examples and all other random numbers. The seed, the worker, `step` and `draw`
-            determine it.
+        random: The generator for the examples and all other random numbers. Other nodes cannot repeat its numbers,
+            unless the run is reproducible: then the seed, the worker, `step` and `draw` determine them.
         step: The number of the run's step, from 0.
         draw: 0, except for the extra batches of an attack.
         full_batch: The run's batch size. `batch` is smaller if a slow worker has reduced its work.
         full_local_steps: The run's number of local steps. `local_steps` is smaller if a slow worker has reduced its
             work.
         steps: The number of local steps in the whole run.
-        state: The path of a file for what a restarted worker needs, such as an optimizer's state; None if the run
-            cannot be resumed.
-        saves_state: Whether to write that file after this gradient, with `save`.
-        is_last: Whether this is the run's last step.
+        saves_state: Whether to call `save` for this gradient, since the run takes a checkpoint after it.
     """
 
-    parameters: dict[str, NDArray[np.float32]]
-    gradient: dict[str, NDArray[np.float32]] | None
     worker: Worker | None
     server: Server | None
     threads: int
@@ -195,14 +173,13 @@ class Task:
     full_batch: int
     full_local_steps: int
     steps: int
-    state: str | None
     saves_state: bool
-    is_last: bool
     _validation: dict[str, Any] | None
+    _gradient: Gradient | None
 
     def __init__(self, bridge: Bridge, request: dict[str, Any]) -> None:
-        self._bridge = bridge
-        self.worker = self.server = self.gradient = self._validation = None
+        self._bridge, self.seed = bridge, bridge.seed
+        self.worker = self.server = self._gradient = self._validation = None
         self.validates = request.get("validates", False)
         # The request, and its reduced amounts of work that the program has not read yet.
         self._request = request
@@ -211,31 +188,57 @@ class Task:
         }
         self._poison = Poison(**request["poison"]) if request.get("poison") else None
         self._has_read_poison = False
-        # The number of the worker's examples that cannot be used, and whether the program's own training loop has
-        # ended.
-        self.left_out, self.ended = 0, False
+        # For the answer: the number of the worker's examples that cannot be used, how often its optimizer was reset,
+        # and how many steps its script takes alone.
+        self.left_out = self.resets = 0
+        self.steps_alone: int | None = None
         self.vector = bridge.vector(request["parameters"])
-        self.parameters = self.vector.tensors
         self.threads = int(os.environ.get("OMP_NUM_THREADS", "").split(",")[0] or request["threads"])
-        if request["task"] == "gradient":
-            self.worker = Worker(
-                request["worker"],
-                request["workers"],
-                bridge.seed,
-                request["path"],
-                (request["partition"], request["partition_value"]),
-            )
-            self.result = bridge.vector(request["result"])
-            self.gradient = self.result.tensors
-            self.step, self.draw = request["step"], request["draw"]
-            self.descent = request.get("descent")
-            self.steps = request["steps"]
-            self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
-            self.is_last = (self.step + 1) * self.full_local_steps >= self.steps
-            self.state, self.saves_state = request.get("state"), request.get("saves_state", False)
-            self.begin(0)
-        else:
+        if request["task"] == "evaluate":
             self.server = Server(bridge.seed, request["path"])
+        else:
+            self._read_worker(request)
+
+    def _read_worker(self, request: dict[str, Any]) -> None:
+        partition = request["partition"], request["partition_value"]
+        self.worker = Worker(request["worker"], request["workers"], self.seed, request["path"], partition)
+        # Whether the task only delivers the final model, and whether another rank writes the result.
+        self.is_final, self.follows = request["task"] == "finish", request.get("follows", False)
+        self.result = self._bridge.vector(None if self.follows else request["result"])
+        self._gradient = Gradient(self.result.tensors)
+        self.step, self.draw, self.steps = request["step"], request["draw"], request["steps"]
+        self.descent = request.get("descent")
+        self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
+        self.directory: str | None = request.get("state")
+        self.saves_state = request.get("saves_state", False)
+        # A topology cannot decide this: its author could remove the site's secret.
+        self.is_reproducible = request.get("reproducible", False) or os.environ.get("BYZSGD_REPRODUCIBLE") == "1"
+        self.begin(0)
+
+    @property
+    def parameters(self) -> Mapping[str, NDArray[np.float32]]:
+        """The model's float32 arrays by name, in the shapes of the initial ones. They cannot be written."""
+        return self.vector.read_only
+
+    @property
+    def gradient(self) -> Gradient | None:
+        """The arrays to overwrite with the gradient, with the names and shapes of `parameters`; None for an evaluation.
+
+        Assign to one array at a time, as in `task.gradient["w"] = g`. They begin with arbitrary values.
+        """
+        return self._gradient
+
+    @property
+    def state(self) -> str | None:
+        """The path of the newest file that `save` has written before this step; None if there is none."""
+        for _, name in saved_states(self.directory, self.step):
+            return f"{self.directory}/{name}"
+        return None
+
+    @property
+    def site_seed(self) -> int:
+        """A seed that stays the same after a restart. Other nodes know it only in a reproducible run."""
+        return self.seed if self.is_reproducible else self._bridge.secret(self.directory)
 
     @property
     def batch(self) -> int:
@@ -271,79 +274,80 @@ class Task:
         step = self.step * self.full_local_steps + local_step
         assert self.worker, "an evaluation has no local steps"
         # The shares use 0 in place of 1.
-        self.random = np.random.default_rng([self._bridge.seed, 1, self.worker.index, step, self.draw])
+        seed = self.seed if self.is_reproducible else secrets.randbits(128)
+        self.random = np.random.default_rng([seed, 1, self.worker.index, step, self.draw])
 
     def seed_everything(self) -> int:
-        """Seeds the global generators of Python and NumPy for this task, and returns the seed."""
-        return seed_generators(int(self.random.integers(2**63)))
+        """Seeds the global generators of Python and NumPy from `random`, and returns a seed for other libraries."""
+        seed = int(self.random.integers(2**63))
+        if self.is_reproducible:
+            return seed_generators(seed)
+        fill_generators(self.random.bytes(32))
+        return seed
 
     def save(self, write: Callable[[BinaryIO], object]) -> None:
-        """Saves the worker's state in the file `state`. If the file cannot be written, the node's log says so.
+        """Saves what a restarted worker needs after this gradient, such as an optimizer's state. See `state`.
+
+        A simulation saves nothing. If the file cannot be written, the run warns.
 
         Args:
-            write: A function that writes to an open file. The file replaces the old state when it is complete.
+            write: A function that writes to an open file. Use numbers and texts, never a pickle.
         """
-        assert self.state is not None, "the run cannot be resumed, so the worker has no state"
-        new = self.state + ".new"
-        try:
-            # Removes an existing file, which may be a link if the run directory comes from another person.
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(new)
-            with open(new, "xb") as file:
-                write(file)
-                file.flush()
-                os.fsync(file.fileno())
-            os.replace(new, self.state)
-        # PyTorch raises RuntimeError if the disk is full. ValueError means that the state cannot be saved.
-        except (OSError, RuntimeError, ValueError) as error:
-            print(f"cannot write {self.state}: {error}", file=sys.stderr)
+        if self.directory:
+            save_state(self.directory, self.step + 1, self.saves_state, write)
 
     def validated(
-        self, loss: SupportsFloat | None, accuracy: float | None = None, **metrics: SupportsFloat | None
+        self, /, loss: SupportsFloat | None, accuracy: float | None = None, **metrics: SupportsFloat | None
     ) -> None:
         """Records how good `parameters` are on the worker's own validation data.
 
         Call it before `answer`, whose arguments it has. Other nodes do not get the result.
-
-        Raises:
-            ProgramError: The accuracy or the name of a metric is invalid.
         """
-        self._validation = checked(loss, accuracy, metrics)
+        self._validation = measurement(loss, accuracy, metrics)
 
     def answer(
-        self, loss: SupportsFloat | None, accuracy: float | None = None, **metrics: SupportsFloat | None
+        self, /, loss: SupportsFloat | None, accuracy: float | None = None, **metrics: SupportsFloat | None
     ) -> None:
         """Completes the task.
 
         Args:
             loss: The mean loss over the batch or the test set.
             accuracy: The share of correct predictions, from 0 to 1.
-            **metrics: Further metrics. A name has 1 to 64 printable ASCII characters.
+            **metrics: Further metrics. A name has 1 to 64 printable ASCII characters. A metric that is not
+                one number is omitted with a warning.
 
         Raises:
-            ProgramError: The accuracy or a name is invalid, or the topology has a partition or a poison that the
+            ProgramError: A part of the gradient is not written, or the topology has a partition or a poison that the
                 program does not use.
         """
-        result = checked(loss, accuracy, metrics)
+        result = measurement(loss, accuracy, metrics)
         if self.worker and self._poison and not self._has_read_poison:
             raise ProgramError(
                 f"worker-{self.worker.index} has the fault {self._poison.kind}, but the program does not read "
                 "task.poison: change the examples as it says, or remove the fault"
             )
-        # The script of a worker that restarts at the end gets only the last model.
-        if self.worker and not (self._bridge.loop and self.is_last):
+        if self.worker and self._gradient:
+            self._gradient.check()
             self._check_share(self.worker)
-        self._bridge.answer(
-            {
-                **result,
-                **({"validation": self._validation} if self._validation else {}),
-                **({"examples": self.worker.examples} if self.worker and self.worker.examples else {}),
-                # A program with its own loop chooses its batches itself.
-                **({"unread": sorted(self._unread)} if self._unread and not self._bridge.loop else {}),
-                **({"left_out": self.left_out} if self.left_out else {}),
-                **({"ended": True} if self.ended else {}),
-            }
-        )
+        optional = {
+            "validation": self._validation,
+            "examples": self.worker and self.worker.examples,
+            # A program with its own loop chooses its batches itself.
+            "unread": not self._bridge.joined and sorted(self._unread),
+            "left_out": self.left_out,
+            "resets": self.resets,
+            "steps_alone": self.steps_alone,
+            "warnings": self._bridge.new_warnings(),
+        }
+        self._bridge.answer({**result, **{name: value for name, value in optional.items() if value}})
+
+    def finish(self) -> None:
+        """Completes the task that delivers the final model to a program with its own loop."""
+        self._bridge.answer({"validation": self._validation} if self._validation else {})
+
+    def leave(self) -> None:
+        """Answers that a program with its own loop has ended early. It gets no more tasks."""
+        self._bridge.answer({"left": True})
 
     def _check_share(self, worker: Worker) -> None:
         """Rejects a partition that has no effect. A program may call `worker.share` once, and keep the result."""
@@ -381,7 +385,17 @@ def tasks(
     bridge = Bridge.open()
     if callable(initial):
         initial = initial(np.random.default_rng(bridge.seed))
-    return bridge.tasks(initial, statistics or {}, loss, moves)
+    return marked(bridge.tasks(initial, statistics or {}, loss, moves))
+
+
+def marked(tasks: Iterator[Task]) -> Iterator[Task]:
+    """Lets `answer` notice a gradient that is not written. The tasks 1, 2, 4, 8... check every element."""
+    count = 0
+    for task in tasks:
+        if task.gradient:
+            count += 1
+            task.gradient.mark(is_thorough=count & (count - 1) == 0)
+        yield task
 
 
 class Connection:
@@ -391,7 +405,7 @@ class Connection:
         self.socket, self.memory = socket, memory
         self.lines = socket.makefile("r", encoding="utf-8")
         # By offset.
-        self.vectors: dict[int, Vector] = {}
+        self.vectors: dict[int | None, Vector] = {}
 
 
 class Bridge:
@@ -429,9 +443,10 @@ class Bridge:
         # The workers whose examples came from `worker.share`.
         self.shared: set[int] = set()
         self._is_open = False
-        # What `byzsgd.join` returned, and whether the program has reported an error.
-        self.loop: Any = None
-        self.has_failed = False
+        # What `byzsgd.join` returned.
+        self.joined: Any = None
+        self._secrets: dict[str | None, int] = {}
+        self._sent_warnings = 0
         greeting = self.receive()
         if greeting["version"] != VERSION:
             raise ProgramError(
@@ -459,13 +474,25 @@ class Bridge:
 
     def fail(self, message: str) -> None:
         """Reports an error, after which the program must end."""
-        self.has_failed = True
         self.answer({"error": message})
 
-    def vector(self, offset: int) -> Vector:
+    def secret(self, directory: str | None) -> int:
+        """The secret of the worker with this state directory."""
+        if directory not in self._secrets:
+            self._secrets[directory] = site_secret(directory)
+        return self._secrets[directory]
+
+    def new_warnings(self) -> list[str]:
+        """The warnings since the last call."""
+        new, self._sent_warnings = warnings[self._sent_warnings :], len(warnings)
+        return new
+
+    def vector(self, offset: int | None) -> Vector:
+        """The vector at this offset in the node's memory; for None, one that the node does not see."""
         if offset not in self.node.vectors:
             length = 4 * sum(size(shape) for shape in self._shapes.values())
-            self.node.vectors[offset] = Vector(map_memory(self.node.memory, length, offset), self._shapes)
+            memory = bytearray(length) if offset is None else map_memory(self.node.memory, length, offset)
+            self.node.vectors[offset] = Vector(memory, self._shapes)
         return self.node.vectors[offset]
 
     def tasks(

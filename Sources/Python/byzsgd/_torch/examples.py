@@ -10,34 +10,12 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset, Subset, TensorDataset, default_collate
 
 from .._errors import ProgramError
-from .._node.bridge import seed_generators
 from .._node.data import Share, columns, each, listing
 from .._node.data import rows as count_rows
-
-HAS_GPU = any(
-    getattr(part, "is_available", bool)()
-    for part in (torch.cuda, getattr(torch.backends, "mps", None), getattr(torch, "xpu", None))
-)
+from .generators import seeded
 
 # The number of skipped examples that are all listed in the log.
 MAX_LISTED = 20
-
-
-def seed_all(seed):
-    """Seeds the global generators of Python, NumPy and PyTorch."""
-    seed_generators(seed)
-    # Without a GPU, `torch.manual_seed` formats the stack each time, in case CUDA starts later. That takes as long as a
-    # small layer.
-    (torch.manual_seed if HAS_GPU else torch.default_generator.manual_seed)(seed)
-
-
-def seeded(seed, function, *arguments):
-    """Calls a function after seeding all generators.
-
-    So a random split is the same on all nodes, and for training and test.
-    """
-    seed_all(seed)
-    return function(*arguments)
 
 
 class Examples:

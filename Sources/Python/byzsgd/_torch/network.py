@@ -8,7 +8,8 @@ from torch.nn.parameter import UninitializedTensorMixin
 
 from .._errors import ProgramError
 from .evaluation import Comparison, Evaluation
-from .examples import describe, each_tensor, log, seeded, tensors_in
+from .examples import describe, each_tensor, log, tensors_in
+from .generators import seeded
 from .poison import poisoned_targets, with_backdoor
 
 # The prefix of samples of untrained tensors, which nodes only compare. `byzsgd export` omits them.
@@ -308,7 +309,7 @@ class Network:
             if previous and outputs and any(differ(*pair) for pair in zip(previous, outputs)):
                 self.reject(changed or ["something"])
             numbers = [name for name in changed if not now[name].startswith("[")]
-            if numbers and task.state:
+            if numbers and task.directory:
                 log(
                     f"training changes {', '.join(numbers[:5])} in the model, which is lost when this process "
                     "restarts: use a buffer with a single integer"

@@ -3,8 +3,9 @@
 import inspect
 import math
 import warnings
+from dataclasses import dataclass
+from typing import Any
 
-import numpy as np
 import torch
 
 from .._errors import ProgramError
@@ -12,170 +13,186 @@ from .._node.bridge import Bridge
 from .._node.turns import in_turn
 from .classes import ClassMetrics
 from .descent import Descent
-from .examples import Examples, describe, seed_all, seeded
+from .examples import Examples, describe
+from .generators import seeded
 from .network import Network
 from .optimizer import Optimizer, is_finite
+from .runtime import Runtime, save_pretrained, use_threads
+
+FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
 
 
-def train(model, loss, data, test, metrics, optimizer, scheduler, collate, validate, backdoor):
-    bridge = Bridge.open()
-    # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
-    warnings.filterwarnings("error", message="Using a target size")
-    if isinstance(model, torch.nn.Module):
-        raise ProgramError(
-            "model= must be a function that returns the model, not the model: it is called with the run's seed"
-        )
-    for name, value in dict(
-        data=data,
-        test=test,
-        optimizer=optimizer,
-        scheduler=scheduler,
-        collate=collate,
-        validate=validate,
-        backdoor=backdoor,
-    ).items():
-        if value is not None and not callable(value):
-            raise ProgramError(f"{name}= must be a function, not {describe(value)}")
-    if isinstance(loss, type):
-        raise ProgramError(f"loss= must be an object, not the class {loss.__name__}: write {loss.__name__}()")
-    if scheduler and not optimizer:
-        raise ProgramError("scheduler= needs optimizer=")
-    takes_steps = (
-        inspect.isfunction(scheduler)
-        and len([each for each in inspect.signature(scheduler).parameters.values() if each.default is each.empty]) == 2
-    )
+@dataclass
+class Program:
+    """The arguments of `byzsgd.train`."""
 
-    def make_network():
-        return Network(seeded(bridge.seed, model), loss, sharing=next(iter(networks.values()), None), backdoor=backdoor)
+    model: Any
+    loss: Any
+    data: Any
+    test: Any
+    metrics: Any
+    optimizer: Any
+    scheduler: Any
+    collate: Any
+    validate: Any
+    backdoor: Any
+    local: Any
 
-    networks, examples, optimizers = {}, {}, {}
-    networks[""] = make_network()
-
-    def network_of(node):
-        """The network of one node.
-
-        In a real run, this process has one node. In a simulation, nodes must not share a module's state.
-        """
-        if "" in networks:
-            networks[node] = networks.pop("")
-        elif node not in networks:
-            networks[node] = make_network()
-        return networks[node]
-
-    def examples_of(node, key, function, name, is_optional=False):
-        def load():
-            found = seeded(bridge.seed, function, node)
-            return None if found is None and is_optional else Examples(found, name, collate)
-
-        if key not in examples:
-            examples[key] = in_turn(f"{name.partition(' ')[0]} {node.path}", load)
-        return examples[key]
-
-    def save(vector, path):
-        network = network_of("servers")
-        if not hasattr(network.module, "save_pretrained"):
+    def check(self):
+        if isinstance(self.model, torch.nn.Module):
             raise ProgramError(
-                "its model has no save_pretrained: leave out the program to write the parameters to a file"
+                "model= must be a function that returns the model, not the model: it is called with the run's seed"
             )
-        network.load(vector)
-        network.module.save_pretrained(path)
+        for name in FUNCTIONS:
+            if (value := getattr(self, name)) is not None and not callable(value):
+                raise ProgramError(f"{name}= must be a function, not {describe(value)}")
+        if isinstance(self.loss, type):
+            name = self.loss.__name__
+            raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")
+        if self.scheduler and not self.optimizer:
+            raise ProgramError("scheduler= needs optimizer=")
 
-    def optimize(network, batches, task):
-        """Like `differentiate`, but writes how far the user's optimizer moves the parameters."""
-        # Each worker has an optimizer, and so has each extra batch of an attack.
-        key = task.worker.index, task.draw
-        if key not in optimizers:
-            make_scheduler = scheduler and (lambda made: scheduler(made, *[task.steps] * takes_steps))
-            optimizers[key] = Optimizer(
-                optimizer, make_scheduler, list(network.trained.values()), None if task.draw else task.state
+    def schedule(self, optimizer, steps):
+        """The scheduler for a run with so many steps of the optimizer."""
+        parameters = inspect.signature(self.scheduler).parameters if inspect.isfunction(self.scheduler) else {}
+        takes_steps = len([each for each in parameters.values() if each.default is each.empty]) == 2
+        return self.scheduler(optimizer, *[steps] * takes_steps)
+
+
+class Training:
+    """The loop of `byzsgd.train`.
+
+    In a real run, a process has one node. In a simulation it has all, which must not share a module's state.
+    """
+
+    def __init__(self, program):
+        self.program, self.bridge = program, Bridge.open()
+        program.check()
+        # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
+        warnings.filterwarnings("error", message="Using a target size")
+        self.networks, self.examples = {}, {}
+        # By worker and draw: each extra batch of an attack has its own optimizer.
+        self.runtimes, self.optimizers = {}, {}
+        self.networks[""] = self.make_network()
+        trained = [name for name, tensor in self.networks[""].local.items() if tensor.requires_grad]
+        if trained and not program.optimizer:
+            raise ProgramError(
+                f"{trained[0]} is local, so only the worker's own optimizer can train it: pass optimizer="
             )
-        losses = [seeded(batch.seed, optimizers[key].step, batch.differentiate, batch.number) for batch in batches]
-        for omitted in range(task.local_steps, task.full_local_steps):
-            optimizers[key].advance(task.step * task.full_local_steps + omitted)
+
+    def run(self):
+        loss, moves = self.program.loss, self.program.optimizer is not None
+        tasks = self.bridge.tasks(
+            *self.networks[""].start(),
+            getattr(loss, "__name__", type(loss).__name__),
+            moves,
+            lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
+            descends=not moves and Descent.suits(self.networks[""]),
+        )
+        for task in tasks:
+            (self.work if task.worker else self.evaluate)(task)
+
+    def evaluate(self, task):
+        if self.program.test is None:
+            return task.answer(loss=math.nan)
+        use_threads(task)
+        tested = self.examples_of(task.server, "test", "test(server)")
+        network = self.network_of("servers")
+        network.load(task.vector)
+        task.answer(**network.measure(tested, self.program.metrics, task.batch, task.seed, ClassMetrics(task.poison)))
+
+    def work(self, task):
+        index, key = task.worker.index, (task.worker.index, task.draw)
+        own = self.examples_of(task.worker, "data", f"data(worker) for worker-{index}")
+        if key not in self.runtimes:
+            self.runtimes[key] = Runtime(self.network_of(index), task)
+        runtime = self.runtimes[key]
+        runtime.begin(task)
+        if self.program.validate:
+            self.validate(runtime.network, task)
+        # Reduced work omits the batches that the node would omit.
+        first = task.full_local_steps - task.local_steps if task.descent else 0
+        # All at once, since that is much quicker than between the gradients, which fill the caches.
+        batches = [Batch(runtime, own, task, first + number, self.make_network) for number in range(task.local_steps)]
+        compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
+        losses = compute(runtime, batches, task)
+        runtime.network.forget_gradients()
+        if (self.program.optimizer or runtime.network.local) and runtime.wants_save(task.saves_state):
+            runtime.save(task.step + 1, task.saves_state, {"epochs": None, "moment": None})
+        task.left_out = len(own.skipped)
+        runtime.answer(task, losses)
+
+    def validate(self, network, task):
+        # Loaded with the first gradient, so that errors appear at once.
+        held_out = self.examples_of(task.worker, "validate", f"validate(worker) for worker-{task.worker.index}")
+        if task.validates and held_out is not None:
+            task.validated(**network.measure(held_out, self.program.metrics, task.full_batch, task.seed))
+            network.load(task.vector)
+
+    def optimize(self, runtime, batches, task):
+        """Like `differentiate`, but writes how far the user's optimizer moves the parameters."""
+        if runtime not in self.optimizers:
+            schedule = self.program.scheduler and (lambda optimizer: self.program.schedule(optimizer, task.steps))
+            self.optimizers[runtime] = Optimizer(self.program.optimizer, schedule, runtime)
+        losses = [batch.drawing(self.optimizers[runtime].step, batch.differentiate, batch.number) for batch in batches]
+        runtime.write_change(task)
         # The optimizer has skipped steps with another loss.
         losses = [each for each in losses if math.isfinite(each)]
-        network.write(task.result, moved_from=task.vector)
-        if not np.isfinite(task.result.flat).all():
-            # The optimizer's state is invalid, too.
-            del optimizers[key]
-        elif task.saves_state:
-            optimizers[key].save(task)
         if not losses:
             task.result.flat[:] = math.nan
-        return sum(losses) / len(losses) if losses else math.nan
+        return losses
 
-    trained, others = networks[""].start()
-    descends = optimizer is None and Descent.suits(networks[""])
-    for task in bridge.tasks(
-        trained, others, getattr(loss, "__name__", type(loss).__name__), optimizer is not None, save, descends=descends
-    ):
-        if torch.get_num_threads() != task.threads:
-            torch.set_num_threads(task.threads)
-        if task.worker:
-            worker = task.worker
-            own = examples_of(worker, worker.index, data, f"data(worker) for worker-{worker.index}")
-            network = network_of(worker.index)
-            network.load(task.vector)
-            if validate:
-                # Loaded with the first gradient, so that errors appear at once.
-                held_out = examples_of(
-                    worker,
-                    ("validate", worker.index),
-                    validate,
-                    f"validate(worker) for worker-{worker.index}",
-                    is_optional=True,
-                )
-                if task.validates and held_out is not None:
-                    task.validated(**network.measure(held_out, metrics, task.full_batch, bridge.seed))
-                    network.load(task.vector)
-            # Reduced work omits the batches that the node would omit.
-            first = task.full_local_steps - task.local_steps if task.descent else 0
-            # All at once, since that is much quicker than between the gradients, which fill the caches.
-            batches = [
-                Batch(network, own, task, first + local_step, make_network) for local_step in range(task.local_steps)
-            ]
-            loss_of_task = (optimize if optimizer else descend if task.descent else differentiate)(
-                network, batches, task
-            )
-            network.forget_gradients()
-            task.left_out = len(own.skipped)
-            network.check(task)
-            task.answer(loss=loss_of_task)
-        elif test is None:
-            task.answer(loss=math.nan)
-        else:
-            tested = examples_of(task.server, "test", test, "test(server)")
-            network = network_of("servers")
-            network.load(task.vector)
-            task.answer(**network.measure(tested, metrics, task.batch, bridge.seed, ClassMetrics(task.poison)))
+    def make_network(self):
+        program, first = self.program, next(iter(self.networks.values()), None)
+        module = seeded(self.bridge.seed, program.model)
+        return Network(module, program.loss, sharing=first, backdoor=program.backdoor, local=program.local)
+
+    def network_of(self, node):
+        if "" in self.networks:
+            self.networks[node] = self.networks.pop("")
+        elif node not in self.networks:
+            self.networks[node] = self.make_network()
+        return self.networks[node]
+
+    def examples_of(self, node, function, origin):
+        """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
+
+        def load():
+            found = seeded(self.bridge.seed, getattr(self.program, function), node)
+            return None if found is None and function == "validate" else Examples(found, origin, self.program.collate)
+
+        if origin not in self.examples:
+            self.examples[origin] = in_turn(f"{function} {node.path}", load)
+        return self.examples[origin]
 
 
-def differentiate(network, batches, task):
-    """Writes the gradient of a task's only batch, and returns the loss."""
-    (batch,) = batches
-    loss = seeded(batch.seed, batch.differentiate)
+def differentiate(runtime, batches, task):
+    """Writes the gradient of a task's only batch, and returns the losses."""
+    (batch,), network = batches, runtime.network
+    loss = batch.drawing(batch.differentiate)
     network.write(task.result)
     if network.is_checked:
         network.check_parameters(task.vector)
-    return loss
+    return [loss]
 
 
-def descend(network, batches, task):
+def descend(runtime, batches, task):
     """Like `differentiate`, but writes the mean gradient of local steps."""
-    descent = Descent(network, task)
-    losses = [seeded(batch.seed, descent.step, batch.differentiate) for batch in batches]
+    descent = Descent(runtime.network, task)
+    losses = [batch.drawing(descent.step, batch.differentiate) for batch in batches]
     descent.write(task.result)
-    return sum(losses) / len(losses)
+    return losses
 
 
 class Batch:
-    """A worker's mini-batch. Seed, worker, step and draw determine its examples and all other random numbers."""
+    """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
 
-    def __init__(self, network, examples, task, local_step, make):
-        self.network, self.examples, self.task, self.make = network, examples, task, make
+    def __init__(self, runtime, examples, task, local_step, make):
+        self.network, self.generators = runtime.network, runtime.generators
+        self.examples, self.task, self.make = examples, task, make
         self.poison = task.poison
         self.number = task.step * task.full_local_steps + local_step
-        rows = examples.order([task.worker.seed, 2, task.worker.index, task.draw], self.number)
+        rows = examples.order([task.site_seed, 2, task.worker.index, task.draw], self.number)
         if local_step:
             task.begin(local_step)
         self.seed = int(task.random.integers(2**63))
@@ -183,6 +200,11 @@ class Batch:
             # A random part, since a DataLoader may have the same order in every epoch.
             rows = task.random.permutation(rows)[: max(2, len(rows) * task.batch // task.full_batch)]
         self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
+
+    def drawing(self, function, *arguments):
+        """Calls a function with the batch's random numbers."""
+        self.generators.begin_batch(self.seed)
+        return function(*arguments)
 
     def differentiate(self):
         """Stores the gradient of the loss in the parameters, and returns the loss.
@@ -202,5 +224,5 @@ class Batch:
     def gradient(self, batch):
         if self.network.probe is None and self.task.draw == 0:
             self.network.begin_probe(batch, self.task.vector, self.make)
-            seed_all(self.seed)
+            self.generators.begin_batch(self.seed)
         return self.network.differentiate(batch, self.poison)

@@ -1,0 +1,144 @@
+"""A script's batches in a run, whose epochs have the same length at every site."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from .._errors import ProgramError
+from . import generators
+
+if TYPE_CHECKING:
+    from .loop import Loop
+
+
+class Loader:
+    """What `run.loader` returns in a run: the batches of the script's loader, for the rest of the current epoch.
+
+    An epoch continues where the last one has stopped, and begins a new pass over the examples when one has ended.
+    Outside of `run.epochs`, and after an epoch's last step, it is one ordinary pass. Other attributes, such as
+    `dataset`, are those of the script's loader.
+
+    batches     the script's loader
+    accumulate  the number of batches for each step of the optimizer
+    number      which of the script's loaders it is; None if its position is not kept
+    """
+
+    def __init__(self, loop: Loop, batches: Iterable[Any], accumulate: int, number: int | None) -> None:
+        self.batches, self.accumulate = batches, accumulate
+        # Whether the script takes a step with the last batches of an epoch, also if they are fewer than `accumulate`.
+        self.ends_with_pass = False
+        self._loop, self._number, self._is_measured = loop, number, False
+        # The current pass: its number, its remaining batches, how many were taken, and what has decided its order.
+        self._pass, self._taken = 0, 0
+        self._rest: Iterator[Any] | None = None
+        self._order: dict[str, Any] | None = None
+
+    def __len__(self) -> int:
+        self._is_measured = True
+        return self._loop.clock.epoch_steps * self.accumulate
+
+    def __getattr__(self, name: str) -> Any:
+        # Frameworks would keep the position in the script's loader, beside this one.
+        if name.startswith("_") or name in ("batches", "state_dict", "load_state_dict"):
+            raise AttributeError(name)
+        return getattr(self.batches, name)
+
+    def __iter__(self) -> Iterator[Any]:
+        loop = self._loop
+        if not self.is_in_epoch:
+            yield from self.batches
+            return
+        loop.begin_batches(self.steps_alone)
+        first, count, idle = loop.steps_taken, 0, 0
+        # A script that takes no steps only looks at its examples.
+        while loop.remaining_steps and idle < max(loop.clock.epoch_steps, 2) * self.accumulate:
+            steps = loop.steps_taken
+            loop.begin_batch()
+            yield self._next()
+            count, idle = count + 1, idle + 1 if loop.steps_taken == steps else 0
+            if self.ends_with_pass and idle and loop.remaining_steps == 1 and self.is_at_end_of_pass:
+                break
+        steps = loop.steps_taken - first
+        if self._is_measured and steps > 3 and count >= 2 * steps * self.accumulate:
+            raise ProgramError(
+                f"the script took {steps} steps with {count} batches, so len(loader) is wrong: write "
+                f"run.loader(loader, accumulate={round(count / steps)})"
+            )
+
+    @property
+    def is_in_epoch(self) -> bool:
+        """Whether an epoch has steps left."""
+        return self._loop.remaining_steps > 0
+
+    @property
+    def is_at_end_of_pass(self) -> bool:
+        """Whether the last batch was the last of a pass over the examples."""
+        return self.steps_alone is not None and self._taken == len(self.batches)  # type: ignore[arg-type]
+
+    @property
+    def steps_alone(self) -> int | None:
+        """The steps of the optimizer in one pass; None if the batches have no length."""
+        try:
+            return -(-len(self.batches) // self.accumulate)  # type: ignore[arg-type]
+        except TypeError:
+            return None
+
+    def position(self) -> dict[str, Any]:
+        """The position in the batches, for `seek`."""
+        return {"pass": self._pass, "taken": self._taken, "order": self._order}
+
+    def seek(self, position: dict[str, Any]) -> None:
+        """Continues at a saved position. Poisson sampling never does, since it would repeat its draws."""
+        if self._is_kept:
+            self._pass, self._taken, self._order = position["pass"], position["taken"], position["order"]
+
+    @property
+    def _is_kept(self) -> bool:
+        return self._number is not None and not hasattr(getattr(self.batches, "batch_sampler", None), "sample_rate")
+
+    def _next(self) -> Any:
+        # The first pass may be at its end.
+        for _ in range(2):
+            if self._rest is None:
+                self._rest = self._begin_pass()
+            for batch in self._rest:
+                self._taken += 1
+                return batch
+            self._rest, self._order, self._pass, self._taken = None, None, self._pass + 1, 0
+        raise ProgramError(
+            "the loader has no batches: check that this site has enough examples for one (drop_last), and pass an "
+            "object that can be iterated again, not a generator"
+        )
+
+    def _begin_pass(self) -> Iterator[Any]:
+        """The batches of the current pass without those that were taken before a restart."""
+        sampler = getattr(self.batches, "sampler", None)
+        for part in self.batches, sampler, getattr(self.batches, "dataset", None):
+            if hasattr(part, "set_epoch"):
+                part.set_epoch(self._pass)  # type: ignore[union-attr]
+        if not self._is_kept:
+            return iter(self.batches)
+        own, random = getattr(self.batches, "generator", None), self._loop.runtime.generators
+        is_new = self._order is None
+        if self._order is None:
+            # A private state must not reach a file: all later noise follows from it.
+            self._order = {
+                "own": own.get_state() if hasattr(own, "get_state") else None,  # type: ignore[union-attr]
+                "all": generators.snapshot() if random.is_reproducible else None,
+            }
+        elif own is not None and self._order["own"] is not None:
+            own.set_state(self._order["own"])
+        with contextlib.nullcontext() if is_new and random.is_reproducible else generators.preserved():
+            if not random.is_reproducible:
+                generators.fill_all((random.key, "order", self._number, self._pass))
+            elif not is_new and self._order["all"]:
+                generators.restore(self._order["all"])
+            rest = iter(self.batches)
+            # Samplers draw their order with the first batch.
+            first = [] if self._taken else list(itertools.islice(rest, 1))
+            for _ in itertools.islice(rest, self._taken):
+                pass
+        return itertools.chain(first, rest)

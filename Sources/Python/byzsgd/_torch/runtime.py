@@ -1,0 +1,191 @@
+"""A worker with a PyTorch model. `train` and `join` are two loops over it."""
+
+from __future__ import annotations
+
+import inspect
+import math
+from collections.abc import Iterable
+from typing import Any
+
+import numpy as np
+import torch
+
+from .._errors import ProgramError, warn
+from .._node.bridge import Task, Vector
+from .generators import Generators
+from .network import Network
+from .state import Part, StateFiles, counters
+
+# How often a process may reset the optimizer before it ends.
+MAX_RESETS = 20
+
+
+class Schedule:
+    """A scheduler, and the position in the run that it has reached, in steps of the optimizer."""
+
+    def __init__(self, scheduler: Any, position: int) -> None:
+        self.scheduler, self.position = scheduler, position
+
+    @property
+    def count(self) -> int:
+        """The scheduler's own count of its steps."""
+        return int(counters(self.scheduler)[0].last_epoch)
+
+    def advance(self, position: int, pace: int = 1) -> None:
+        """Takes the scheduler's steps up to `position`, `pace` for each step of the optimizer."""
+        # A scheduler that reacts to a metric has nothing to make up.
+        is_missing = position > self.position and "metrics" not in inspect.signature(self.scheduler.step).parameters
+        for _ in range(pace * (position - self.position) if is_missing else 0):
+            self.scheduler.step()
+        self.position = max(position, self.position)
+
+
+class Runtime:
+    """What a worker has beside the common model: its random numbers, and all that it keeps for a restart.
+
+    Attributes:
+        generators: The worker's random numbers.
+        schedules: The schedulers among the kept parts.
+        progress: What the loop has passed to `save` before the restart. None if there was no restart, or if the loop
+            must replay its schedules, since the saved ones do not fit the program.
+    """
+
+    def __init__(self, network: Network, task: Task) -> None:
+        self.network, self.generators = network, Generators(task)
+        self.schedules: list[Schedule] = []
+        # The parts of each call of `keep`.
+        self._groups: list[list[Part]] = []
+        self._length = [task.steps, task.full_local_steps]
+        elements = sum(tensor.numel() for tensor in (*network.trained.values(), *network.local.values()))
+        # The further batches of an attack have no state that matters.
+        self._files = StateFiles(None if task.draw else task.directory, elements)
+        self._saves = not task.follows
+        self._saved, is_damaged = self._files.read(task.step)
+        self._resets = int(is_damaged and not self._saved)
+        self.progress = self._saved and self._saved["progress"]
+        if self._saved:
+            self._restore_tensors()
+            if self._saved.get("length") != self._length:
+                self.replay("the run has another length than before")
+
+    def begin(self, task: Task) -> None:
+        """Gives the module the task's model."""
+        use_threads(task)
+        self.network.load(task.vector)
+
+    def keep(self, values: Iterable[Any], position: int) -> None:
+        """Saves the states of these objects from now on, and loads them after a restart.
+
+        Args:
+            values: Objects with `state_dict` and `load_state_dict`. Those that are kept already are ignored.
+            position: The step of the optimizer in the run at which new schedulers begin.
+        """
+        parts = [Part(value) for value in values if not any(value is part.value for part in self._parts)]
+        positions = self._restore(parts) if self._saved else {}
+        self._groups.append(parts)
+        self.schedules += [Schedule(part.scheduler, positions.get(part, position)) for part in parts if part.scheduler]
+
+    def replay(self, reason: str) -> None:
+        """Discards the saved schedules, which the loop then advances from their beginning."""
+        warn(f"{reason}, so the program's present schedules are advanced to the run's step")
+        self.progress = None
+
+    def write_change(self, task: Task) -> None:
+        """Writes how far the optimizer has moved the model. If that is not finite, the optimizer is reset."""
+        self.network.write(task.result, moved_from=task.vector)
+        if np.isfinite(task.result.flat).all():
+            return
+        for part in self._parts:
+            part.reset()
+        is_kept = any(part.is_optimizer for part in self._parts)
+        self._note_reset(
+            "the parameters became infinite or NaN, and are not used: check the data and the learning rate"
+            + ("" if is_kept else ", and pass the optimizer to run.epochs, so that it can be reset")
+        )
+
+    def answer(self, task: Task, losses: list[float]) -> None:
+        """Checks the module, and completes a task whose result is written."""
+        self.network.check(task)
+        task.resets = self._resets
+        task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
+
+    def wants_save(self, is_checkpoint: bool) -> bool:
+        """Whether it is time to call `save`."""
+        return self._saves and self._files.is_due(is_checkpoint)
+
+    def save(self, step: int, is_checkpoint: bool, progress: dict[str, Any]) -> None:
+        """Saves the state with which `step` of the run begins. A restarted loop finds `progress` again."""
+        positions = {id(schedule.scheduler): schedule.position for schedule in self.schedules}
+        state = {
+            "parts": [
+                [{**part.saved(), "position": positions.get(id(part.scheduler))} for part in group]
+                for group in self._groups
+            ],
+            "local": {name: tensor.detach() for name, tensor in self.network.local.items()},
+            # A script may have unfrozen layers in an epoch that it does not repeat.
+            "unfrozen": [name for name, tensor in self.network.trained.items() if tensor.requires_grad],
+            "length": self._length,
+            "progress": progress,
+        }
+        self._files.write(state, step, is_checkpoint)
+
+    def restore_unfrozen(self) -> None:
+        """Lets those tensors be trained that were when the state was saved."""
+        for name, tensor in self.network.trained.items():
+            tensor.requires_grad_(name in self._saved["unfrozen"])
+
+    @property
+    def _parts(self) -> list[Part]:
+        return [part for group in self._groups for part in group]
+
+    def _restore_tensors(self) -> None:
+        for name, tensor in self.network.local.items():
+            saved = self._saved["local"].get(name)
+            if isinstance(saved, torch.Tensor) and saved.shape == tensor.shape:
+                tensor.detach().copy_(saved)
+            else:
+                warn(f"the saved state lacks the local tensor {name} or has another shape, so it starts anew")
+
+    def _restore(self, parts: list[Part]) -> dict[Part, int]:
+        """Loads the saved states, and returns the positions of the schedulers."""
+        if len(self._groups) >= len(self._saved["parts"]):
+            # The program had not come to these parts.
+            return {}
+        saved = self._saved["parts"][len(self._groups)]
+        # All parts or none: a scheduler's state has the rates of its optimizer, and the reverse.
+        try:
+            if [each["kind"] for each in saved] != [part.kind for part in parts]:
+                raise ValueError("it is that of other types of objects, or of other parameters")
+            if change := next(filter(None, map(Part.change_since, parts, saved)), None):
+                self.replay(change)
+            for part, state in zip(parts, saved):
+                part.restore(state, keeps_settings=self.progress is None)
+                # It can be large.
+                del state["states"]
+        except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
+            self._saved = self.progress = None
+            for part in parts:
+                part.reset()
+            self._note_reset(f"the saved state does not fit the program ({error})")
+            return {}
+        return {} if self.progress is None else {part: state["position"] for part, state in zip(parts, saved)}
+
+    def _note_reset(self, reason: str) -> None:
+        self._resets += 1
+        if self._resets > MAX_RESETS:
+            raise ProgramError(f"the optimizer was reset {MAX_RESETS} times; the last time, {reason}")
+        warn(f"the optimizer is reset, because {reason}")
+
+
+def use_threads(task: Task) -> None:
+    """Lets PyTorch compute on the node's share of the cores."""
+    if torch.get_num_threads() != task.threads:
+        torch.set_num_threads(task.threads)
+
+
+def save_pretrained(network: Network, vector: Vector, path: str) -> None:
+    """Saves the model `vector` in a directory, as Hugging Face does."""
+    if not hasattr(network.module, "save_pretrained"):
+        raise ProgramError("its model has no save_pretrained: leave out the program to write the parameters to a file")
+    network.load(vector)
+    network.module.save_pretrained(path)

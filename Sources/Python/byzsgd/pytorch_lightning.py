@@ -1,0 +1,16 @@
+"""The `Trainer` of the package `pytorch_lightning` in a run: `Trainer(callbacks=[JoinCallback()])`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytorch_lightning
+
+from ._torch.lightning import Joining
+
+
+class JoinCallback(Joining, pytorch_lightning.Callback):
+    """The same as `byzsgd.lightning.JoinCallback`, for scripts that import `pytorch_lightning`."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(pytorch_lightning, options)
