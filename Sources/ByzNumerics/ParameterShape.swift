@@ -11,4 +11,8 @@ public struct ParameterShape: Hashable, Sendable {
 
   /// The number of elements.
   public var count: Int { shape.reduce(1, *) }
+
+  /// Whether this only stands for a tensor of a program that does not travel, so that nodes can compare their models:
+  /// samples of a frozen tensor, or a zero for one that stays at each site.
+  public var isPlaceholder: Bool { name.hasPrefix("frozen:") || name.hasPrefix("local:") }
 }

@@ -77,9 +77,9 @@ extension RunDirectory {
 
   /// Writes `parameters` of `topology`'s model as a safetensors file.
   ///
-  /// Frozen tensors are sent only for comparison, and come last. They become metadata, like the run's seed.
+  /// Placeholders of frozen and local tensors come last. They become metadata, like the run's seed.
   public func export(_ parameters: Vector, of topology: Topology, to path: String) throws {
-    let tensors = Array(topology.model.tensors.prefix { !$0.name.hasPrefix("frozen:") })
+    let tensors = Array(topology.model.tensors.prefix { !$0.isPlaceholder })
     var notes = ["seed": "\(topology.seed)"]
     var start = tensors.dimension
     for tensor in topology.model.tensors.dropFirst(tensors.count) {

@@ -26,12 +26,12 @@ extension Topology {
     }
   }
 
-  /// The tensors in `file`. Samples of frozen tensors come from `own`, since an exported file has them only as notes.
+  /// The tensors in `file`. Placeholders come from `own`, since an exported file has them only as notes.
   private func parameters(in file: Safetensors.File, besides own: Vector) throws -> Vector {
     var elements: [Float] = []
     elements.reserveCapacity(own.count)
     for tensor in model.tensors {
-      guard tensor.name.hasPrefix("frozen:") else {
+      guard tensor.isPlaceholder else {
         elements += try file.model([tensor]).elements
         continue
       }

@@ -130,3 +130,15 @@ class FlareTests(unittest.TestCase):
     def test_metrics_are_medians(self):
         for limit, last in (3, 0), (3.1, 2):
             self.assertEqual(run(arguments={"stop_cond": f"accuracy >= {limit}"})[1], last)
+
+    def test_roles_are_a_part_of_the_job(self):
+        self.assertLess(run(JOB.replace("f=1", "f=1, roles={'numpy_key': 'trained'}"))[0], 0.05)
+        with self.assertRaisesRegex(ValueError, "no array of the model has the role 'trained'"):
+            run(JOB.replace("f=1", "f=1, roles={'numpy_key': 'frozen'}"))
+
+    def test_a_server_without_an_initial_model(self):
+        aggregator = Robust(f=0)
+        aggregator.fl_ctx = FLContextManager().new_context()
+        aggregator.accept_model(FLModel("FULL", {"weight": np.ones(3)}, meta={"client_name": "site-1"}))
+        with self.assertRaisesRegex(ValueError, "the server has no initial model"):
+            aggregator.aggregate_model()

@@ -4,6 +4,7 @@ import logging
 import unittest
 
 import numpy as np
+import torch
 from flwr.app import Array, ArrayRecord, Context, Error, Message, MetricRecord, RecordDict
 from flwr.clientapp import ClientApp
 from flwr.serverapp import Grid
@@ -110,6 +111,25 @@ class FlowerTests(unittest.TestCase):
             run(Robust("mda", f=2, min_train_nodes=5), clients, rounds=1)
         self.assertEqual(clients.distance, distance(0))
         self.assertIn("The global model stays as it is: mda needs", "".join(log.output))
+
+    def test_arrays_without_names_need_roles(self):
+        """The attacker's small change of the variance is the one that the rule would select."""
+
+        class Normalised(Clients):
+            def train(self, message, context):
+                weight, bias, mean, variance, count = message.content["arrays"].to_numpy_ndarrays()
+                if context.node_id == ATTACKER:
+                    variance = variance - 6
+                else:
+                    weight = weight + 20 * np.eye(4, dtype="f4")[context.node_id - 1]
+                return self.reply(message, context, {"arrays": ArrayRecord([weight, bias, mean, variance, count])})
+
+        model = torch.nn.BatchNorm1d(4)
+        arrays = ArrayRecord([tensor.numpy() for tensor in model.state_dict().values()])
+        with self.assertRaisesRegex(ValueError, "no names.*roles=module"):
+            Robust(f=1).start(Normalised(), arrays, num_rounds=1)
+        result = Robust("mda", f=1, roles=model, fraction_evaluate=0).start(Normalised(), arrays, num_rounds=1)
+        self.assertEqual(result.arrays["3"].numpy().tolist(), [1] * 4)
 
     def test_settings(self):
         self.assertEqual(Robust("mda", f=2).min_train_nodes, 7)

@@ -14,6 +14,7 @@ from torch.nn import functional
 from torch.utils.data import DataLoader, Dataset, IterableDataset, Subset, TensorDataset, WeightedRandomSampler
 
 import byzsgd
+from byzsgd._torch.examples import Examples
 
 COUNT = 60
 
@@ -286,6 +287,21 @@ class Forms(unittest.TestCase):
                 node.train(1)
 
 
+class Disk(Dataset):
+    """Examples that cannot be read while `fails(row)` is true."""
+
+    def __init__(self, fails):
+        self.fails, self.rows = fails, rows()
+
+    def __len__(self):
+        return COUNT
+
+    def __getitem__(self, row):
+        if self.fails(row):
+            raise OSError(errno.EIO, os.strerror(errno.EIO))
+        return self.rows[0][row], self.rows[1][row]
+
+
 class Spoiled(unittest.TestCase):
     """Unusable examples are skipped and logged, and the others are used."""
 
@@ -313,7 +329,7 @@ class Spoiled(unittest.TestCase):
     def test_a_small_batch_keeps_its_size(self):
         """Batch normalisation needs more than one example."""
         x, y = rows()
-        x[::7] = np.nan
+        x[::10] = np.nan
         with Node(program((x, y), lambda: nn.Sequential(nn.BatchNorm1d(4), nn.Linear(4, 1))), batch=2) as node:
             self.assertTrue(np.isfinite(node.train(50)).all())
 
@@ -347,13 +363,47 @@ class Spoiled(unittest.TestCase):
         with Node(program(Files(range(COUNT)))) as node, self.assertRaisesRegex(Failed, "image file is truncated"):
             node.train(10)
 
-    def test_no_usable_example(self):
-        """The gradient is NaN, which the node handles."""
+    def test_too_many_unusable_examples(self):
         x, y = rows()
-        with Node(program((x * np.nan, y))) as node:
-            gradient, loss = node.gradient(node.start())
-            self.assertIsNone(loss)
-            self.assertTrue(np.isnan(gradient).all())
+        some = np.where(np.arange(COUNT)[:, None] % 5, x, np.nan)
+        for data, problem in [
+            ((x * np.nan, y), "holds nan in part 1 at .0., and most others cannot be used either"),
+            ((x[:1] * np.nan, y[:1]), "most others cannot be used either"),
+            ((some, y), "7 of 60 examples cannot be used, which is more than 10%"),
+            (Disk(lambda row: row % 5 == 0), "7 of 60 examples .* cannot be read .OSError"),
+        ]:
+            with self.subTest(problem), Node(program(data)) as node, self.assertRaisesRegex(Failed, problem):
+                node.train(40)
+
+    def test_a_disk_that_fails_for_a_while(self):
+        """The batch is the same as without the failure."""
+        pauses = []
+        examples = Examples(Disk(lambda row: False), "data")
+        examples.at([0], replaces=True)
+        examples.data.fails = lambda row: len(pauses) < 3
+        with mock.patch("time.sleep", pauses.append):
+            self.assertEqual(examples.at([5, 6], replaces=True)[1].tolist(), [5, 6])
+            self.assertEqual((len(pauses), examples.skipped), (3, set()))
+            examples.data.fails = lambda row: True
+            with self.assertRaisesRegex(byzsgd.ProgramError, "no example can be read .*Input/output error.*120 s"):
+                examples.at([5, 6], replaces=True)
+
+    def test_a_skipped_example_is_tried_again(self):
+        examples = Examples(Disk(lambda row: row == 5), "data")
+        self.assertEqual(examples.compute([5, 6], len, bool)[0], 1)
+        self.assertEqual(examples.skipped, {5})
+        examples.data.fails = lambda row: False
+        self.assertEqual(examples.compute([5, 6], len, bool)[0], 2)
+        self.assertEqual(examples.skipped, set())
+
+    def test_a_bad_step_is_not_blamed_on_missing_values(self):
+        """The model handles them, and the loss is not finite for another reason."""
+        x, y = rows()
+        for step in 1, 2:
+            examples = Examples((np.where(np.arange(COUNT)[:, None] % step, x, np.nan), y), "data")
+            for is_good in True, False, True:
+                self.assertEqual(examples.compute(range(20), lambda _: is_good, bool, replaces=True), (20, is_good))
+            self.assertEqual(examples.skipped, set())
 
     def test_a_test_set_with_an_empty_cell(self):
         x, y = rows(99)

@@ -5,7 +5,9 @@ import contextlib
 import io
 import json
 import os
+import pathlib
 import pty
+import shutil
 import signal
 import subprocess
 import sys
@@ -16,6 +18,7 @@ import unittest
 from unittest import mock
 
 import byzsgd
+from byzsgd import _pickled
 from byzsgd._client import progress
 
 # A trusted server and three workers, which know their gradients.
@@ -137,6 +140,55 @@ class Runs(Directory):
         ):
             with self.assertRaisesRegex(ValueError, message):
                 byzsgd.launch({**SMALL, "model": function})
+
+    def test_a_function_changes_with_all_that_it_imports(self):
+        files = {
+            "outer.py": "from parts import middle\ndef rule(vectors): return middle.mean(vectors)",
+            "parts/__init__.py": "",
+            "parts/middle.py": "from . import inner\ndef mean(vectors):\n  import late",
+            "parts/inner.py": "",
+            "parts/named.py": "",
+            "late.py": "",
+            "unused.py": "",
+        }
+        os.mkdir("parts")
+        for name, text in files.items():
+            pathlib.Path(name).write_text(text)
+        with mock.patch.object(sys, "path", [os.getcwd(), *sys.path]), mock.patch.dict(sys.modules):
+            import outer
+
+            def rule(vectors):
+                from parts import named
+
+                return outer.rule(vectors), named
+
+            for name, text in files.items():
+                before = _pickled.write(rule)
+                pathlib.Path(name).write_text(f"{text}\n# Changed.")
+                self.assertEqual(_pickled.write(rule) == before, name == "unused.py", name)
+
+    def test_links_among_the_files_of_functions(self):
+        """`runs` may come from another person, who can predict the path."""
+        directory = pathlib.Path(_pickled.write(len)[0]).parent
+        precious = pathlib.Path("own", directory.name, "thesis").absolute()
+        precious.parent.mkdir(parents=True)
+        precious.touch()
+        for link, target in (directory, precious.parent), (directory.parent, precious.parent.parent):
+            shutil.rmtree(directory.parent)
+            link.parent.mkdir(exist_ok=True)
+            link.symlink_to(target)
+            with self.assertRaisesRegex(OSError, "is a link"):
+                _pickled.write(len)
+            self.assertEqual(os.listdir(precious.parent), ["thesis"])
+
+    def test_a_program_that_ends_without_a_word(self):
+        program = pathlib.Path("program").absolute()
+        for line, message in ("kill -KILL $$", "killed by signal 9"), ("exit 3", "ended with status 3"):
+            program.write_text(f"#!/bin/sh\n{line}\n")
+            program.chmod(0o700)
+            for function in byzsgd.sweep, byzsgd.worst_case, byzsgd.launch:
+                with mock.patch.dict(os.environ, BYZSGD_EXECUTABLE=str(program)):
+                    self.assertRaisesRegex(RuntimeError, message, function, "any.yaml")
 
     def test_a_terminal(self):
         """It shows a row for each node."""

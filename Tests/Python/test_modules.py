@@ -9,7 +9,8 @@ from node import Failed, Node, elsewhere
 from torch.nn import functional
 
 import byzsgd
-from byzsgd._torch.network import plain, real
+from byzsgd._torch.frozen import real
+from byzsgd._torch.layout import plain
 
 STEPS = 20
 # Changes its parameters while it computes, so it needs its own optimizer.

@@ -196,7 +196,7 @@ class Draw:
         elif self.random.random() < 0.5 or not isinstance(x, np.ndarray) or x.dtype.kind == "i":
             rows = list(x)
             rows[self.random.randrange(1, n) if n > 1 else 0] = x[0][:0]
-            self.arguments["vectors"], self.error = rows, "differs from vector 0|no elements"
+            self.arguments["vectors"], self.error = rows, "differs from vector|no elements"
         else:
             x = x.copy()
             x[self.random.randrange(n), self.random.randrange(d)] = self.random.choice([np.nan, np.inf, -np.inf])
@@ -268,12 +268,10 @@ class Aggregation(unittest.TestCase):
             with self.subTest(rule["name"]):
                 combined = byzsgd.aggregate([model.state_dict() for model in models], rule["name"], 1)
                 flat = byzsgd.aggregate(
-                    [torch.cat([layer.ravel() for layer in model.state_dict().values()]) for model in models],
-                    rule["name"],
-                    1,
+                    [nn.utils.parameters_to_vector(model.parameters()) for model in models], rule["name"], 1
                 )
-                self.assertTrue(torch.equal(torch.cat([layer.ravel() for layer in combined.values()]), flat))
                 models[0].load_state_dict(combined)
+                self.assertTrue(torch.equal(nn.utils.parameters_to_vector(models[0].parameters()), flat))
 
     def test_the_layer_that_is_not_finite(self):
         for rule in "median", "mda":

@@ -82,7 +82,7 @@ extension PythonModel: Workload {
   public var statistics: Int { description?.statisticTensors.reduce(0) { $0 + $1.count } ?? 0 }
 
   /// True if the program has buffers that affect the output.
-  public var usesStatistics: Bool { description?.statisticTensors.contains { !$0.name.hasPrefix("frozen:") } ?? false }
+  public var usesStatistics: Bool { description?.statisticTensors.contains { !$0.isPlaceholder } ?? false }
 
   /// True if the program has its own optimizer.
   public var hasOwnOptimizer: Bool { description?.hasOwnOptimizer ?? false }

@@ -50,6 +50,7 @@ __all__ = [
     "load",
     "pre_aggregations",
     "resume",
+    "roles",
     "rules",
     "simulate",
     "sweep",
@@ -166,6 +167,8 @@ def join(
 def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) -> _Module:
     """Loads the parameters of a file from `byzsgd export` into a PyTorch module.
 
+    Tensors that were local in the run stay as they are in the module.
+
     Args:
         module: The module, or the function that returns it. The function is called with the run's seed, so parts that
             were not trained are the same, too.
@@ -175,9 +178,30 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
         The module, in evaluation mode.
 
     Raises:
-        ProgramError: The file is invalid, or its tensors do not fit the module.
+        ProgramError: The file is invalid, lacks tensors of the module, or has tensors that do not fit it.
         OSError: The file cannot be read.
     """
     from ._torch.loading import load as read
 
     return read(module, path)
+
+
+def roles(model: torch.nn.Module, local: Any = (), trained_later: Any = ()) -> dict[str, str]:
+    """Says what a run would do with each tensor of a model. `aggregate`, Flower and NVIDIA FLARE take the result.
+
+    Args:
+        model: A PyTorch module, or a model of Keras on PyTorch.
+        local: What stays at each site: a name pattern such as "head.*", a class of modules, a module or a tensor, or a
+            list of them.
+        trained_later: Parameters that are frozen now and will be trained, in the same forms.
+
+    Returns:
+        "trained", "statistic", "counter", "frozen" or "local" for each entry of `model.state_dict()`, in its order. For
+        Keras, the entries are those of `model.get_weights()`.
+
+    Raises:
+        ProgramError: A part of `local` or `trained_later` selects nothing, or the model has lazy layers.
+    """
+    from ._torch.layout import Layout
+
+    return Layout(model, local, trained_later).roles()

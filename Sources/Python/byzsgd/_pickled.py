@@ -9,10 +9,12 @@ import hashlib
 import os
 import pickle
 import pickletools
+import secrets
 import shutil
 import sys
 
 from ._errors import ProgramError
+from ._imports import imported_files
 
 # Each node loads its own copy.
 MAX_SIZE = 8 << 20
@@ -66,25 +68,15 @@ def write(function):
         )
     # The pickle only names functions of modules, whose files can change.
     digest = hashlib.sha256(pickled)
-    for module in sorted(
-        {value for _, value, _ in pickletools.genops(pickled) if isinstance(value, str)}
-        & sys.modules.keys() - {"__main__"}
-    ):
-        if file := getattr(sys.modules[module], "__file__", None):
-            with open(file, "rb") as source:
-                digest.update(source.read())
+    for file in imported_files({value for _, value, _ in pickletools.genops(pickled) if isinstance(value, str)}):
+        with open(file, "rb") as source:
+            digest.update(hashlib.sha256(source.read()).digest())
     # The name differs from those of importable modules.
     path = os.path.abspath(os.path.join("runs", ".code", digest.hexdigest()[:16], f"{name}.pickled.py"))
-    os.makedirs(os.path.dirname(path), exist_ok=True)
-    # Python would import modules and read compiled code from here, and `runs` may come from another person.
-    for other in os.scandir(os.path.dirname(path)):
-        if not other.name.startswith(os.path.basename(path)):
-            shutil.rmtree(other.path, ignore_errors=True) if other.is_dir(follow_symlinks=False) else os.unlink(
-                other.path
-            )
+    prepare_directory(path)
     # Other processes may write or read the same file.
-    new = f"{path}.{os.getpid()}"
-    with open(new, "w", encoding="utf-8") as file:
+    new = f"{path}.{secrets.token_hex(8)}"
+    with open(new, "x", encoding="utf-8") as file:
         file.write(
             FILE.format(
                 version=version(),
@@ -95,6 +87,21 @@ def write(function):
         )
     os.replace(new, path)
     return path, name
+
+
+def prepare_directory(path):
+    """Makes the directory of `path`, with nothing else in it. `runs` may come from another person."""
+    directory = os.path.dirname(path)
+    for each in os.path.dirname(directory), directory:
+        if os.path.islink(each):
+            raise OSError(f"{each} is a link, but must be a directory: remove it")
+        os.makedirs(each, exist_ok=True)
+    # Python would import modules and read compiled code from here.
+    for other in os.scandir(directory):
+        if other.is_dir(follow_symlinks=False):
+            shutil.rmtree(other.path)
+        elif not other.name.startswith(os.path.basename(path)):
+            os.unlink(other.path)
 
 
 def load(module, written_by, path, text):

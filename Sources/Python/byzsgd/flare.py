@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from nvflare.apis.shareable import Shareable
 
     from ._client.rules import PreAggregations, Specification
+    from ._roles import Roles
 
 
 class Robust(ModelAggregator):
@@ -32,16 +33,21 @@ class Robust(ModelAggregator):
         rule: The rule, as in `byzsgd.aggregate`.
         f: How many of the clients that train in a round can be Byzantine.
         before: Pre-aggregations, such as `["nnm"]`.
+        roles: The PyTorch module, the result of `byzsgd.roles`, or a list with the role of each array. The rule
+            combines the trained arrays, statistics and counters are medians, and the others stay as they are. By
+            default, roles follow from names and types, as in `byzsgd.aggregate`.
 
     Raises:
-        ValueError: The rule, f or a pre-aggregation is invalid.
+        ValueError: The rule, f, a pre-aggregation or a role is invalid.
     """
 
-    def __init__(self, rule: Specification = "guarded-mda", *, f: int, before: PreAggregations = ()) -> None:
+    def __init__(
+        self, rule: Specification = "guarded-mda", *, f: int, before: PreAggregations = (), roles: Roles | None = None
+    ) -> None:
         super().__init__()
+        self._rounds = Rounds(rule, f, before, _array, self.warning, roles)
         # NVIDIA FLARE writes the attributes with the names of parameters into the job.
-        self.rule, self.f, self.before = rule, f, before
-        self._rounds = Rounds(rule, f, before, _array, self.warning)
+        self.rule, self.f, self.before, self.roles = rule, f, before, self._rounds.roles
         self._results: dict[str, FLModel] = {}
         self._last: dict[str, Any] = {}
 
@@ -64,7 +70,11 @@ class Robust(ModelAggregator):
         self._results[model.meta["client_name"]] = model
 
     def aggregate_model(self) -> FLModel:
-        """Combines the clients' models and metrics."""
+        """Combines the clients' models and metrics.
+
+        Raises:
+            ValueError: The server has no initial model, or `roles` does not fit it.
+        """
         models = {
             client: (result.params, result.params_type == ParamsType.DIFF) for client, result in self._results.items()
         }

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from flwr.serverapp import Grid
 
     from ._client.rules import PreAggregations, Specification
+    from ._roles import Roles
 
 _log = logging.getLogger("flwr")
 
@@ -34,17 +35,26 @@ class Robust(FedAvg):
         rule: The rule, as in `byzsgd.aggregate`.
         f: How many of the clients that train in a round can be Byzantine.
         before: Pre-aggregations, such as `["nnm"]`.
+        roles: The PyTorch module, the result of `byzsgd.roles`, or a list with the role of each array. The rule
+            combines the trained arrays, statistics and counters are medians, and the others stay as they are. By
+            default, roles follow from names and types, as in `byzsgd.aggregate`.
         **options: Those of FedAvg. By default, a round waits for as many clients as the rule needs if f of them do not
             answer: 3f + 1 with most rules.
 
     Raises:
-        ValueError: The rule, f or a pre-aggregation is invalid.
+        ValueError: The rule, f, a pre-aggregation or a role is invalid.
     """
 
     def __init__(
-        self, rule: Specification = "guarded-mda", *, f: int, before: PreAggregations = (), **options: Any
+        self,
+        rule: Specification = "guarded-mda",
+        *,
+        f: int,
+        before: PreAggregations = (),
+        roles: Roles | None = None,
+        **options: Any,
     ) -> None:
-        self._rounds = Rounds(rule, f, before, lambda array: array.numpy(), _log.warning)
+        self._rounds = Rounds(rule, f, before, lambda array: array.numpy(), _log.warning, roles)
         self._rule = f"{rule}, f = {f}" + (f", after {before}" if before else "")
         options.setdefault("min_train_nodes", self._rounds.needed + f)
         options.setdefault("train_metrics_aggr_fn", _metrics)
@@ -59,7 +69,12 @@ class Robust(FedAvg):
     def configure_train(
         self, server_round: int, arrays: ArrayRecord, config: ConfigRecord, grid: Grid
     ) -> Iterable[Message]:
-        """Sends the global model to the clients of a round."""
+        """Sends the global model to the clients of a round.
+
+        Raises:
+            ValueError: `roles` does not fit the model, or is needed since the arrays have no names.
+        """
+        self._rounds.begin(arrays)
         self._last = arrays
         return super().configure_train(server_round, arrays, config, grid)
 

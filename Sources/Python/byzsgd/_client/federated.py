@@ -4,21 +4,25 @@ import numpy as np
 
 import byzsgd
 
+from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, listed, may_hide_statistics
 from .rules import plain_average_warning
 
 
 class Rounds:
     """Combines the models that clients have trained, with a rule that tolerates Byzantine clients.
 
-    rule, f, before  as in `byzsgd.aggregate`
-    read             read(value): an array of a model as a NumPy array
-    warn             warn(text): logs a warning
+    rule, f, before, roles  as in `byzsgd.aggregate`
+    read                    read(value): an array of a model as a NumPy array
+    warn                    warn(text): logs a warning
     """
 
-    def __init__(self, rule, f, before, read, warn):
+    def __init__(self, rule, f, before, read, warn, roles=None):
         self._options = {"rule": rule, "f": f, "before": before}
         self._read = read
         self._warn = warn
+        self.roles = listed(roles)
+        # The role of each array of the global model, by name.
+        self._assigned = {}
         self._previous = None
         # The lasting deviations of the clients of the last round, by name. Others start again from zero.
         self._deviations = {}
@@ -40,6 +44,22 @@ class Rounds:
                 raise
             return False
 
+    def begin(self, last):
+        """Gives the arrays of the global model their roles. The server's own model decides them, never a client's."""
+        if not last:
+            raise ValueError(
+                "the server has no initial model, so clients would decide names, shapes and types: give it the model"
+            )
+        if list(last) == list(self._assigned):
+            return
+        last = {name: self._read(value) for name, value in last.items()}
+        if self.roles is None and may_hide_statistics(last):
+            raise ValueError(UNNAMED)
+        roles = assigned({name: array.dtype.kind in "biu" for name, array in last.items()}, self.roles)
+        if TRAINED not in roles.values():
+            raise ValueError("no array of the model has the role 'trained'")
+        self._assigned = roles
+
     def combine(self, last, models, seed):
         """The next global model, as NumPy arrays by name. With fewer models than the rule needs, this is the last one.
 
@@ -47,49 +67,53 @@ class Rounds:
         models  by client: its model, and whether this is the difference to the last global one
 
         The rule combines the differences to the last model, since some rules compare or limit the lengths of vectors.
-        Integers, such as the number of batches in BatchNorm, are medians, since their large changes would dominate the
-        distances between the vectors.
+        Frozen and local arrays stay as they are.
         """
+        self.begin(last)
         last = {name: self._read(value) for name, value in last.items()}
-        integers = {name: [] for name, array in last.items() if array.dtype.kind in "biu"}
-        floats = [name for name in last if name not in integers]
-        vectors = np.empty((len(models), sum(last[name].size for name in floats)), np.float32)
-        if self._previous is not None and len(self._previous) != vectors.shape[1]:
-            self._previous, self._deviations = None, {}  # A new model.
-        clients = []
+        trained, statistics, counters = (
+            {name: array for name, array in last.items() if self._assigned[name] == role}
+            for role in (TRAINED, STATISTIC, COUNTER)
+        )
+        vectors, others = (np.empty((len(models), size(part)), np.float32) for part in (trained, statistics))
+        clients, counts = [], []
         # In the order of the clients' names, so that the result does not depend on who answers first.
         for client, (model, is_difference) in sorted(models.items()):
             try:
-                changes = self._changes(model, last, is_difference)
-                with np.errstate(all="ignore"):
-                    np.concatenate([changes[name].ravel() for name in floats], out=vectors[len(clients)])
-                if not np.isfinite(vectors[len(clients)]).all():
-                    raise ValueError("it has infinite or undefined values")
+                changes = self._changes(model, {**trained, **statistics, **counters}, is_difference)
+                flatten(changes, trained, vectors[len(clients)])
+                flatten(changes, statistics, others[len(clients)])
+                counts.append({name: changes[name].astype(np.int64) for name in counters})
+                clients.append(client)
             except Exception as error:  # Reading what an attacker sent can fail in any way.
                 self._warn(f"The model of client {client} is ignored: {error}")
-                continue
-            clients.append(client)
-            for name, values in integers.items():
-                values.append(changes[name])
         n = len(clients)
-        deviations = np.zeros_like(vectors[:n])
-        for row, client in zip(deviations, clients):
-            row[:] = self._deviations.get(client, 0)
         try:
-            self._previous = byzsgd.aggregate(
-                vectors[:n], seed=seed, previous=self._previous, deviations=deviations, **self._options
-            )
+            changes = split(self._aggregate(vectors[:n], clients, seed), trained)
         except ValueError as error:
             self._warn(f"The global model stays as it is: {error}")
             return last
-        self._warn_of_average(n)
-        self._deviations = {client: row for client, row in zip(clients, deviations) if row.any()}
-        ends = np.cumsum([last[name].size for name in floats])
-        changes = dict(zip(floats, np.split(self._previous, ends[:-1])))
-        changes.update((name, np.sort(values, axis=0)[n // 2]) for name, values in integers.items())
+        if size(statistics):
+            changes.update(split(byzsgd.aggregate(others[:n], "median", 0), statistics))
+        changes.update((name, np.sort([each[name] for each in counts], axis=0)[n // 2]) for name in counters)
         return {
-            name: np.asarray(array + changes[name].reshape(array.shape), array.dtype) for name, array in last.items()
+            name: np.asarray(array + changes[name], array.dtype) if name in changes else array
+            for name, array in last.items()
         }
+
+    def _aggregate(self, vectors, clients, seed):
+        """The rule's result for the changes of the trained arrays, with its memory of earlier rounds."""
+        if self._previous is not None and len(self._previous) != vectors.shape[1]:
+            self._previous, self._deviations = None, {}  # A new model.
+        deviations = np.zeros_like(vectors)
+        for row, client in zip(deviations, clients):
+            row[:] = self._deviations.get(client, 0)
+        self._previous = byzsgd.aggregate(
+            vectors, seed=seed, previous=self._previous, deviations=deviations, **self._options
+        )
+        self._warn_of_average(len(clients))
+        self._deviations = {client: row for client, row in zip(clients, deviations) if row.any()}
+        return self._previous
 
     def _warn_of_average(self, n):
         """Warns once if the rule has merely averaged n models."""
@@ -100,7 +124,8 @@ class Rounds:
             self._warn(warning)
 
     def _changes(self, model, last, is_difference):
-        if set(model) != set(last):
+        """The differences to the arrays in `last`. A client need not send the other arrays of the global model."""
+        if not set(last) <= set(model) <= set(self._assigned):
             raise ValueError("it has other arrays than the global model")
         changes = {}
         for name, old in last.items():
@@ -116,6 +141,25 @@ class Rounds:
                 else np.subtract(new, old, out=np.zeros(old.shape, np.result_type(new, old)), where=new != old)
             )
         return changes
+
+
+def size(arrays):
+    return sum(array.size for array in arrays.values())
+
+
+def flatten(changes, names, vector):
+    """Writes the changes with these names into `vector`. Raises an error unless they are finite."""
+    if names:
+        with np.errstate(all="ignore"):
+            np.concatenate([changes[name].ravel() for name in names], out=vector)
+    if not np.isfinite(vector).all():
+        raise ValueError("it has infinite or undefined values")
+
+
+def split(vector, arrays):
+    """The parts of a vector, with the names and shapes of `arrays`."""
+    parts = np.split(vector, np.cumsum([array.size for array in arrays.values()])[:-1])
+    return {name: part.reshape(array.shape) for (name, array), part in zip(arrays.items(), parts)}
 
 
 def median(reports):

@@ -6,25 +6,27 @@ import ctypes
 import functools
 import json
 import operator
-import sys
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from .._roles import UNNAMED
 from .program import library
+from .vectors import Vectors
 
 if TYPE_CHECKING:
     from typing import Union
 
     from numpy.typing import NDArray
 
+    from .._roles import Roles
+    from .vectors import Floats
+
     # A rule, a pre-aggregation or an attack as in a topology.
     Specification = Union[str, Mapping[str, Any]]
     PreAggregations = Union[Specification, Iterable[Specification]]
-    Floats = NDArray[np.float32]
-    Layers = dict[Any, Floats]
 
 # With more elements, no guarantee depends on their number.
 MAX_LENGTH, MAX_SEED = 1 << 40, (1 << 64) - 1
@@ -40,6 +42,7 @@ def aggregate(
     previous: Any = None,
     deviations: NDArray[np.float32] | None = None,
     threads: int = 1,
+    roles: Roles | None = None,
 ) -> Any:
     """Combines n vectors into one that up to f Byzantine ones among them cannot move far.
 
@@ -58,22 +61,26 @@ def aggregate(
         seed: For `bucketing`, which draws its buckets.
         previous: The previous aggregate in the form of a vector, for `centered-clipping`.
         deviations: The memory of `guarded-mda`, which the call updates: a float32 array with a row for the sender of
-            each vector, and a column for each element. Start with zeros. Without it, the rule sees only this round.
+            each vector, and a column for each trained element. Start with zeros. Without it, the rule sees only this
+            round.
         threads: The maximum number of threads. It does not change the result.
+        roles: For models: the module, the result of `byzsgd.roles`, or a list with the role of each layer. The rule
+            combines the trained layers. Local ones are omitted, or None in a list, and all others are medians. By
+            default, layers with names such as `running_var` are statistics, and integers beside floats are counters.
 
     Returns:
-        The aggregate, with the form of the first vector, its floating type and its device. Integers give float32.
+        The aggregate, with the form, the types and the device that most vectors have. Trained integers give float32.
 
     Raises:
         ValueError: An argument is invalid, or the rule does not permit n and f. Also if a vector has a NaN or an
             infinity: remove such vectors before the call.
         FileNotFoundError: The library of rules is not installed.
     """
-    spelled, inputs = _spelled(rule, before), _Vectors(vectors)
+    spelled, inputs = _spelled(rule, before), Vectors(vectors, roles)
     tolerated = 0 if f is None else _integer(f, "f")
     seed, threads = _integer(seed, "seed", MAX_SEED), _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
-    shape = len(inputs.rows), sum(layer.size for layer in inputs.rows[0].values())
+    shape = len(inputs.rows), inputs.dimension
     if deviations is not None and not (
         isinstance(deviations, np.ndarray)
         and (deviations.dtype, deviations.shape) == (np.float32, shape)
@@ -88,10 +95,16 @@ def aggregate(
         start = None if previous is None else previous.ctypes.data
         return _call("aggregate", rows, spelled, tolerated, seed, start, memory, threads)
 
-    result = inputs.map(call, previous, apart=apart)
+    result = inputs.map(call, _median, previous, apart=apart)
+    if roles is None and inputs.may_hide_statistics:
+        warnings.warn(UNNAMED, stacklevel=2)
     if f is None and (warning := _plain_average_warning(spelled, len(inputs.rows))):
         warnings.warn(warning, stacklevel=2)
     return result
+
+
+def _median(rows: list[Floats]) -> Floats:
+    return _call("aggregate", rows, b"median", 0, 0, None, None, 1)
 
 
 def plain_average_warning(rule: Specification, before: PreAggregations, n: int) -> str | None:
@@ -123,6 +136,7 @@ def attack(
     rule: Specification = "mda",
     before: PreAggregations = (),
     seed: int = 0,
+    roles: Roles | None = None,
 ) -> Any:
     """Computes the vector that colluding Byzantine workers send if they know the vectors of honest ones.
 
@@ -138,21 +152,22 @@ def attack(
         rule: What aggregates the vectors. Attacks that search choose the vector that moves the result farthest.
         before: The rule's pre-aggregations.
         seed: For attacks that draw numbers.
+        roles: As for `aggregate`. The attack changes only the trained layers.
 
     Returns:
-        The vector, with the form of the first honest one, its floating type and its device.
+        The vector, with the form, the types and the device of the honest ones.
 
     Raises:
         ValueError: An argument is invalid, or a vector has a NaN or an infinity.
         FileNotFoundError: The library of rules is not installed.
     """
-    specification, spelled, inputs = _specification(name), _spelled(rule, before), _Vectors(honest)
+    specification, spelled, inputs = _specification(name), _spelled(rule, before), Vectors(honest, roles)
     count = len(inputs.rows)
     if f is None:
         f = max(1, (count - 1) // 2) if n is None else max(0, _integer(n, "n") - count)
     f, seed = _integer(f, "f"), _integer(seed, "seed", MAX_SEED)
     n = count + f if n is None else _integer(n, "n")
-    return inputs.map(lambda rows, _: _call("attack", rows, specification.encode(), n, f, spelled, seed))
+    return inputs.map(lambda rows, _: _call("attack", rows, specification.encode(), n, f, spelled, seed), _median)
 
 
 def rules(n: int | None = None, f: int = 0, d: int | None = None, before: PreAggregations = ()) -> list[dict[str, Any]]:
@@ -196,124 +211,6 @@ def attacks() -> list[dict[str, Any]]:
         A dictionary for each, with `name`, `summary`, `parameters`, `formula` and `source`.
     """
     return _catalogue()["attacks"]
-
-
-class _Vectors:
-    """Vectors as the library reads them: a dictionary of float32 arrays for each, its layers.
-
-    A vector that is one array has the layer None.
-    """
-
-    def __init__(self, vectors: Any) -> None:
-        if getattr(vectors, "ndim", 2) != 2:
-            raise ValueError(
-                f"the vectors have the shape {tuple(vectors.shape)}; pass a matrix of shape (n, d), or a list"
-            )
-        # A table of pandas is a list of its columns.
-        vectors = list(np.asanyarray(vectors) if hasattr(vectors, "iloc") else vectors)
-        if not vectors:
-            raise ValueError("there are no vectors")
-        self.first = vectors[0]
-        self.shapes: dict[Any, tuple[int, ...]] = {}
-        self.rows = [self.layers(vector, f"vector {index}") for index, vector in enumerate(vectors)]
-        if len(self.shapes.get(None, [0])) != 1:
-            raise ValueError(
-                f"a vector has the shape {self.shapes[None]}; it must have one axis, or be a list of layers"
-            )
-        if not any(layer.size for layer in self.rows[0].values()):
-            raise ValueError("the vectors have no elements")
-
-    def layers(self, vector: Any, name: str) -> Layers:
-        """The layers of `vector`, which must have the shapes of those of the first one."""
-        layers = {key: _elements(layer, name) for key, layer in _split(vector).items()}
-        shapes = {key: layer.shape for key, layer in layers.items()}
-        self.shapes = self.shapes or shapes
-        for key in [*self.shapes, *shapes]:
-            if shapes.get(key) != self.shapes.get(key):
-                found, wanted = shapes.get(key, "none"), self.shapes.get(key, "none")
-                raise ValueError(f"{name} differs from vector 0: {_named(key)}the shape is {found}, not {wanted}")
-        return {key: layers[key] for key in self.shapes}
-
-    def map(
-        self, function: Callable[[list[Floats], Any], Floats], previous: Layers | None = None, apart: bool = False
-    ) -> Any:
-        """`function(rows, previous)` in the form of the first vector.
-
-        If `apart`, the function is called for each layer, which saves copies.
-        """
-        results = {}
-        try:
-            if apart or len(self.shapes) == 1:
-                for key, layer in self.rows[0].items():
-                    rows = [row[key].reshape(-1) for row in self.rows]
-                    results[key] = function(rows, previous and previous[key].reshape(-1)) if layer.size else layer
-            else:
-                result = function([_joined(row) for row in self.rows], previous and _joined(previous))
-                ends = np.cumsum([layer.size for layer in self.rows[0].values()])
-                results = dict(zip(self.shapes, np.split(result, ends[:-1])))
-        except ValueError:
-            self._check_layers()
-            raise
-        layers = _split(self.first)
-        results = {key: _like(layers[key], result.reshape(self.shapes[key])) for key, result in results.items()}
-        return (
-            results[None] if None in results else results if isinstance(self.first, Mapping) else list(results.values())
-        )
-
-    def _check_layers(self) -> None:
-        """Raises an error that names the layer with a NaN or an infinity, since the library does not know of layers."""
-        for index, row in enumerate(self.rows):
-            for key, layer in row.items():
-                if key is not None and not np.isfinite(layer).all():
-                    raise ValueError(
-                        f"vector {index} must be finite, but {_named(key)}there is a NaN or an infinity"
-                    ) from None
-
-
-def _split(vector: Any) -> Mapping[Any, Any]:
-    """The layers of a vector by name or number."""
-    if isinstance(vector, Mapping):
-        return vector
-    is_layered = isinstance(vector, (list, tuple)) and any(hasattr(part, "shape") for part in vector)
-    return dict(enumerate(vector)) if is_layered else {None: vector}
-
-
-def _named(key: object) -> str:
-    return "" if key is None else f"in layer {key!r} "
-
-
-def _joined(layers: Layers) -> Floats:
-    return np.concatenate([layer.reshape(-1) for layer in layers.values()])
-
-
-def _is_tensor(value: object) -> bool:
-    # A tensor exists only if torch has been imported.
-    return "torch" in sys.modules and isinstance(value, sys.modules["torch"].Tensor)
-
-
-def _elements(values: Any, name: str) -> Floats:
-    """An array or a tensor as an aligned float32 array in C order; without a copy if possible."""
-    if _is_tensor(values) and not values.is_complex():
-        values = values.detach().resolve_neg().to("cpu", sys.modules["torch"].float32).numpy()
-    array = np.asarray(values)
-    if array.dtype.kind in "cmMOSU" or array.dtype.names or isinstance(values, np.ma.MaskedArray):
-        raise ValueError(f"{name} must have real numbers, not {type(values).__name__} of {array.dtype}")
-    if array.dtype != np.float32:
-        # Numbers that are too large become infinities, which the library finds.
-        with np.errstate(over="ignore"):
-            array = array.astype(np.float32)
-    return np.require(array, None, ["C", "A"])
-
-
-def _like(example: Any, result: Floats) -> Any:
-    """`result` with the floating type and on the device of `example`."""
-    if _is_tensor(example):
-        torch = sys.modules["torch"]
-        return torch.from_numpy(result).to(
-            example.device, example.dtype if example.dtype.is_floating_point else torch.float32
-        )
-    kind = np.asarray(example).dtype
-    return result.astype(np.float32 if kind.kind in "biu" else kind, copy=False)
 
 
 def _integer(value: Any, name: str, maximum: int = (1 << 31) - 1) -> int:

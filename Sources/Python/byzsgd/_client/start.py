@@ -93,7 +93,11 @@ def result(command, outcome):
         raise KeyboardInterrupt(hint or (printed_path[0] if printed_path else "the run had not begun"))
     if outcome.error:
         raise (ValueError if outcome.status == USAGE else RuntimeError)(outcome.error)
-    if outcome.status and not is_sweep and not outcome.output.startswith("diverged"):
+    if outcome.status < 0:
+        hint = ": to continue the sweep, call this function again" if is_sweep else ""
+        raise RuntimeError(f"byzsgd was killed by signal {-outcome.status}{hint}")
+    # A sweep with failed runs has results, and so has a run that diverged.
+    if outcome.status and not (printed_path and (is_sweep or outcome.output.startswith("diverged"))):
         summary, _, _ = outcome.output.partition("\n\n")
         raise RuntimeError(
             f"{summary}\n{printed_path[0]}" if printed_path else f"byzsgd ended with status {outcome.status}"

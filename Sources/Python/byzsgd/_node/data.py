@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .._errors import ProgramError
+from .streams import is_instance, is_stream, stream_share
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray
@@ -34,22 +35,28 @@ class Worker:
     def share(self, data: Any, labels: ArrayLike | None = None) -> Any:
         """Returns this worker's share of `data`, for experiments in which all workers have the same files.
 
-        Shares are disjoint and random, and `data.partition` in the topology determines their sizes.
+        Shares are disjoint and random, and `data.partition` in the topology determines their sizes. Of a stream, the
+        workers get the examples in turn, so it must have the same order on all of them.
 
         Args:
             data: A tuple or dictionary of arrays, tensors or tables with a row for each example, a single one of these,
-                or an object with a length and examples by index.
+                an object with a length and examples by index, or a stream: an IterableDataset of PyTorch or Hugging
+                Face, a generator, or another iterable without a length.
             labels: The class of each example, of shape (examples,). Partitions by class need it. By default, it is the
                 last entry of a tuple.
 
         Returns:
-            The worker's examples in the form of `data`, with arrays for tables.
+            The worker's examples in the form of `data`, with arrays for tables. A DataLoader accepts the share of any
+            stream.
 
         Raises:
-            ProgramError: `data` is a DataLoader, its parts differ in length, or the partition lacks `labels`.
+            ProgramError: `data` is a DataLoader, its parts differ in length, or the partition needs `labels` or a
+                length that is missing.
         """
         if hasattr(data, "batch_sampler"):
             raise ProgramError("worker.share takes a data set, not a DataLoader: make the DataLoader from its result")
+        if is_stream(data):
+            return self._share_stream(data)
         parts = columns(data, "worker.share")
         if parts is None and hasattr(data, "ndim"):
             parts = column(data, "worker.share")
@@ -62,7 +69,19 @@ class Worker:
             classes = np.asarray(labels)
             if classes.dtype.kind in "iu" and classes.min() >= 0 and classes.max() < 1000:
                 self.examples = np.bincount(classes[mine], minlength=classes.max() + 1).tolist()
+        if is_instance(data, "datasets", "Dataset"):
+            # Trainer removes unused columns and groups by length only with this class.
+            return data.select(mine)
         return Share(data, mine) if parts is None else each(parts, lambda part: part[mine])
+
+    def _share_stream(self, data: Any) -> Any:
+        kind = self.partition[0]
+        if kind not in ("equal", "own"):
+            raise ProgramError(
+                f"data.partition '{kind}' needs the {'number' if kind == 'sizes' else 'classes'} of all examples, but "
+                "worker.share got a stream: pass a data set with examples by index, or use the partition 'equal'"
+            )
+        return stream_share(data, 0, 1) if kind == "own" else stream_share(data, self.index, self.count)
 
 
 def shares(

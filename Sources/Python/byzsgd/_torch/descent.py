@@ -33,7 +33,7 @@ class Descent:
         Skips a gradient that is not finite, and returns NaN.
         """
         network = self.network
-        previous = [tensor.clone() for tensor in network.statistics.values()]
+        previous = [tensor.clone() for tensor in network.running]
         if network.is_checked:
             # The result's memory is free until the last step.
             for view, tensor in zip(views(self.task.result), self.parameters):
@@ -44,7 +44,7 @@ class Descent:
         with torch.no_grad():
             is_used = all(tensor.isfinite().all() for tensor in network.statistics.values()) and self.move()
         if not is_used:
-            for tensor, kept in zip(network.statistics.values(), previous):
+            for tensor, kept in zip(network.running, previous):
                 tensor.copy_(kept)
         return loss if is_used else math.nan
 

@@ -2,6 +2,7 @@
 
 import math
 import sys
+import time
 import warnings
 from collections.abc import Mapping
 
@@ -16,6 +17,12 @@ from .generators import seeded
 
 # The number of skipped examples that are all listed in the log.
 MAX_LISTED = 20
+# The share of the examples that may be unusable at a time. With more, the model would be that of other data.
+MAX_SKIPPED = 0.1
+# How many examples from all over the data are tried in place of an unusable one, including itself.
+MAX_TRIES = 16
+# The seconds between attempts while no example can be read.
+PAUSES = 0.1, 0.4, 1.5, 3, 5, 10, 10, 30, 30, 30
 
 
 class Examples:
@@ -29,8 +36,10 @@ class Examples:
 
     def __init__(self, data, origin, collate=None):
         self.origin, self.collate, self.loader, self.epoch = origin, collate, None, None
-        # Rows that cannot be used, and the number of examples that were.
-        self.skipped, self.used = set(), 0
+        # The rows that were unusable when they were last drawn, and the number of times that a row was added.
+        self.skipped, self.skips = set(), 0
+        # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
+        self.was_readable = self.handles_nonfinite = False
         if isinstance(data, DataLoader):
             data = self.unpack(data)
         if hasattr(data, "to_numpy") or isinstance(data, (np.ndarray, torch.Tensor)):
@@ -130,63 +139,105 @@ class Examples:
         return batches
 
     def at(self, rows, replaces):
-        """The batch of these rows, and the rows that are in it.
+        """The batch of these rows, and the rows that are in it; None for an empty batch.
 
-        With `replaces`, others replace skipped rows, because some layers depend on the batch size.
+        With `replaces`, others replace unreadable rows, because some layers depend on the batch size.
         """
-        if self.skipped:
-            rows = [row for row in map(int, rows) if replaces or row not in self.skipped]
-            rows = [row for row in map(self.usable, rows) if row is not None]
         rows = np.asarray(rows, dtype=int)
         if len(rows) == 0:
             return None, rows
-        data, indices = self.data, rows
-        while type(data) in (Share, Subset):
-            data, indices = data.dataset, np.asarray(data.indices)[indices]
+        data, indices = self.unwrapped(rows)
         if self.is_whole or type(data) is TensorDataset and self.collate is None:
             # Selects all rows together where that is equivalent. A user's class may process single examples.
-            self.used += len(rows)
             return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
-        read, readable = [], []
-        for row, index in zip(rows, indices):
-            try:
-                read.append(
-                    each(data, lambda part: part[int(index)]) if isinstance(data, (tuple, dict)) else data[int(index)]
-                )
-                readable.append(row)
-                self.used += 1
-            except Exception as error:
-                self.skip(row, f"cannot be read ({type(error).__name__}: {error})", cause=error)
-        if replaces and len(readable) < len(rows):
-            return self.at(rows, replaces)
-        return (self.collated(read) if read else None), np.asarray(readable, dtype=int)
+        examples, used = [], []
+        for row in rows.tolist():
+            found, example = self.read(row)
+            if found == row or replaces:
+                examples.append(example)
+                used.append(found)
+        return (self.collated(examples) if examples else None), np.asarray(used, dtype=int)
 
-    def usable(self, row):
-        """The row, or the next one that is not skipped; None if all are."""
-        if len(self.skipped) == self.count:
-            return None
-        while row in self.skipped:
-            row = (row + 1) % self.count
-        return row
+    def unwrapped(self, rows):
+        """The data set of which the data are a part, and the indices of these rows in it."""
+        data = self.data
+        while type(data) in (Share, Subset):
+            data, rows = data.dataset, [int(data.indices[row]) for row in rows]
+        return data, np.asarray(rows)
+
+    def read(self, row):
+        """The row and its example. If that cannot be read, it is skipped, and the result is another one.
+
+        If no other can be read either, the cause is not the example, but a disk or a network. This then waits.
+        """
+        for pause in (*PAUSES, None):
+            failures, other = {}, row
+            for _ in range(min(MAX_TRIES, self.count)):
+                data, (index,) = self.unwrapped([other])
+                try:
+                    is_table = isinstance(data, (tuple, dict))
+                    example = each(data, lambda part: part[int(index)]) if is_table else data[int(index)]
+                except Exception as error:
+                    failures[other], other = error, self.after(other)
+                    continue
+                self.was_readable = True
+                for failed, cause in failures.items():
+                    self.skip(failed, f"cannot be read ({type(cause).__name__}: {cause})")
+                return other, example
+            cause = failures[row]
+            if not self.was_readable:
+                raise cause
+            problem = f"{self.origin}: no example can be read ({type(cause).__name__}: {cause})"
+            if pause is None:
+                raise ProgramError(f"{problem}, for {sum(PAUSES):.0f} s now") from cause
+            log(f"{problem}; trying again in {pause} s")
+            time.sleep(pause)
+
+    def after(self, row):
+        """The row that replaces this one. It is far away, since neighbours tend to have the same defect."""
+        stride = int(0.618 * self.count)
+        while math.gcd(stride, self.count) != 1:
+            stride += 1
+        return (row + stride) % self.count
 
     def compute(self, rows, function, is_good, replaces=False):
         """Calls `function` with the batch of these rows.
 
-        Returns the number of rows in it and the result, or (0, None) for an empty batch.
+        Returns the number of rows in it and the result. Without `replaces`, that is (0, None) if no row is usable.
 
-        If `is_good` is false for the result, examples with infinite numbers or NaN are skipped, and the batch is
-        repeated. So a model that can handle such numbers gets them.
+        If `is_good` is false for the result, the batch is repeated without examples that have infinite numbers or NaN.
+        So a model that can handle such numbers gets them. The examples count as skipped only if that helps.
         """
-        batch, used = self.at(rows, replaces)
-        if batch is None:
-            return 0, None
-        nonfinite = {} if self.is_finite else nonfinite_rows(batch, len(used))
-        result = function(batch)
-        if not nonfinite or is_good(result):
-            return len(used), result
-        for index, value in nonfinite.items():
-            self.skip(used[index], f"holds {value}")
-        return self.compute(rows, function, is_good, replaces)
+        suspects, outcome = {}, None
+        for _ in range(MAX_TRIES):
+            batch, rows = self.at(rows, replaces)
+            if batch is None:
+                self.skip_all(suspects)
+                return 0, None
+            rows = rows.tolist()
+            nonfinite = {} if self.is_finite else nonfinite_rows(batch, len(rows))
+            is_known = not self.handles_nonfinite and all(rows[index] in self.skipped for index in nonfinite)
+            if not nonfinite or not (suspects or is_known):
+                outcome = len(rows), function(batch)
+                if not (nonfinite or suspects) or is_good(outcome[1]):
+                    self.handles_nonfinite |= bool(nonfinite)
+                    self.skipped.difference_update(rows)
+                    self.skip_all(suspects)
+                    return outcome
+                if not nonfinite:
+                    return outcome
+            suspects.update((rows[index], f"holds {value}") for index, value in nonfinite.items())
+            rows = [
+                self.after(row) if index in nonfinite else row
+                for index, row in enumerate(rows)
+                if replaces or index not in nonfinite
+            ]
+        if self.handles_nonfinite:
+            return outcome
+        row, reason = next(iter(suspects.items()))
+        raise ProgramError(
+            f"{self.origin}: example {row} {reason}, and most others cannot be used either: remove or fill such values"
+        )
 
     def collated(self, examples):
         if self.collate:
@@ -204,15 +255,24 @@ class Examples:
                 "examples, as in a DataLoader"
             ) from None
 
-    def skip(self, row, reason, cause=None):
-        """Skips an example from now on. Raises `cause` if most examples fail, which has another reason."""
-        self.skipped.add(int(row))
-        count = len(self.skipped)
+    def skip_all(self, reasons):
+        for row, reason in reasons.items():
+            self.skip(row, reason)
+
+    def skip(self, row, reason):
+        """Counts an example as unusable until it has been used. Raises an error if too many are."""
+        if row in self.skipped:
+            return
+        self.skipped.add(row)
+        count, self.skips = len(self.skipped), self.skips + 1
         # Later examples are logged when the number has doubled.
-        if count <= MAX_LISTED or count & (count - 1) == 0:
+        if self.skips <= MAX_LISTED or self.skips & (self.skips - 1) == 0:
             log(f"{self.origin}: skipping example {row}, which {reason} ({count} of {self.count} so far)")
-        if cause and len(self.skipped) > self.used and len(self.skipped) >= min(10, self.count):
-            raise cause
+        if count > max(1, MAX_SKIPPED * self.count):
+            raise ProgramError(
+                f"{self.origin}: {count} of {self.count} examples cannot be used, which is more than "
+                f"{MAX_SKIPPED:.0%}: repair or remove them. The last is example {row}, which {reason}"
+            )
 
 
 def all_finite(tensor):

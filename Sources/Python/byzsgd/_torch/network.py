@@ -1,19 +1,23 @@
 """A PyTorch module that computes with the parameters of a vector."""
 
+import contextlib
 import math
 from collections.abc import Mapping
 
 import torch
-from torch.nn.parameter import UninitializedTensorMixin
 
 from .._errors import ProgramError
+from .._roles import COUNTER, LOCAL, STATISTIC, TRAINED
 from .evaluation import Comparison, Evaluation
 from .examples import describe, each_tensor, log, tensors_in
+from .frozen import real, samples
 from .generators import seeded
+from .layout import Layout, is_floating, plain, some
 from .poison import poisoned_targets, with_backdoor
 
-# The prefix of samples of untrained tensors, which nodes only compare. `byzsgd export` omits them.
-FROZEN = "frozen:"
+# The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
+# local one. `byzsgd export` writes them as metadata.
+FROZEN_PREFIX, LOCAL_PREFIX = "frozen:", "local:"
 
 # The types of inputs for modules without 64-bit parameters. NumPy and pandas return 64-bit numbers, which other layers
 # do not accept.
@@ -23,44 +27,30 @@ SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
 class Network:
     """A module with its loss.
 
-    Parameters that require a gradient are trained. Persistent buffers of finite floating-point numbers, such as running
-    means, and counters (single integers) are sent as statistics. All other persistent tensors must not change. Samples
-    of them are sent, so that nodes notice differences.
+    A vector has the trained tensors, then statistics and counters, then what nodes only compare.
 
-    sharing   another network of the same program, whose frozen parameters this one shares
-    backdoor  the program's function for the fault `backdoor`; None for the default
+    sharing               another network of the same program, whose frozen parameters this one shares
+    backdoor              the program's function for the fault `backdoor`; None for the default
+    local, trained_later  selectors, as in `byzsgd.join`
     """
 
-    def __init__(self, module, loss, sharing=None, backdoor=None):
+    def __init__(self, module, loss, sharing=None, backdoor=None, local=(), trained_later=()):
         self.module, self.loss, self.backdoor = module, loss, backdoor
-        if any(isinstance(tensor, UninitializedTensorMixin) for tensor in (*module.parameters(), *module.buffers())):
-            raise ProgramError("the model has lazy layers without shapes: run it once on an example in model()")
-        # Each tensor once, even if it has several names.
-        self.trained = {plain(name): tensor for name, tensor in module.named_parameters() if tensor.requires_grad}
+        self.layout = Layout(module, local, trained_later)
+        self.trained = tensors_of(self.layout.having(TRAINED))
         if not self.trained:
-            raise ProgramError("the model has no parameter that requires a gradient")
-        # The dictionaries that contain the other tensors, because a module may replace a buffer by a new tensor.
-        self.buffers, self.constants = {}, {}
-        persistent, seen = (
-            {id(tensor) for tensor in module.state_dict(keep_vars=True).values()},
-            set(map(id, self.trained.values())),
-        )
-        for prefix, part in module.named_modules():
-            for tensors in (part._parameters, part._buffers):
-                for key, tensor in tensors.items():
-                    if tensor is None or id(tensor) in seen or id(tensor) not in persistent or not tensor.numel():
-                        continue
-                    seen.add(id(tensor))
-                    is_number = is_floating(tensor) or tensor.numel() == 1 and tensor.dtype != torch.bool
-                    is_sent = tensors is part._buffers and is_number and bool(tensor.isfinite().all())
-                    (self.buffers if is_sent else self.constants)[plain(f"{prefix}.{key}".lstrip("."))] = tensors, key
-        for name, (tensors, key) in self.constants.items():
-            if sharing and isinstance(tensors[key], torch.nn.Parameter):
-                there, same = sharing.constants.get(name, (tensors, key))
-                tensors[key].data = there[same].data
-        self.frozen = {FROZEN + name: sampled for name, sampled in self.sampled().items()}
+            raise ProgramError(
+                "the model has no parameter that requires a gradient"
+                + (" and is not local: nodes would have nothing to train together" if self.layout.chosen_local else "")
+            )
+        self.sent, self.kept = self.layout.having(STATISTIC, COUNTER), self.layout.having(LOCAL)
+        self.layout.freeze(sharing and sharing.layout)
+        self.compared = {
+            **{FROZEN_PREFIX + name: torch.from_numpy(each.samples) for name, each in self.layout.fingerprints.items()},
+            **{LOCAL_PREFIX + name: torch.zeros(1) for name in self.layout.chosen_local},
+        }
         self.has_doubles = any(tensor.dtype in SINGLE for tensor in module.parameters())
-        # The number of tasks, for `check`.
+        # The number of tasks, for `is_checked`.
         self.checks = 0
         # A batch with the module's output and state before the training; () after the first check.
         self.probe = None
@@ -70,18 +60,26 @@ class Network:
 
     @property
     def statistics(self):
-        """The current buffers that are sent."""
-        return {name: tensors[key] for name, (tensors, key) in self.buffers.items()}
+        """The current statistics and counters."""
+        return tensors_of(self.sent)
 
-    def sampled(self):
-        return {name: torch.from_numpy(samples(tensors[key])) for name, (tensors, key) in self.constants.items()}
+    @property
+    def local(self):
+        """The current tensors that stay at this site."""
+        return tensors_of(self.kept)
+
+    @property
+    def running(self):
+        """The tensors that a batch may change without an optimizer: statistics, counters and local buffers."""
+        local = [entry.tensor for entry in self.kept.values() if entry.slots[0].is_buffer]
+        return [*self.statistics.values(), *local]
 
     def start(self):
-        """The initial parameters, and the initial statistics with samples of other tensors."""
+        """The initial parameters, and the initial statistics with what nodes compare."""
         # Copies, because training changes the originals.
         return [
             {name: real(tensor.detach()).float().cpu().numpy().copy() for name, tensor in tensors.items()}
-            for tensors in (self.trained, {**self.statistics, **self.frozen})
+            for tensors in (self.trained, {**self.statistics, **self.compared})
         ]
 
     def load(self, vector):
@@ -98,11 +96,12 @@ class Network:
                 real(tensor).copy_(view)
 
     def forget_gradients(self):
-        for tensor in self.trained.values():
+        for tensor in (*self.trained.values(), *self.local.values()):
             tensor.grad = None
 
     def write(self, result, moved_from=None):
         """Writes the statistics, and the last gradient or, with `moved_from`, this vector minus the parameters."""
+        self.layout.follow()
         with torch.no_grad():
             starts = views(moved_from) if moved_from else views(result)
             for tensor, view, start in zip(self.trained.values(), views(result), starts):
@@ -113,14 +112,8 @@ class Network:
                     view.zero_()
                 else:
                     view.copy_(real(tensor.grad.to_dense()))
-            for (name, tensor), view in zip(
-                {**self.statistics, **self.frozen}.items(), views(result)[len(self.trained) :]
-            ):
-                if real(tensor).shape != view.shape:
-                    raise ProgramError(
-                        f"training changes the shape of the buffer {name} from {list(view.shape)} to "
-                        f"{list(real(tensor).shape)}, which is not supported"
-                    )
+            others = *self.statistics.values(), *self.compared.values()
+            for tensor, view in zip(others, views(result)[len(self.trained) :]):
                 view.copy_(real(tensor))
 
     def apply(self, batch, poison=None):
@@ -191,7 +184,7 @@ class Network:
         if [part.training for part in self.parts] != self.modes:
             self.module.train()
             self.modes = [part.training for part in self.parts]
-        previous = [tensor.clone() for tensor in self.statistics.values()]
+        previous = [tensor.clone() for tensor in self.running]
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
             batch = with_backdoor(batch, poison.target, self.backdoor, share=0.5)
@@ -203,7 +196,7 @@ class Network:
         if not math.isfinite(value) and not all(
             tensor.isfinite().all() for tensor in tensors_in(batch) if is_floating(tensor)
         ):
-            for tensor, kept in zip(self.statistics.values(), previous):
+            for tensor, kept in zip(self.running, previous):
                 tensor.copy_(kept)
         return value
 
@@ -257,7 +250,7 @@ class Network:
 
         `make` returns another network of the same program.
         """
-        made = self.other_state()
+        made, local = self.other_state(), copies(self.local)
         output = self.predict(batch)
         values = self.other_state()
         if output and values != made:
@@ -267,14 +260,28 @@ class Network:
             other.predict(
                 each_tensor(batch, lambda tensor: tensor[: (len(tensor) + 1) // 2] if tensor.dim() else tensor)
             )
-            if any(differ(*pair) for pair in zip(output, other.predict(batch) or [])):
+            with other.using(local):
+                others = other.predict(batch) or []
+            if any(differ(*pair) for pair in zip(output, others)):
                 self.reject([name for name in values if values[name] != made.get(name)])
-        self.probe = batch, output, values
+        self.probe = batch, output, values, local
         self.load(vector)
+
+    @contextlib.contextmanager
+    def using(self, local):
+        """Gives the local tensors the values in `local` for a while."""
+        current = {tensor: tensor.data for tensor in self.local.values()}
+        for name, tensor in self.local.items():
+            tensor.data = local[name].to(tensor)
+        try:
+            yield
+        finally:
+            for tensor, data in current.items():
+                tensor.data = data
 
     @property
     def is_checked(self):
-        """Whether the current task is one of those that are checked: the first, second, fourth, eighth..."""
+        """Whether the current task is one for `check_parameters`: the first, second, fourth, eighth..."""
         return not self.checks & (self.checks + 1)
 
     def check_parameters(self, vector):
@@ -288,23 +295,18 @@ class Network:
                 )
 
     def check(self, task):
-        """Raises an error if training has changed state that is not sent to other nodes.
+        """Raises an error if the module no longer has its tensors, or has changed state that is not sent.
 
         Call it at the end of every task.
         """
-        is_checked = self.is_checked
         self.checks += 1
-        if not is_checked:
-            return
-        changed = [
-            name for name, sampled in self.sampled().items() if not torch.equal(sampled, self.frozen[FROZEN + name])
-        ]
-        if changed:
-            self.reject(changed)
+        self.layout.check()
         if self.probe:
-            batch, previous, values = self.probe
+            batch, previous, values, local = self.probe
             self.load(task.vector)
-            outputs, now = self.predict(batch), self.other_state()
+            with self.using(local):
+                outputs = self.predict(batch)
+            now = self.other_state()
             changed = [name for name in now if now[name] != values.get(name)]
             if previous and outputs and any(differ(*pair) for pair in zip(previous, outputs)):
                 self.reject(changed or ["something"])
@@ -318,25 +320,15 @@ class Network:
 
     def reject(self, changed):
         """Raises an error for state that is not sent to other nodes."""
-        infinite = [
-            name
-            for name in changed
-            if name in self.constants and is_floating(self.constants[name][0][self.constants[name][1]])
-        ]
         raise ProgramError(
-            f"training changes {', '.join(changed[:5])} in the model, which is not sent to other nodes: servers would "
-            "evaluate and export a model without it. "
-            + (
-                "It is not sent because it is a frozen parameter, or initially contains an infinite number or NaN"
-                if infinite
-                else "Use a parameter, or a buffer (self.register_buffer) of floating-point numbers "
-                "or with a single integer"
-            )
+            f"training changes {some(changed)} in the model, which is not sent to other nodes: servers would "
+            "evaluate and export a model without it. Use a parameter, or a buffer (self.register_buffer) of "
+            "floating-point numbers or with a single integer"
         )
 
     def other_state(self):
-        """The state of the module's parts, except parameters and buffers that are sent."""
-        own = {id(tensor) for tensor in (*self.trained.values(), *self.statistics.values())}
+        """The state of the module's parts, except tensors that are sent or local."""
+        own = {id(tensor) for tensor in (*self.trained.values(), *self.statistics.values(), *self.local.values())}
         found = {}
         for prefix, part in self.module.named_modules():
             for name, value in {**vars(part), **part._buffers}.items():
@@ -347,18 +339,12 @@ class Network:
         return found
 
 
-def plain(name):
-    """A parameter's name without the prefix of torch.compile."""
-    return name.replace("_orig_mod.", "")
+def tensors_of(entries):
+    return {name: entry.tensor for name, entry in entries.items()}
 
 
-def is_floating(tensor):
-    return tensor.is_floating_point() or tensor.is_complex()
-
-
-def real(tensor):
-    """A view of a complex tensor as pairs of real numbers; other tensors unchanged."""
-    return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else tensor
+def copies(tensors):
+    return {name: tensor.detach().clone() for name, tensor in tensors.items()}
 
 
 def differ(previous, now):
@@ -376,12 +362,3 @@ def views(vector):
     if vector.views is None:
         vector.views = [torch.from_numpy(array) for array in vector.tensors.values()]
     return vector.views
-
-
-def samples(tensor):
-    """Eight evenly spaced elements of a tensor, or all if it has fewer."""
-    flat = real(tensor.detach()).reshape(-1)
-    count = min(8, len(flat))
-    chosen = flat[torch.arange(count) * (len(flat) - 1) // max(count - 1, 1)].float()
-    # Masks contain infinities or the largest number, but vectors must remain finite when they are rounded to 16 bits.
-    return chosen.nan_to_num().clamp(-1e4, 1e4).cpu().numpy()

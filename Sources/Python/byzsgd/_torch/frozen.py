@@ -1,0 +1,83 @@
+"""Notices whether a tensor that must not change has changed."""
+
+import numpy as np
+import torch
+
+INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+class Fingerprint:
+    """The values of a frozen tensor, in a few numbers.
+
+    Attributes:
+        samples: What nodes compare; see the function `samples`.
+    """
+
+    def __init__(self, tensor):
+        self.samples, self.shape = samples(tensor), tensor.shape
+        self.record(tensor)
+
+    def record(self, tensor):
+        self.dtype, self.stamp, self.checksum = tensor.dtype, stamp(tensor), checksum(tensor)
+        self.positions = positions(real(tensor)).to(tensor.device)
+        self.bits = bits(tensor).take(self.positions).tolist()
+
+    def adopt(self, tensor):
+        """Continues with another tensor that has the same memory."""
+        self.stamp = stamp(tensor)
+
+    def fits(self, tensor):
+        """Whether the tensor has the same values, on any device, or rounded to another type.
+
+        This reads eight elements, unless something has written to the tensor or replaced it. That need not change it:
+        DistributedDataParallel and `load_state_dict` write equal values.
+        """
+        if tensor.shape != self.shape:
+            return False
+        if stamp(tensor) == self.stamp:
+            # Writing through `data` leaves the version as it is.
+            return bits(tensor).take(self.positions).tolist() == self.bits
+        previous = self.dtype, self.checksum, self.bits
+        self.record(tensor)
+        if tensor.dtype != previous[0]:
+            return are_close(self.samples, samples(tensor))
+        return (self.dtype, self.checksum, self.bits) == previous
+
+
+def stamp(tensor):
+    """A value that changes when PyTorch writes to the tensor, or gives it other memory."""
+    return id(tensor), tensor.data_ptr(), tensor.dtype, None if tensor.is_inference() else tensor._version
+
+
+def bits(tensor):
+    """The elements as integers, whose sum is exact, and which are equal even if they stand for NaN."""
+    tensor = real(tensor.detach())
+    return tensor.view(INTEGERS[tensor.element_size()])
+
+
+def checksum(tensor):
+    integers = bits(tensor)
+    # A wider type would need a copy.
+    return int(integers.sum(dtype=integers.dtype))
+
+
+def real(tensor):
+    """A view of a complex tensor as pairs of real numbers; other tensors unchanged."""
+    return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else tensor
+
+
+def positions(tensor):
+    count = min(8, tensor.numel())
+    return torch.arange(count) * (tensor.numel() - 1) // max(count - 1, 1)
+
+
+def samples(tensor):
+    """Eight evenly spaced elements of a tensor, or all if it has fewer."""
+    flat = real(tensor.detach()).reshape(-1)
+    # Masks contain infinities or the largest number, but vectors must remain finite when they are rounded to 16 bits.
+    return flat[positions(flat)].float().nan_to_num().clamp(-1e4, 1e4).cpu().numpy()
+
+
+def are_close(left, right):
+    """Whether two results of `samples` are equal, up to rounding to bfloat16."""
+    return left.shape == right.shape and np.allclose(left, right, rtol=1e-2, atol=1e-4)
