@@ -167,6 +167,9 @@ class Layout:
                 found = list(filter(None, successors)) or found
             if found:
                 entry.slots = found
+            elif entry.role == LOCAL and name not in self.chosen_local:
+                # No other node knows of it. It keeps its name, so that saved states still fit.
+                entry.slots = [slot._replace(tensors={slot.key: slot.tensor}) for slot in entry.slots]
             elif entry.role:
                 missing.append(name)
         if missing:
