@@ -46,7 +46,9 @@ class Node:
 
     workers, batch, seed   as in a topology
     path                   the data directory
-    state                  the path of a worker's state, which is saved after each gradient
+    state                  the worker's directory, in which it saves its state after each gradient
+    steps                  the steps of the optimizer in the whole run
+    reproducible           whether the seed determines all random numbers, as in a simulation
     descent                the rate and the decay of local steps that the program takes without an optimizer
     """
 
@@ -61,7 +63,11 @@ class Node:
         state=None,
         partition=("equal", 0),
         descent=None,
+        steps=40,
+        reproducible=True,
     ):
+        if state:
+            os.makedirs(state, exist_ok=True)
         self.facts = dict(
             workers=workers, batch=batch, path=path, threads=1, partition=partition[0], partition_value=partition[1]
         )
@@ -69,7 +75,8 @@ class Node:
             local_steps=local_steps,
             full_local_steps=local_steps,
             full_batch=batch,
-            steps=40,
+            steps=steps,
+            reproducible=reproducible,
             state=state,
             saves_state=state is not None,
         )
@@ -111,8 +118,10 @@ class Node:
         from byzsgd._node.bridge import Bridge, NodeGone
 
         try:
-            Bridge.open()
+            bridge = Bridge.open()
             program()
+            if bridge.joined:
+                bridge.joined.leave()
         except NodeGone:
             pass
         except BaseException as error:
@@ -148,11 +157,11 @@ class Node:
         loss = self.answer()["loss"]
         return self.vectors[1].copy(), loss
 
-    def begin_gradient(self, parameters, step=0, worker=0, draw=0, poison=None):
+    def begin_gradient(self, parameters, step=0, worker=0, draw=0, poison=None, task="gradient"):
         """Requests a gradient. `answer` waits for it."""
         self.vectors[0][:] = parameters
         self.send(
-            task="gradient",
+            task=task,
             parameters=0,
             result=self.offset,
             worker=worker,
@@ -162,6 +171,19 @@ class Node:
             **self.facts,
             **self.gradient_facts,
         )
+
+    def finish(self, parameters):
+        """Gives a script the final model, and waits until it has ended."""
+        steps = self.gradient_facts["steps"] // self.gradient_facts["full_local_steps"]
+        self.begin_gradient(parameters, steps, task="finish")
+        self.answer()
+        self.wait_for_end()
+
+    def wait_for_end(self):
+        """Raises the error with which the program has ended, if there is one."""
+        if line := self.lines.readline():
+            raise Failed(json.loads(line)["error"])
+        self.wait()
 
     def evaluate(self, parameters, poison=None):
         """The loss, the accuracy and all metrics by name; None for infinite numbers and NaN."""

@@ -1,406 +1,407 @@
-"""Training loops of the user's own in a run.
+"""Training loops of the user's own in a run: their clock, what they send, and how they continue after a restart."""
 
-What a script gets from its node, sends, and continues with after a restart.
-"""
-
+import ast
+import contextlib
+import io
 import math
 import os
 import tempfile
+import types
 import unittest
 
 import numpy as np
+import pytest
 import torch
-from node import Failed, Node
+from node import Failed, Node, elsewhere
 from torch import nn
-from torch.utils.data import DataLoader, TensorDataset
+from torch.optim import lr_scheduler
+from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 import byzsgd
 from byzsgd._node import bridge
-from byzsgd._torch import join
+from byzsgd._torch import state
+
+COMMON = np.arange(5, dtype=np.float32)
 
 
-def examples():
-    x = torch.randn(40, 4, generator=torch.Generator().manual_seed(5))
-    return TensorDataset(x, x.sum(1, keepdim=True))
+def examples(count=40):
+    x = torch.randn(count, 4, generator=torch.Generator().manual_seed(5))
+    return TensorDataset(x, x.sum(1, keepdim=True), torch.arange(count))
 
 
-def rows(batch):
-    """The numbers of the examples in a batch."""
-    return (batch[:, None] == examples()[:][0]).all(2).nonzero()[:, 1].tolist()
+def say(name, *values):
+    print(name, repr(values))
 
 
-class Script:
-    """A usual training script. It prints what a test must know.
+def said(node, name):
+    """The values of each call of `say` with this name."""
+    lines = node.printed().splitlines()
+    return [ast.literal_eval(line.partition(" ")[2]) for line in lines if line.startswith(f"{name} (")]
 
-    epochs       the number of epochs, of ten batches each
-    accumulate   the number of batches for each step of the optimizer
+
+def script(count=40, epochs=4, accumulate=1, rate=0.1, optimizer=torch.optim.SGD, generator=False):
+    """A usual script, with one schedule by step and one by epoch.
+
+    For each batch, it says the epoch, the counts of both schedules, and the rows.
     """
 
-    def __init__(
-        self,
-        epochs=3,
-        accumulate=1,
-        optimizer=lambda parameters: torch.optim.SGD(parameters, 0.1),
-        then=lambda run, model: None,
-    ):
-        self.epochs, self.accumulate, self.optimizer, self.then = epochs, accumulate, optimizer, then
-
-    def __call__(self):
-        # Saves the state after each step.
-        join.SAVING_SHARE = math.inf
+    def program():
+        state.SAVING_SHARE = math.inf
         torch.manual_seed(3)
-        model = nn.Linear(4, 1)
-        optimizer = self.optimizer(model.parameters())
-        scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.9)
-        loader = DataLoader(examples(), 4, shuffle=True)
-        run = byzsgd.join(model, test=lambda: self.test(model))
-        for epoch in run.epochs(self.epochs, loader, optimizer, scheduler):
-            for number, (x, y) in enumerate(loader):
-                print("batch", epoch, number, scheduler.last_epoch, *rows(x))
+        model = nn.Sequential(nn.Dropout(0.2), nn.Linear(4, 1))
+        run = byzsgd.join(model, test=lambda: (model(torch.ones(4)), 0.5), epochs=epochs)
+        own = torch.Generator().manual_seed(1) if generator else None
+        loader = run.loader(DataLoader(examples(count), 4, shuffle=True, generator=own), accumulate)
+        steps = optimizer(model.parameters(), rate)
+        by_step = lr_scheduler.StepLR(steps, 1, 0.9)
+        by_epoch = lr_scheduler.StepLR(torch.optim.SGD(model.parameters(), 1), 1)
+        say("length", len(loader))
+        for epoch in run.epochs(epochs, steps, by_step, by_epoch):
+            for number, (x, y, rows) in enumerate(loader):
+                say("batch", epoch, by_epoch.last_epoch, by_step.last_epoch, rows.tolist())
                 loss = nn.functional.mse_loss(model(x), y)
                 loss.backward()
-                if (number + 1) % self.accumulate == 0:
-                    optimizer.step()
-                    scheduler.step()
-                    optimizer.zero_grad()
+                if (number + 1) % accumulate == 0:
+                    steps.step()
+                    by_step.step()
+                    steps.zero_grad()
                     run.step(loss)
-        print("model", model.weight.detach().reshape(-1).tolist())
-        self.then(run, model)
-        run.finish()
+            by_epoch.step()
+        say("rate", steps.param_groups[0]["lr"])
+        say("model", *torch.cat([tensor.detach().reshape(-1) for tensor in model.parameters()]).tolist())
+        say("after", run.ended, run.file("best.pt"), len(list(loader)))
 
-    @staticmethod
-    def test(model):
-        model.eval()
-        x, y = examples()[:]
-        return nn.functional.mse_loss(model(x), y), 0.5
+    return program
 
 
-def batches(node):
-    """The printed numbers of each batch: epoch, position, completed steps, and its examples."""
-    return [tuple(map(int, line.split()[1:])) for line in node.printed().splitlines() if line.startswith("batch")]
+def counting(body, **options):
+    """A script whose `step` adds 1 to the first weight. `body(run, step, model)` is its loop."""
+
+    def program():
+        state.SAVING_SHARE = math.inf
+        model = nn.Linear(4, 1)
+        run = byzsgd.join(model, **options)
+
+        def step():
+            model.weight.data[0, 0] += 1
+            return run.step()
+
+        body(run, step, model)
+        say("weight", model.weight[0, 0].item())
+
+    return program
 
 
-class Steps(unittest.TestCase):
+def complete(node, steps=None, parameters=None):
+    """Requests these steps, by default all, and delivers the final model, which it returns."""
+    facts = node.gradient_facts
+    parameters = node.start() if parameters is None else parameters
+    for step in range(facts["steps"] // facts["full_local_steps"]) if steps is None else steps:
+        parameters = parameters - node.gradient(parameters, step)[0]
+    node.finish(parameters)
+    return parameters
+
+
+def interrupted(node, steps):
+    """Requests the first steps and returns the model. The state of the next step is then saved."""
+    parameters = node.train(steps)
+    node.gradient(parameters, steps)
+    return parameters
+
+
+class TestSteps:
     def test_the_script_alone(self):
-        """Outside of a run, every function of the run can be called, and the training is the usual one."""
-        run = byzsgd.join(nn.Linear(1, 1))
-        self.assertEqual(list(run.epochs(3, torch.optim.SGD([nn.Parameter(torch.zeros(1))], 0.1))), [0, 1, 2])
-        self.assertTrue(run.step() and not run.ended)
-        run.finish()
-        self.assertEqual(run.file("best.pt"), "best.pt")
-        self.assertEqual(len(run.worker.share((np.zeros(6), np.zeros(6)))[0]), 6)
+        run, loader = byzsgd.join(nn.Linear(1, 1)), DataLoader(examples())
+        assert list(run.epochs(3, torch.optim.SGD([nn.Parameter(torch.zeros(1))], 0.1))) == [0, 1, 2]
+        assert [list(run.epochs(count)) for count in (5, range(1, 3))] == [[0, 1, 2, 3, 4], [1, 2]]
+        assert run.step() and not run.ended and run.steps is None and run.loader(loader) is loader
+        run.leave()
+        assert run.file("best.pt") == "best.pt"
+        assert len(run.worker.share((np.zeros(6), np.zeros(6)))[0]) == 6
 
-    def test_sends_how_far_the_model_came(self):
-        with Node(Script(), local_steps=2) as node:
-            start = node.start()
-            self.assertTrue(node.description["joins"] and node.description["moves"])
-            common = np.arange(5, dtype=np.float32)
-            moved, loss = node.gradient(common)
-            # The same two steps by hand.
-            model = nn.Linear(4, 1)
-            with torch.no_grad():
-                model.weight.copy_(torch.tensor(common[:4]))
-                model.bias.copy_(torch.tensor(common[4:]))
-            optimizer, losses = torch.optim.SGD(model.parameters(), 0.1), []
-            x, y = examples()[:]
-            for step, (_, _, _, *chosen) in enumerate(batches(node)):
-                losses.append(nn.functional.mse_loss(model(x[chosen]), y[chosen]))
-                optimizer.zero_grad()
-                losses[-1].backward()
-                optimizer.param_groups[0]["lr"] = 0.1 * 0.9**step
-                optimizer.step()
-            expected = common - np.concatenate([model.weight.detach().numpy().reshape(-1), model.bias.detach().numpy()])
-            np.testing.assert_allclose(moved, expected, rtol=1e-4, atol=1e-5)
-            self.assertEqual(len(losses), 2)
-            self.assertAlmostEqual(loss, float(sum(losses)) / 2, places=4)
-            self.assertEqual(len(start), 5)
+    @pytest.mark.parametrize("options", [{}, {"accumulate": 2, "epochs": 8}, {"generator": True}])
+    def test_a_reproducible_run_is_the_script_alone(self, options):
+        with Node(script(**options), local_steps=5) as node:
+            final = complete(node)
+            assert said(node, "model") == [tuple(final.tolist())]
+            assert said(node, "after") == [(True, "best-worker-0.pt", 10)]
+            batches = said(node, "batch")
+        lines = alone(script(**options))
+        assert batches == said(lines, "batch")
+        np.testing.assert_allclose(final, said(lines, "model")[0], atol=1e-5)
+
+    @pytest.mark.parametrize("count", [3, 12, 400])
+    def test_sites_of_any_size_keep_in_step(self, count):
+        with Node(script(count), local_steps=4) as node:
+            complete(node)
+            batches = said(node, "batch")
+            assert said(node, "length") == [(10,)]
+        assert [each[:3] for each in batches] == [(step // 10, step // 10, step) for step in range(40)]
+        # No example is repeated before all were used.
+        rows = [row for each in batches for row in each[3]]
+        assert len(set(rows[:count])) == min(count, 160)
+
+    @pytest.mark.parametrize("steps, local_steps", [(21, 7), (14, 7), (20, 5)])
+    def test_takes_the_steps_of_the_topology(self, steps, local_steps):
+        with Node(
+            counting(lambda run, step, _: [step() for _ in run.epochs(20)]), steps=steps, local_steps=local_steps
+        ) as node:
+            complete(node, parameters=COMMON)
+            assert said(node, "weight") == [(steps,)]
+
+    def test_a_loop_without_epochs(self):
+        with Node(counting(lambda run, step, _: list(iter(step, False))), local_steps=4) as node:
+            complete(node, parameters=COMMON)
+            assert said(node, "weight") == [(40,)]
+
+    def test_a_stream(self):
+        class Stream(IterableDataset):
+            def __iter__(self):
+                return iter(range(7))
+
+        def body(run, step, _):
+            loader = run.loader(DataLoader(Stream(), batch_size=None))
+            for epoch in run.epochs(2):
+                for row in loader:
+                    say("row", epoch, row)
+                    step()
+
+        with Node(counting(body), steps=10) as node:
+            complete(node)
+            assert said(node, "row") == [(step // 5, step % 7) for step in range(10)]
+
+    @pytest.mark.parametrize("stop, expected", [(None, [5] * 8), (1, [5, 5, 6, 6, 6, 6, 6])])
+    def test_phases(self, stop, expected):
+        """If a loop ends early, the later ones share the rest of the run."""
+
+        def body(run, step, _):
+            loader = run.loader(range(3))
+            for count, last in (3, stop), (5, None):
+                for epoch in run.epochs(count):
+                    say("steps", len([step() for _ in loader]))
+                    if epoch == last:
+                        break
+
+        with Node(counting(body, epochs=8)) as node:
+            complete(node)
+            assert [count for (count,) in said(node, "steps")] == expected
+
+    def test_says_how_long_the_script_is_alone(self):
+        with Node(script(100, accumulate=2), steps=10**9) as node:
+            node.begin_gradient(COMMON)
+            assert node.answer()["steps_alone"] == 4 * 13
+
+    def test_two_models(self):
+        def program():
+            run = byzsgd.join({"generator": nn.Linear(1, 1, bias=False), "critic": nn.Linear(2, 1, bias=False)})
+            run.step()
+
+        with Node(program) as node:
+            assert node.description["tensors"] == [["generator.weight", [1, 1]], ["critic.weight", [1, 2]]]
 
     def test_servers_evaluate_and_never_train(self):
-        with Node(Script()) as node:
-            start = node.start()
-            found = node.evaluate(start * 0)
-            self.assertAlmostEqual(found["loss"], float((examples()[:][1] ** 2).mean()), places=4)
-            self.assertEqual(found["accuracy"], 0.5)
-            self.assertEqual(batches(node), [])
+        with Node(script()) as node:
+            assert node.evaluate(np.array([0, 0, 0, 0, 3])) == {"loss": 3, "accuracy": 0.5}
+            assert said(node, "length") == []
 
-    def test_evaluates_during_the_training(self):
-        """As in `byzsgd try`. The training continues in training mode, with the same random numbers."""
-        results = []
-        for evaluates in (False, True):
-            with Node(Script()) as node:
-                parameters = node.start()
-                for step in range(4):
-                    if evaluates:
-                        node.evaluate(parameters)
-                    moved, _ = node.gradient(parameters, step)
-                    parameters = parameters - moved
-                results.append(parameters)
-        np.testing.assert_array_equal(*results)
+    @pytest.mark.parametrize(
+        "result, expected, warning",
+        [
+            ((0.1, 85), {"loss": 0.1, "accuracy": None, "raw_accuracy": 85}, "divide a percentage by 100"),
+            (
+                {"loss": 1, "f1": [1, 2], "self": 3},
+                {"loss": 1, "accuracy": None, "self": 3},
+                "omitting the metric 'f1'",
+            ),
+            ({"gr\u00f6\u00dfe": 1}, {"loss": None, "accuracy": None}, "printable ASCII"),
+            ((0.1, 0.9, 0.8), {"loss": 0.1, "accuracy": 0.9}, "return a dictionary"),
+            (torch.ones(2), {"loss": None, "accuracy": None}, "omitting the metric 'loss'"),
+        ],
+    )
+    def test_a_strange_metric_is_a_warning(self, result, expected, warning):
+        with Node(lambda: byzsgd.join(nn.Linear(4, 1), test=lambda: result)) as node:
+            assert [node.evaluate(COMMON) for _ in range(2)] == [expected] * 2
+            assert node.printed().count(warning) == 1
 
 
-class Ends(unittest.TestCase):
-    parameters = np.arange(5, dtype=np.float32)
+def alone(program):
+    """Runs a program without a node, and returns an object for `said`."""
 
-    def run_to_end(self, node, steps, first=0):
-        """Requests gradients until the last step, and returns the steps at which the script had ended."""
-        ended, parameters = [], self.parameters
-        for step in range(first, steps):
-            node.begin_gradient(parameters, step)
-            if node.answer().get("ended"):
-                ended.append(step)
-                np.testing.assert_array_equal(node.vectors[1], 0)
-        return ended
+    def output():
+        with contextlib.redirect_stdout(io.StringIO()) as text:
+            program()
+        return text.getvalue()
 
-    def test_the_loop_ends_first(self):
-        """From then on the script votes for an unchanged model, and at the end it has the common one."""
-        with Node(Script(epochs=1)) as node:
-            # 10 steps; the run has 40.
-            self.assertEqual(self.run_to_end(node, 40)[:2], [10, 11])
-            node.wait()
-            self.assertIn("model [0.0, 1.0, 2.0, 3.0]", node.printed())
+    text = elsewhere(output)
+    return types.SimpleNamespace(printed=lambda: text)
 
-    def test_the_run_ends_first(self):
-        """The loop ends with it, after less than five epochs, and the script continues behind it."""
 
-        def then(run, model):
-            print("after", run.ended, run.file("best.pt"))
+class TestMissedSteps:
+    def test_a_late_worker_advances_its_schedules(self):
+        """It passes through the missed epoch with one step, which it does not send."""
+        with Node(script(), local_steps=2) as node:
+            complete(node, [0, 12, 19])
+            seen = [each[:3] for each in said(node, "batch")]
+        first, last = [(0, 0, 0), (0, 0, 1), (0, 0, 9)], [(2, 2, 29), (3, 3, 30), (3, 3, 39)]
+        assert seen == [*first, (1, 1, 10), (2, 2, 20), (2, 2, 25), *last]
 
-        with Node(Script(epochs=5, then=then)) as node:
-            self.assertEqual(self.run_to_end(node, 40), [39])
-            node.wait()
-            self.assertIn("after True best-worker-0.pt", node.printed())
-            self.assertEqual(len(batches(node)), 39)
-
-    def test_a_break_ends_the_loop(self):
-        def program():
-            model = nn.Linear(4, 1)
-            run = byzsgd.join(model)
-            for _ in run.epochs(100):
-                run.step()
-                break
-            model.weight.data.zero_()  # Is not sent, since it was no training.
-            run.finish()
-            print("model", model.weight.detach().reshape(-1).tolist())
-
-        with Node(program) as node:
-            self.assertEqual(self.run_to_end(node, 40)[0], 1)
-            node.wait()
-            self.assertIn("model [0.0, 1.0, 2.0, 3.0]", node.printed())
-
-    def test_an_error_ends_no_loop(self):
-        """The other workers must not take a script that fails for one that has finished."""
-
-        def program():
-            model = nn.Linear(4, 1)
-            run = byzsgd.join(model)
-            for epoch in run.epochs(100):
-                run.step()
-                if epoch == 2:
-                    raise KeyError("typo")
-
-        with self.assertRaisesRegex(Failed, "KeyError: 'typo'"), Node(program) as node:
-            self.run_to_end(node, 40)
-
-    def test_uses_the_loader_after_the_end(self):
-        def program():
-            model, loader = nn.Linear(4, 1), DataLoader(examples(), 4)
-            run = byzsgd.join(model)
-            for _ in run.epochs(100, loader):
+    def test_a_missed_step_is_not_sent(self):
+        def body(run, step, _):
+            loader = run.loader(range(3))
+            for _ in run.epochs(10):
                 for _ in loader:
-                    run.step()
-            print("batches", len(list(loader)))
+                    step()
 
-        with Node(program) as node:
-            self.run_to_end(node, 40)
-            node.wait()
-            self.assertIn("batches 10", node.printed())
+        with Node(counting(body), local_steps=2) as node:
+            assert [node.gradient(COMMON, step)[0][0] for step in (3, 4, 15)] == [-2] * 3
+
+    def test_a_slow_worker_ends_its_schedule_with_the_run(self):
+        with Node(script(), local_steps=5) as node:
+            node.gradient_facts["local_steps"] = 2
+            complete(node)
+            seen = [each[:3] for each in said(node, "batch")]
+        assert seen[-3:] == [(3, 3, 31), (3, 3, 35), (3, 3, 36)]
+
+    def test_epochs_of_one_step_are_skipped(self):
+        def body(run, step, model):
+            schedule = lr_scheduler.OneCycleLR(torch.optim.SGD(model.parameters(), 1), 1, total_steps=40)
+            for epoch in run.epochs(40, schedule):
+                say("epoch", epoch, schedule.last_epoch)
+                schedule.step()
+                step()
+
+        with Node(counting(body), local_steps=2) as node:
+            complete(node, [0, 10, 19])
+            assert [epoch for epoch, _ in said(node, "epoch")] == [0, 1, 20, 21, 38, 39]
+            assert said(node, "epoch")[-1] == (39, 39)
 
 
-class Restarts(unittest.TestCase):
-    def test_continues_where_it_was(self):
-        """Positions, order of examples, schedule and Adam's state are those of a script that was not killed."""
-        program = Script(epochs=4, accumulate=2, optimizer=lambda parameters: torch.optim.Adam(parameters, 0.1))
+class TestLeaving:
+    def test_a_script_that_ends_early_leaves_and_keeps_its_model(self):
+        def body(run, step, model):
+            for _ in run.epochs(40):
+                step()
+                break
+            model.weight.data[0, 0] = 7
 
-        def train(state, steps, parameters=None):
-            with Node(program, state=state) as node:
-                parameters = node.start() if parameters is None else parameters
-                for step in steps:
-                    parameters = parameters - node.gradient(parameters, step)[0]
-                # The state of the last step is saved before the script answers.
-                node.evaluate(parameters)
-                return parameters, batches(node)
+        with Node(counting(body)) as node:
+            node.gradient(COMMON, 0)
+            node.begin_gradient(COMMON, 1)
+            assert node.answer() == {"left": True}
+            node.wait_for_end()
+            assert said(node, "weight") == [(7,)]
 
-        with tempfile.TemporaryDirectory() as directory:
-            whole, seen = train(os.path.join(directory, "whole"), range(16))
-            state = os.path.join(directory, "state")
-            middle, before = train(state, range(7))
-            last, after = train(state, range(7, 16), middle)
-        self.assertEqual(len(seen), 32)
-        self.assertEqual(before, seen[:14])
-        # In the epoch that it continues, the script's own `enumerate` begins at 0 again.
-        self.assertEqual(
-            [(epoch, *rest) for epoch, _, *rest in after], [(epoch, *rest) for epoch, _, *rest in seen[14:]]
-        )
-        np.testing.assert_allclose(last, whole, rtol=1e-5)
+    def test_a_script_that_fails_does_not_leave(self):
+        def body(run, step, _):
+            for epoch in run.epochs(40):
+                step()
+                {0: 0}[epoch]
 
-    def test_takes_each_step_once(self):
-        """Also if it is killed after an epoch's last batch.
+        with Node(counting(body)) as node, pytest.raises(Failed, match="KeyError"):
+            complete(node)
 
-        This schedule fails after a step too many, and the script ends each epoch with work of its own.
-        """
 
-        def program(has_epochs):
-            join.SAVING_SHARE = math.inf
-            model = nn.Linear(4, 1)
-            optimizer = torch.optim.SGD(model.parameters(), 0.1)
-            scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, total_steps=12)
-            ends = torch.optim.lr_scheduler.StepLR(torch.optim.SGD(model.parameters(), 0.1), 1)
-            loader = DataLoader(examples(), 10, shuffle=True, generator=torch.Generator().manual_seed(1))
-            run = byzsgd.join(model)
-            if not has_epochs:
-                run.keep(loader, optimizer, scheduler, ends)
-            for epoch in run.epochs(3, loader, optimizer, scheduler, ends) if has_epochs else range(ends.last_epoch, 3):
-                for x, _ in loader:
-                    print("batch", epoch, ends.last_epoch, scheduler.last_epoch, *rows(x))
-                    scheduler.step()
-                    run.step()
-                ends.step()
-            run.finish()
+class TestRestarts:
+    @pytest.mark.parametrize("reproducible", [True, False])
+    @pytest.mark.parametrize("options", [{"count": 28}, {"accumulate": 2, "generator": True}, {"count": 100}])
+    def test_continues_from_the_state_of_any_step(self, tmp_path, options, reproducible):
+        """Also below its newest state. Only a reproducible run repeats its dropout, and so its model."""
+        program = script(optimizer=torch.optim.Adam, **options)
+        facts = dict(local_steps=5, reproducible=reproducible, state=str(tmp_path))
+        with Node(program, **facts) as node:
+            models = [node.start()]
+            for step in range(8):
+                models.append(models[-1] - node.gradient(models[-1], step)[0])
+            node.finish(models[-1])
+            whole = said(node, "batch")
+        for step in 7, 6, 5:
+            with Node(program, **facts) as node:
+                final = complete(node, range(step, 8), models[step])
+                assert said(node, "batch") == whole[len(whole) * step // 8 :]
+            assert np.array_equal(final, models[-1]) == reproducible
 
-        def train(has_epochs, state, steps):
-            with Node(lambda: program(has_epochs), local_steps=2, state=state) as node:
-                for step in steps:
-                    node.gradient(np.zeros(5, np.float32), step)
-                return batches(node)
+    def test_a_run_that_resumes_below_all_states(self, tmp_path):
+        with Node(script(), state=str(tmp_path)) as node:
+            interrupted(node, 33)
+        assert "state-33" in os.listdir(tmp_path) and "state-30" not in os.listdir(tmp_path)
+        with Node(script(), state=str(tmp_path)) as node:
+            complete(node)
+            assert [each[:3] for each in said(node, "batch")] == [(step // 10, step // 10, step) for step in range(40)]
 
-        for has_epochs in (True, False):
-            with tempfile.TemporaryDirectory() as directory:
-                whole = train(has_epochs, None, range(8))
-                self.assertEqual(len(whole), 12)
-                for killed in range(1, 8):
-                    with self.subTest(has_epochs=has_epochs, killed=killed):
-                        state = os.path.join(directory, str(killed))
-                        train(has_epochs, state, range(killed))
-                        after = train(has_epochs, state, range(killed, killed + 8))
-                        # The state is that of the last exchange, or of the one before.
-                        self.assertEqual(after, whole[len(whole) - len(after) :])
-                        self.assertLessEqual(len(after), 12 - 2 * (min(killed, 6) - 2))
+    @pytest.mark.parametrize(
+        "change, warning, resets",
+        [
+            ({"rate": 0.2}, "the initial lr of SGD has changed from 0.1 to 0.2", None),
+            ({"epochs": 5}, "another number of epochs", None),
+            ({"optimizer": torch.optim.Adam}, "the saved state does not fit the program", 1),
+        ],
+    )
+    def test_a_changed_script_gets_its_own_schedule(self, tmp_path, change, warning, resets):
+        with Node(script(), state=str(tmp_path)) as node:
+            interrupted(node, 25)
+        with Node(script(**change), state=str(tmp_path)) as node:
+            node.begin_gradient(COMMON, 25)
+            answer = node.answer()
+            assert warning in answer["warnings"][0] and answer.get("resets") == resets
+            complete(node, range(26, 40))
+            assert said(node, "batch")[-1][1:3] == (change.get("epochs", 4) - 1, 39)
+            assert said(node, "rate")[0][0] == pytest.approx(change.get("rate", 0.1) * 0.9**40)
 
-    def test_two_loaders_and_a_state_that_is_a_list(self):
-        class Steps:
-            count = 0
-
-            def state_dict(self):
-                return [self.count]
-
-            def load_state_dict(self, state):
-                (self.count,) = state
-
+    def test_local_and_unfrozen_layers(self, tmp_path):
         def program():
-            join.SAVING_SHARE = math.inf
-            steps, loaders = Steps(), [DataLoader(examples(), 20) for _ in range(2)]
-            run = byzsgd.join(nn.Linear(4, 1))
-            for epoch in run.epochs(2, *loaders, steps):
-                for loader in loaders:
-                    for _ in loader:
-                        steps.count += 1
-                        print("batch", epoch, steps.count)
-                        run.step()
-
-        for killed in range(3, 8):
-            with self.subTest(killed), tempfile.TemporaryDirectory() as directory:
-                for steps in range(killed), range(killed, killed + 9):
-                    with Node(program, state=os.path.join(directory, "state")) as node:
-                        for step in steps:
-                            node.gradient(np.zeros(5, np.float32), step)
-                        seen = batches(node)
-                self.assertEqual(seen, [(step // 4, step + 1) for step in range(8 - len(seen), 8)])
-                self.assertLess(len(seen), 8 if killed < 5 else 5)
-
-    def test_a_part_that_is_kept_later(self):
-        """It must not set back the epoch of a restarted worker."""
-
-        def program():
-            join.SAVING_SHARE = math.inf
-            model = nn.Linear(4, 1)
-            run = byzsgd.join(model)
-            for epoch in run.epochs(6, torch.optim.SGD(model.parameters(), 0.1)):
-                print("epoch", epoch)
-                run.keep(torch.optim.SGD(model.parameters(), 0.1))
+            state.SAVING_SHARE = math.inf
+            model = nn.ModuleList(nn.Linear(1, 1, bias=False) for _ in range(3))
+            nn.init.zeros_(model[2].weight)
+            model[0].requires_grad_(False)
+            run = byzsgd.join(model, local=model[2], trained_later="0.*", validate=lambda: model[2].weight)
+            for epoch in run.epochs(40):
+                if epoch == 3:
+                    model.requires_grad_(True)
+                say("epoch", epoch, model[0].weight.requires_grad, model[2].weight.item())
+                model[2].weight.data += 1
                 run.step()
 
-        with tempfile.TemporaryDirectory() as directory:
-            printed = []
-            for steps in (range(3), range(3, 6)):
-                with Node(program, state=os.path.join(directory, "state")) as node:
-                    for step in steps:
-                        node.gradient(np.zeros(5, np.float32), step)
-                    node.evaluate(np.zeros(5, np.float32))
-                    printed.append(
-                        [int(line.split()[1]) for line in node.printed().splitlines() if line.startswith("epoch")]
-                    )
-            self.assertEqual(printed, [[0, 1, 2], [2, 3, 4]])
+        with Node(program, state=str(tmp_path)) as node:
+            parameters = interrupted(node, 10)
+        with Node(program, state=str(tmp_path)) as node:
+            node.gradient_facts["validates"] = True
+            node.begin_gradient(parameters, 10)
+            assert node.answer()["validation"]["loss"] == 10
+            assert said(node, "epoch") == [(10, True, 10)]
 
-    def test_a_state_of_another_program(self):
-        """PyTorch loads the state of another optimizer or scheduler without an error.
+    def test_a_second_phase(self, tmp_path):
+        def body(run, step, model):
+            loader = run.loader(range(3))
+            for phase in range(2):
+                optimizer = torch.optim.SGD(model.parameters(), 1)
+                schedule = lr_scheduler.StepLR(optimizer, 1)
+                for epoch in run.epochs(2, optimizer, schedule):
+                    for row in loader:
+                        say("row", phase, epoch, schedule.last_epoch, row)
+                        schedule.step()
+                        step()
 
-        Training then fails, or has the previous learning rate.
-        """
-        schedulers = torch.optim.lr_scheduler
+        for killed in 13, 33:
+            with Node(counting(body, epochs=4), state=str(tmp_path / str(killed))) as node:
+                interrupted(node, killed)
+            with Node(counting(body, epochs=4), state=str(tmp_path / str(killed))) as node:
+                complete(node, range(killed, 40))
+                assert said(node, "row") == [(at // 20, at // 10 % 2, at % 20, at % 3) for at in range(killed, 40)]
 
-        def train(
-            state,
-            kind=torch.optim.SGD,
-            rate=0.1,
-            order=1,
-            schedule=lambda optimizer: schedulers.LambdaLR(optimizer, lambda step: 0.5**step),
-        ):
-            """Returns whether the worker started anew, and the rate after its first step."""
+    def test_a_damaged_state(self, tmp_path):
+        with Node(script(), state=str(tmp_path)) as node:
+            interrupted(node, 5)
+        (tmp_path / "state-5").write_bytes(b"no state")
+        with Node(script(), state=str(tmp_path)) as node:
+            node.gradient(COMMON, 5)
+            assert "cannot use the saved state state-5" in node.printed()
+            assert "continues at step 5 with the state of step 4" in node.printed()
 
-            def program():
-                model = nn.Linear(4, 1)
-                optimizer = kind(list(model.parameters())[::order], rate)
-                kept = [schedule(optimizer)] if schedule else []
-                run = byzsgd.join(model)
-                run.keep(optimizer, *kept)
-                while True:
-                    model(torch.ones(4)).backward()
-                    for part in optimizer, *kept:
-                        part.step()
-                    print("rate", optimizer.param_groups[0]["lr"])
-                    run.step()
-
-            with Node(program, state=state) as node:
-                start = node.start()
-                node.gradient(start)
-                # The state of the last step is saved before the script answers.
-                node.evaluate(start)
-                return "the worker starts anew" in node.printed(), float(node.printed().split("rate ")[1].split()[0])
-
-        def cycle(optimizer):
-            return schedulers.OneCycleLR(optimizer, 1, total_steps=10)
-
-        changes = [
-            {},
-            dict(kind=torch.optim.Adam, rate=0.001),
-            dict(order=-1),
-            dict(schedule=cycle),
-            dict(schedule=None),
-        ]
-        for change in changes:
-            with self.subTest(change), tempfile.TemporaryDirectory() as directory:
-                state = os.path.join(directory, "state")
-                self.assertEqual(train(state), (False, 0.05))
-                self.assertEqual(train(state, **change), (True, train(None, **change)[1]) if change else (False, 0.025))
-
-    def test_a_file_that_is_no_state(self):
-        with tempfile.TemporaryDirectory() as directory:
-            state = os.path.join(directory, "state")
-            with open(state, "wb") as file:
-                file.write(b"no state")
-            with Node(Script(), state=state) as node:
-                node.gradient(node.start())
-                self.assertIn("the worker starts anew", node.printed())
+    def test_resets_have_a_limit(self):
+        with Node(script(rate=math.inf)) as node, pytest.raises(Failed, match="the optimizer was reset 20 times"):
+            for step in range(40):
+                node.begin_gradient(COMMON, step)
+                assert node.answer()["resets"] == step + 1
 
 
 class Devices(unittest.TestCase):
@@ -421,23 +422,61 @@ class Devices(unittest.TestCase):
             self.assertEqual([chosen(f"worker-{index}", None, directory) for index in range(3)], ["0", "1", "0"])
 
 
-class Errors(unittest.TestCase):
-    def test_messages(self):
-        def twice():
-            byzsgd.join(nn.Linear(1, 1)).finish()
-            byzsgd.join(nn.Linear(1, 1))
+def outside(run, step, _):
+    step()
 
-        cases = {
-            "needs the PyTorch model, not an object of type function": lambda: byzsgd.join(lambda: nn.Linear(1, 1)),
-            r"has no state_dict and load_state_dict": lambda: list(byzsgd.join(nn.Linear(1, 1)).epochs(1, 5)),
-            r"test\(\) must return the loss": lambda: byzsgd.join(nn.Linear(1, 1), test=lambda: ["a", "b"]),
-            r"test\(\) must return the loss, \(loss, accuracy\)": lambda: byzsgd.join(
-                nn.Linear(1, 1), test=lambda: (0.1, 0.9, 0.8)
-            ),
-        }
-        for message, program in cases.items():
-            with self.subTest(message), self.assertRaisesRegex(Failed, message), Node(program) as node:
-                parameters = node.start()
-                if "test" in message:
-                    node.evaluate(parameters)
-                node.gradient(parameters)
+
+def unwrapped(run, step, _):
+    for _ in run.epochs(4):
+        step(), step()
+
+
+def twice(run, step, _):
+    loader = run.loader(range(3))
+    for _ in run.epochs(4):
+        [step() for _ in loader], step()
+
+
+def accumulating(run, step, _):
+    loader = run.loader(range(100))
+    for _ in run.epochs(4):
+        len(loader), [number % 3 == 2 and step() for number, _ in enumerate(loader)]
+
+
+def two_loops(run, step, _):
+    for count in 40, 2:
+        [step() for _ in run.epochs(count)]
+
+
+def thawing(run, step, model):
+    for epoch in run.epochs(40):
+        if epoch == 5:
+            model.weight = nn.Parameter(torch.zeros(1, 4))
+        step()
+
+
+@pytest.mark.parametrize(
+    "program, message",
+    [
+        (lambda: byzsgd.join(lambda: nn.Linear(1, 1)), "not an object of type function: call the function"),
+        (lambda: byzsgd.join(np.zeros(1)), "byzsgd.tasks"),
+        (lambda: byzsgd.join(nn.Linear(1, 1), epochs=0), "epochs= of byzsgd.join must be a whole number from 1"),
+        (counting(lambda *_: byzsgd.join(nn.Linear(1, 1))), "called twice"),
+        (counting(lambda run, *_: list(run.epochs(1, 5))), "has no state_dict and load_state_dict"),
+        (counting(lambda run, *_: list(run.epochs(1, DataLoader([1])))), r"loader = run.loader\(loader\)"),
+        (counting(lambda run, *_: len(run.loader([1]))), r"byzsgd.join\(model, epochs=10\)"),
+        (counting(lambda run, *_: [list(run.loader([])) for _ in run.epochs(1)]), "the loader has no batches"),
+        (counting(lambda *_: None), r"ended without a call of run.step\(\)"),
+        (counting(lambda run, *_: list(run.epochs(2))), r"has not called run.step\(\) in a whole epoch"),
+        (counting(lambda run, step, _: [step() for _ in range(41)]), "after the run's 40 steps"),
+        (counting(outside, epochs=2), "outside of the loop"),
+        (counting(unwrapped), "must have the same length at every site"),
+        (counting(twice), "after the epoch's last batch"),
+        (counting(accumulating), r"accumulate=3"),
+        (counting(two_loops), "at least 42 epochs, but the run was divided into 40"),
+        (counting(thawing), "no longer has the tensors weight"),
+    ],
+)
+def test_errors(program, message):
+    with pytest.raises(Failed, match=message), Node(program) as node:
+        complete(node)

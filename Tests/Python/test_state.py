@@ -1,6 +1,7 @@
 """State that a module or an optimizer keeps between steps: with one process, several processes, and after a restart."""
 
 import os
+import shutil
 import tempfile
 import unittest
 
@@ -228,7 +229,7 @@ class Optimizers(unittest.TestCase):
         ):
             half = node.train(10)
             state = os.path.join(directory, "copy")
-            os.link(os.path.join(directory, "state"), state)
+            shutil.copytree(os.path.join(directory, "state"), state)
             whole = node.train(10, parameters=half, first=10)
             with Node(program(after or options), state=state) as second:
                 return whole, second.train(10, parameters=half, first=10), second.printed()
@@ -238,22 +239,6 @@ class Optimizers(unittest.TestCase):
 
         def adam(parameters):
             return torch.optim.Adam(parameters, 0.1)
-
-        kept = []
-
-        def hidden(parameters):
-            """A schedule that is hidden in the optimizer's function."""
-            optimizer = adam(parameters)
-            schedule = torch.optim.lr_scheduler.LambdaLR(optimizer, lambda count: 0.8**count)
-            take_step = optimizer.step
-            kept.append(schedule)
-
-            def stepped(closure=None):
-                take_step()
-                schedule.step()
-
-            optimizer.step = stepped
-            return optimizer
 
         for name, options in {
             "steps": dict(optimizer=adam, scheduler=lambda optimizer: step(optimizer, 4, 0.3)),
@@ -281,12 +266,18 @@ class Optimizers(unittest.TestCase):
                     [7],
                 ),
             ),
-            "hidden": dict(optimizer=hidden),
         }.items():
             with self.subTest(name):
                 whole, continued, printed = self.continued(None, **options)
                 np.testing.assert_array_equal(continued, whole)
                 self.assertNotIn("is reset", printed)
+
+    def test_a_scheduler_in_the_function_of_the_optimizer(self):
+        def hidden(parameters):
+            return torch.optim.lr_scheduler.ExponentialLR(torch.optim.SGD(parameters, 0.1), 0.5).optimizer
+
+        with self.assertRaisesRegex(Failed, "return it from scheduler="):
+            self.continued(None, optimizer=hidden)
 
     def test_repeated_steps(self):
         """After a restart of all nodes, a worker's saved state may be ahead of the servers.
@@ -348,10 +339,10 @@ class Optimizers(unittest.TestCase):
 
         whole, continued, printed = self.continued(None, optimizer=Sharp)
         np.testing.assert_array_equal(continued, whole)
-        self.assertEqual(printed, "")
+        self.assertNotIn("warning", printed)
 
     def test_a_batch_without_an_example_costs_no_state(self):
-        """The batch has no usable example. Optimizer and schedule continue with their previous state."""
+        """The batch has no usable example. The optimizer continues with its state, and the schedule with the run."""
         x, y = rows()
         # The second batch has a loss above the largest 32-bit number.
         y[30:] = 1e30
@@ -370,7 +361,7 @@ class Optimizers(unittest.TestCase):
             start = node.start()
             first = node.gradient(start, 0)[0]
             self.assertTrue(np.isnan(node.gradient(start, 1)[0]).all())
-            np.testing.assert_allclose(node.gradient(start, 2)[0], first / 2, rtol=1e-4)
+            np.testing.assert_allclose(node.gradient(start, 2)[0], first / 4, rtol=1e-4)
 
     def test_a_new_setting_wins(self):
         whole, continued, printed = self.continued(
@@ -382,4 +373,4 @@ class Optimizers(unittest.TestCase):
             scheduler=lambda optimizer: torch.optim.lr_scheduler.StepLR(optimizer, 4, 0.3),
         )
         self.assertFalse(np.allclose(continued, whole))
-        self.assertIn("the initial lr in the program has changed from 0.1 to 0.0", printed)
+        self.assertIn("the initial lr of SGD has changed from 0.1 to 0.0", printed)

@@ -170,8 +170,8 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
     Tensors that were local in the run stay as they are in the module.
 
     Args:
-        module: The module, or the function that returns it. The function is called with the run's seed, so parts that
-            were not trained are the same, too.
+        module: The module, several as for `join`, or the function that returns it. The function is called with the
+            run's seed, so parts that were not trained are the same, too.
         path: The safetensors file.
 
     Returns:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, TypeVar
 
@@ -13,6 +13,7 @@ from .._errors import ProgramError
 from .._node.bridge import Bridge
 from .._node.data import Worker
 from .examples import describe
+from .layout import as_module
 from .loop import Loop, measure
 from .network import Network
 from .runtime import save_pretrained, use_threads
@@ -185,33 +186,6 @@ def join(
         task = next(tasks)
     bridge.joined = JoinedRun(task.worker, Loop(network, task, tasks, epochs, validate))
     return bridge.joined
-
-
-def as_module(model: Any) -> torch.nn.Module:
-    """One module for a module, or for several in a list or a dictionary."""
-    if isinstance(model, (torch.nn.parallel.DistributedDataParallel, torch.nn.DataParallel)):
-        return model.module
-    if isinstance(model, torch.nn.Module):
-        return model
-    if isinstance(model, Mapping):
-        return torch.nn.ModuleDict({name: as_module(part) for name, part in model.items()})
-    if isinstance(model, (list, tuple)):
-        return torch.nn.ModuleList(map(as_module, model))
-    raise ProgramError(f"byzsgd.join needs the PyTorch model, not {describe(model)}{advice(model)}")
-
-
-def advice(model: Any) -> str:
-    """What to write instead of passing an object of another library."""
-    libraries = {kind.__module__.partition(".")[0] for kind in type(model).__mro__}
-    if "transformers" in libraries:
-        return ": write trainer.add_callback(byzsgd.transformers.JoinCallback(trainer))"
-    for library in {"lightning", "pytorch_lightning"} & libraries:
-        return f": write Trainer(callbacks=[byzsgd.{library}.JoinCallback()])"
-    if "keras" in libraries:
-        return ": set KERAS_BACKEND=torch, or compute gradients in a loop over byzsgd.tasks"
-    if callable(model) and libraries <= {"builtins"}:
-        return ": call the function, or pass it to byzsgd.train"
-    return ": for models of other libraries, compute gradients in a loop over byzsgd.tasks"
 
 
 def require_count(value: Any, name: str) -> None:

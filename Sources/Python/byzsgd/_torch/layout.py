@@ -1,6 +1,7 @@
 """The tensors of a PyTorch module, each with its role. `_roles.py` says what the roles mean."""
 
 import copy
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import torch
@@ -9,6 +10,7 @@ from torch.nn.parameter import UninitializedTensorMixin
 
 from .._errors import ProgramError
 from .._roles import COUNTER, FROZEN, LOCAL, STATISTIC, TRAINED, role_by_name
+from .examples import describe
 from .frozen import Fingerprint
 from .selectors import selected
 
@@ -132,8 +134,8 @@ class Layout:
         if thawed:
             raise ProgramError(
                 f"{some(thawed)} did not require a gradient at the start, but now: nodes exchange only the parameters "
-                f"that they know to be trained. Pass trained_later={self.patterns(thawed)} to byzsgd.join or "
-                f"byzsgd.train, or local={self.patterns(thawed)} if each site trains its own"
+                f"that they know to be trained. Pass trained_later={self.patterns(thawed)} to byzsgd.join, "
+                f"or local={self.patterns(thawed)} if each site trains its own"
             )
         changed = [name for name, known in self.fingerprints.items() if not known.fits(self.entries[name].tensor)]
         if changed:
@@ -219,6 +221,33 @@ class Layout:
             return next((f"{each}*" for each in prefixes if not any(other.startswith(each) for other in others)), name)
 
         return list(dict.fromkeys(map(widest, names)))
+
+
+def as_module(model):
+    """One module for a module, or for several in a list or a dictionary."""
+    if isinstance(model, (torch.nn.parallel.DistributedDataParallel, torch.nn.DataParallel)):
+        return model.module
+    if isinstance(model, torch.nn.Module):
+        return model
+    if isinstance(model, Mapping):
+        return torch.nn.ModuleDict({name: as_module(part) for name, part in model.items()})
+    if isinstance(model, (list, tuple)):
+        return torch.nn.ModuleList(map(as_module, model))
+    raise ProgramError(f"the model must be a PyTorch module, not {describe(model)}{advice(model)}")
+
+
+def advice(model):
+    """What to write instead of passing an object of another library."""
+    libraries = {kind.__module__.partition(".")[0] for kind in type(model).__mro__}
+    if "transformers" in libraries:
+        return ": write trainer.add_callback(byzsgd.transformers.JoinCallback(trainer))"
+    for library in {"lightning", "pytorch_lightning"} & libraries:
+        return f": write Trainer(callbacks=[byzsgd.{library}.JoinCallback()])"
+    if "keras" in libraries:
+        return ": set KERAS_BACKEND=torch, or compute gradients in a loop over byzsgd.tasks"
+    if callable(model) and libraries <= {"builtins"}:
+        return ": call the function, or pass it to byzsgd.train"
+    return ": for models of other libraries, compute gradients in a loop over byzsgd.tasks"
 
 
 def role_of(slot, is_trained_later, is_persistent):

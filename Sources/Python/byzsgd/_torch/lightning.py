@@ -113,7 +113,7 @@ class Joining:
         if not self._fit or trainer.global_step == self._steps and pl_module.automatic_optimization:
             return
         if not self.run.step(outputs.get("loss") if isinstance(outputs, dict) else outputs):
-            trainer.should_stop, trainer.fit_loop.min_epochs, trainer.fit_loop.min_steps = True, 0, None
+            trainer.should_stop, trainer.fit_loop.min_epochs, trainer.fit_loop.epoch_loop.min_steps = True, 0, None
         self._steps = trainer.global_step
 
     def on_train_epoch_end(self, trainer: Any, pl_module: Any) -> None:

@@ -8,18 +8,18 @@ import torch
 from .._errors import ProgramError
 from .._roles import COUNTER, FROZEN, STATISTIC, TRAINED
 from . import safetensors
-from .examples import seeded
 from .frozen import are_close, real, samples
-from .layout import Layout, some
+from .generators import seeded
+from .layout import Layout, as_module, some
 from .network import FROZEN_PREFIX, LOCAL_PREFIX
 
 
 def load(module, path):
     """See `byzsgd.load`. After an error, the module is unchanged."""
     tensors, frozen, local, seed = read(path)
-    if not isinstance(module, torch.nn.Module):
+    if callable(module) and not isinstance(module, torch.nn.Module):
         module = seeded(seed, module)
-    layout = Layout(module)
+    layout = Layout(as_module(module))
     own = {alias: entry for entry in layout.entries.values() for alias in entry.names} | layout.entries
     # A checkpoint contains more than the model.
     tensors = {
@@ -48,7 +48,8 @@ def load(module, path):
             )
     for name, target in targets.items():
         target.copy_(tensors[name])
-    return module.eval()
+    layout.module.eval()
+    return module
 
 
 def read(path):

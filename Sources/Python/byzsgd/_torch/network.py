@@ -87,12 +87,8 @@ class Network:
 
         Some modules, such as an embedding with `max_norm`, change their parameters when they compute.
         """
-        self.put(views(vector))
-
-    def put(self, tensors):
-        """Like `load`, with tensors like those of `views`."""
         with torch.no_grad():
-            for tensor, view in zip((*self.trained.values(), *self.statistics.values()), tensors):
+            for tensor, view in zip((*self.trained.values(), *self.statistics.values()), views(vector)):
                 real(tensor).copy_(view)
 
     def forget_gradients(self):
