@@ -19,7 +19,7 @@ def evaluate():
 arguments = options()
 keras.utils.set_random_seed(0)
 layers = [keras.layers.Dense(32, use_bias=False), keras.layers.BatchNormalization(), keras.layers.ReLU()]
-model = keras.Sequential([keras.Input([8]), *layers, keras.layers.Dropout(0.1), keras.layers.Dense(4)])
+model = keras.Sequential([keras.Input([8]), *layers, keras.layers.Dense(4)])
 loss = keras.losses.SparseCategoricalCrossentropy(from_logits=True)
 model.compile(keras.optimizers.Adam(1e-2), loss, metrics=["accuracy"])
 run = byzsgd.join(model, test=evaluate)
@@ -27,7 +27,7 @@ callbacks = [
     keras.callbacks.LearningRateScheduler(lambda epoch: 0.01 * 0.7**epoch),
     keras.callbacks.LambdaCallback(on_train_batch_begin=lambda batch, logs: count_batch()),
 ]
-# Keras draws seeds for iterators that it never uses, so a shuffled order differs in a run.
+# Keras draws seeds for iterators that it never uses, so shuffling and dropout would differ in a run.
 loader = DataLoader(examples(arguments.examples, 0), BATCH)
 byzsgd.keras.fit(run, model, loader, epochs=EPOCHS, callbacks=callbacks, verbose=0)
 report(run, torch.nn.ParameterList(each.value for each in model.trainable_weights), evaluate()["loss"])

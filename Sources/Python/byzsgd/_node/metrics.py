@@ -29,7 +29,8 @@ def measurement(loss: Any, accuracy: Any, metrics: Mapping[str, Any]) -> dict[st
         warn(
             "the accuracy is not from 0 to 1, so it is reported as the metric raw_accuracy: divide a percentage by 100"
         )
-        share, named = None, {"raw_accuracy": share}
+        named["raw_accuracy"] = share
+        share = None
     for name, value in metrics.items():
         if not (name.isascii() and name.isprintable() and 0 < len(name) <= 64):
             warn(f"omitting the metric {name!r:.70}, whose name must have 1 to 64 printable ASCII characters")
