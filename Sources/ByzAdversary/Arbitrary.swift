@@ -43,7 +43,7 @@ struct Arbitrary: Fault {
     case .resumption(let vote):
       .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
-    case .request, .counts, .arrival, .stop, .done: message
+    case .request, .counts, .arrival, .left, .done: message
     }
   }
 
@@ -73,8 +73,9 @@ struct Arbitrary: Fault {
     case .forwarded(let kind, let step, let vector, let author):
       return .forwarded(kind, step: max(step + shift, 0), vector, of: author)
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
+    case .left(let step): return .left(step: max(step + shift, 0))
     case .digest(let step, let digest): return .digest(step: max(step + shift, 0), digest)
-    case .resumption, .statements, .counts, .stop, .done: return message
+    case .resumption, .statements, .counts, .done: return message
     case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }
   }

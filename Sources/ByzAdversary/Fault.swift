@@ -48,10 +48,10 @@ extension Action {
     case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
       .report(.resumed(let step, _)), .report(.estimated(let step, _, _, _, _)),
       .report(.rejected(let step, _, _)), .report(.forged(let step, _, _)), .report(.nonFinite(let step)),
-      .report(.counted(let step, _)), .report(.adapted(let step, _)), .report(.skipped(let step, _, _)):
+      .report(.counted(let step, _)), .report(.adapted(let step, _)):
       step
     case .save(let checkpoint): checkpoint.step
-    case .schedule, .reserve, .persist, .convict, .reject, .finish, .crash: nil
+    case .schedule, .notify, .reserve, .persist, .convict, .reject, .finish, .crash: nil
     }
   }
 

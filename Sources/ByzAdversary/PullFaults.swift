@@ -17,7 +17,7 @@ struct Drift: Fault {
   mutating func rewrite(_ action: Action) -> [Action] {
     switch action {
     case .report(.updated(let step, let model, _, _, _)), .report(.adopted(let step, let model, _)),
-      .report(.resumed(let step, let model)), .report(.skipped(let step, let model, _)):
+      .report(.resumed(let step, let model)):
       models = models.suffix(1) + [(step, model)]
       return [action]
     case .send(.vector(.model, let step, let model), let receivers):

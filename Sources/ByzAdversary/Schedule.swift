@@ -27,8 +27,8 @@ public struct Schedule: Hashable, Sendable {
   public var restarts: [Restart]
   /// Times at which all nodes stop.
   public var outages: [Outage]
-  /// The steps after which workers' own training loops end. If any is given, the run can end early.
-  public var loopEnds: [NodeID: Int]
+  /// The steps at which workers leave. If any is given, all workers behave as if they had training loops of their own.
+  public var leaves: [NodeID: Int]
   /// An adversary that controls message delays and faulty nodes.
   public var adversary: NetworkAdversary?
 
@@ -151,7 +151,7 @@ public struct Schedule: Hashable, Sendable {
     delay: ClosedRange<Double> = 0.1...1, bandwidth: Double? = nil, gradient: Double = 1, late: Late? = nil,
     loss: Loss? = nil,
     slow: [NodeID: Double] = [:], cuts: [Cut] = [], restarts: [Restart] = [], outages: [Outage] = [],
-    loopEnds: [NodeID: Int] = [:], adversary: NetworkAdversary? = nil
+    leaves: [NodeID: Int] = [:], adversary: NetworkAdversary? = nil
   ) {
     self.delay = delay
     self.bandwidth = bandwidth
@@ -162,7 +162,7 @@ public struct Schedule: Hashable, Sendable {
     self.cuts = cuts
     self.restarts = restarts
     self.outages = outages
-    self.loopEnds = loopEnds
+    self.leaves = leaves
     self.adversary = adversary
   }
 }

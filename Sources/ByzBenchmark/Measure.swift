@@ -34,7 +34,7 @@ package func measure(
   case .completed:
     throw Failure(description: "\(topology.name) lost \(summary.lost.joined(separator: ", ")): nothing was measured")
   case .interrupted: throw Interrupted()
-  case .failed, .diverged:
+  case .failed, .diverged, .left, .stopped:
     throw Failure(description: "\(topology.name) did not complete: \(summary.reasons.joined(separator: "; "))")
   }
 }

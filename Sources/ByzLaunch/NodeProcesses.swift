@@ -150,7 +150,8 @@ final class NodeProcesses {
   private func nodeExit(of node: NodeID, after exitReason: ExitReason) -> NodeExit {
     guard !isStopping else { return exitReason == .exited(0) ? .ended(exitReason) : .stopped }
     let killer: Int32? = if case .signalled(let signal) = exitReason { signal } else { nil }
-    guard policy.restarts, ![.exited(ExitStatus.completed), .exited(ExitStatus.interrupted)].contains(exitReason),
+    let orderly = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.interrupted].map(ExitReason.exited)
+    guard policy.restarts, !orderly.contains(exitReason),
       restarts[node]?.plan(after: killer, hasCompletedStep: directory.hasCompletedStep(node)) == true
     else { return .ended(exitReason) }
     return .returning(restarts[node]?.signal ?? SIGKILL)

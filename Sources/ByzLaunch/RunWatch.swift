@@ -21,6 +21,10 @@ struct RunWatch {
   private var completion: MonotonicTime?
   /// The duration of a step until `completion`, in milliseconds.
   private var stepMilliseconds = 0
+  /// Since when too few workers remain.
+  private var desertion: MonotonicTime?
+  /// Whether the remaining nodes have had enough time since `desertion` to end by themselves.
+  private var isOverdue = false
 
   init(of topology: Topology, in directory: RunDirectory) {
     self.topology = topology
@@ -29,7 +33,7 @@ struct RunWatch {
   }
 
   /// How the run ended; nil while it continues.
-  var verdict: Verdict? { .early(nodeOutcomes, in: topology) }
+  var verdict: Verdict? { isOverdue ? Verdict(nodeOutcomes, in: topology) : .early(nodeOutcomes, in: topology) }
 
   /// How long nodes may take after others have completed the run, in milliseconds. Completed nodes serve them for a
   /// while, longer if steps are slow, and then end.
@@ -85,7 +89,17 @@ struct RunWatch {
         messages.append("\(node) counts as lost: others completed the run \(timeout / 1000) s ago")
       }
     }
+    noteDesertion(at: now)
     return messages
+  }
+
+  /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
+  /// have stopped, the programs of workers that left may still save their models.
+  private mutating func noteDesertion(at now: MonotonicTime) {
+    desertion = Verdict(nodeOutcomes, in: topology).outcome == .stopped ? desertion ?? now : nil
+    let serving = topology.quorums.serverIDs.filter { nodeOutcomes[$0]?.state == .running }
+    let timeout = topology.weakQuorums(in: serving).isEmpty ? longTimeout : timeout
+    isOverdue = desertion.map { now.milliseconds - $0.milliseconds > timeout } ?? false
   }
 
   private mutating func message(about node: NodeID, _ nodeOutcome: NodeOutcome, _ nodeExit: NodeExit, at step: Int)
@@ -93,7 +107,8 @@ struct RunWatch {
   {
     let reason: String?
     switch nodeOutcome.state {
-    case .running, .completed: return nil
+    case .running, .completed, .stopped: return nil
+    case .left(let text): return "\(node) \(text?.harmless ?? "left")"
     // Faulty nodes may diverge.
     case .diverged where topology.faults[node] != nil: return nil
     case .diverged(let text), .interrupted(let text): reason = text

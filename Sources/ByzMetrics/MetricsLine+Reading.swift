@@ -8,7 +8,7 @@ extension MetricsLine {
     let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy: Double?
     let omitted, steps: Int?
     let arrived, used: [Int]?
-    let step, resumed, ended, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
+    let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
     let workers, selected, adopted, servers: [String]?
     let source, server, reason: String?
     let ready: Bool?
@@ -68,7 +68,6 @@ extension MetricsLine {
         projection: fields.projection ?? [], noise: fields.noise ?? [])
     }
     if let step = fields.resumed { return .resumed(step: step) }
-    if let step = fields.ended { return .ended(step: step) }
     if let step = fields.evaluated {
       return .evaluated(step: step, accuracy: fields.accuracy, loss: fields.loss, metrics: fields.metrics ?? [:])
     }

@@ -26,8 +26,6 @@ public enum MetricsEvent: Equatable, Sendable {
   /// between two servers' projections estimates that between their models (`Vector.projection`). `noise`, in some
   /// steps, is the variance to norm of honest momentums, and then that of gradients if it is known.
   case updated(step: Int, workers: [NodeID], selected: [NodeID], projection: [Float] = [], noise: [Double] = [])
-  /// The run ended early after this step: enough workers' own training loops had ended. The last step follows.
-  case ended(step: Int)
   /// A lagging server adopted the median of `servers`' models.
   case adopted(step: Int, servers: [NodeID])
   /// A worker computed a gradient at a model from `servers`. No loss if it was not finite. After gathers, `distances`
@@ -90,7 +88,6 @@ extension MetricsLine {
     case .continued(let time): add("continued", time)
     case .ready: add("ready", "true")
     case .resumed(let step): add("resumed", step.description)
-    case .ended(let step): add("ended", step.description)
     case .updated(let step, let workers, let selected, let projection, let noise):
       add("step", step.description)
       add("workers", workers)
@@ -154,21 +151,18 @@ extension MetricsLine {
 }
 
 extension MetricsEvent {
-  /// - Parameters:
-  ///   - completed: replaces the step of a report that completes one, since a run that ends early skips steps.
-  ///   - seed: the run's seed, for the projections of models.
-  package init(_ report: Report, completed: Int? = nil, seed: UInt64) {
+  /// - Parameter seed: the run's seed, for the projections of models.
+  package init(_ report: Report, seed: UInt64) {
     self =
       switch report {
       case .resumed(let step, _): .resumed(step: step)
-      case .skipped(_, _, let previous): .ended(step: previous)
       case .updated(let step, let model, let contributors, let selected, let sample):
         .updated(
-          step: completed ?? step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
+          step: step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
           noise: sample?.noise ?? [])
-      case .adopted(let step, _, let contributors): .adopted(step: completed ?? step, servers: contributors)
+      case .adopted(let step, _, let contributors): .adopted(step: step, servers: contributors)
       case .estimated(let step, let loss, let contributors, let source, let distances):
-        .estimated(step: completed ?? step + 1, loss: loss, servers: contributors, source: source, distances: distances)
+        .estimated(step: step + 1, loss: loss, servers: contributors, source: source, distances: distances)
       case .rejected(let step, let server, let refusal):
         .rejected(
           step: step + 1, server: server, reason: refusal.name, value: refusal.measurement?.value,

@@ -77,7 +77,7 @@ package struct NodeHistory: Sendable {
     switch (role, topic) {
     case (_, .step), (_, .omitted): true
     case (.server, .counted): needed.keeps(step)
-    // A run that ends early evaluates its last model at any step.
+    // The last step need not be a multiple of the interval.
     case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
     default: false
     }

@@ -26,7 +26,17 @@ final class CheckpointWriter: Sendable {
   func save(_ checkpoint: Checkpoint) {
     // Skips by powers of two of the step, so that nodes with slow disks still have checkpoints of common steps.
     let number = checkpoint.step / max(1, topology.settings.checkpointEvery)
-    guard number % (1 << pendingCount.load(ordering: .relaxed)) == 0 else { return }
+    guard number % (1 << min(32, pendingCount.load(ordering: .relaxed))) == 0 else { return }
+    enqueue(checkpoint)
+  }
+
+  /// Queues all of `checkpoints`, unless more are waiting for the disk than a node keeps.
+  func saveAll(_ checkpoints: [Checkpoint]) {
+    guard pendingCount.load(ordering: .relaxed) <= Checkpoint.maxCount else { return }
+    checkpoints.forEach(enqueue)
+  }
+
+  private func enqueue(_ checkpoint: Checkpoint) {
     pendingCount.add(1, ordering: .relaxed)
     thread.perform { [self] _ in
       write(checkpoint)

@@ -41,7 +41,7 @@ extension Topology {
     let keys = LinkKeys(secretKey: secretKey, publicKeys: publicKeys)
     return Signing(
       by: KeySigner(keys, run: digest), reserved: record.reserved, incarnation: record.incarnation,
-      persistedStatements: record.persistedStatements(in: quorums, steps: training.steps))
+      persistedStatements: record.persistedStatements(in: quorums, steps: protocolConfiguration.modelSteps))
   }
 
   /// The message format of the run, for `node`.

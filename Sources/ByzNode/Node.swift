@@ -64,7 +64,9 @@ public final class Node {
   private var isInterrupted = false
   /// Whether the worker's program still runs after the last step, because it has its own training loop.
   private var isProgramRunning = false
-  private var hasLoopEnded = false
+  private var hasRequestedGradient = false
+  /// The conclusion of a node that lingers before the last step, because it or its peers left.
+  private var departure: Conclusion?
 
   private struct Conclusion {
     let outcome: Outcome
@@ -146,8 +148,8 @@ public final class Node {
     try record.keep(
       hasCompleted ? machine.checkpoints.suffix(1) : machine.checkpoints, hasCompleted: hasCompleted,
       traffic: links.report(silentFor: .zero).counters)
-    if hasCompleted { awaitProgram() }
-    while hasCompleted, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }
+    if hasEndedOrderly { awaitProgram() }
+    while hasEndedOrderly, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }
     let conclusion = conclusion ?? Conclusion(outcome: .failed, reason: "the node stopped without a reason")
     directory.trimLog(of: id)
     if let text = influence.conclusion { logger.notice("\(text)") }
@@ -162,13 +164,15 @@ public final class Node {
     isProgramRunning = true
     gradients.perform { [mailbox] source in
       do { try source.awaitEnd { mailbox.isInterrupted } } catch {
-        mailbox.post(.failed("after the last step: \(error)"))
+        mailbox.post(.failed("after its training loop: \(error)"))
       }
       mailbox.post(.programEnded)
     }
   }
 
   private var hasCompleted: Bool { conclusion?.outcome == .completed }
+
+  private var hasEndedOrderly: Bool { [.completed, .left, .stopped].contains(conclusion?.outcome) }
 
   private func startWork() {
     let failed: @Sendable (any Error) -> Void = { [mailbox] in mailbox.post(.failed("\($0)")) }
@@ -258,8 +262,8 @@ extension Node {
       }
       return
     }
-    // Later, a worker's own script may have ended, and would start again.
-    guard record.step == 0, !topology.model.sources.isEmpty,
+    // A worker's own script may end in any step, and would start again.
+    guard record.step == 0, !(topology.model.hasOwnLoop && hasRequestedGradient), !topology.model.sources.isEmpty,
       model.count == topology.model.dimension,
       compared.insert(server).inserted
     else { return }
@@ -297,16 +301,12 @@ extension Node {
       try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
-      // A run that ends early skips to its last step.
-      if topology.training.keepsEvaluation(of: step) { logger.info("step \(min(step, record.step)): \(evaluation)") }
+      if topology.training.keepsEvaluation(of: step) { logger.info("step \(step): \(evaluation)") }
       evaluations?.startNext()
     case .validated(let step, let result):
       record.note(validation: result, step: step)
-    case .stopped:
-      guard conclusion == nil, !hasLoopEnded else { return }
-      hasLoopEnded = true
-      logger.info("the program's training loop has ended")
-      try pass(.stopped)
+    case .left(let step):
+      if conclusion == nil { try pass(.left(step: step)) }
     case .ignoresWork:
       guard conclusion == nil else { return }
       if let line = logThrottle.note("\(GradientSample.ignoredWorkText); this worker does the full work from now on") {
@@ -323,6 +323,7 @@ extension Node {
       record.unusableExamples = count
     case .interrupted:
       isInterrupted = true
+      conclusion = conclusion ?? departure
       end(.interrupted, "stopped by a signal at step \(record.step)")
     case .metricsRequested(let answer):
       answer(record.summary(.interrupted, reason: nil, try links.report(silentFor: .zero).counters), processorTime)
@@ -354,6 +355,8 @@ extension Node {
       timers.schedule(timer, afterMilliseconds: milliseconds)
     case .report(let report):
       note(report)
+    case .notify(let notice):
+      handle(notice)
     case .save(let checkpoint):
       checkpoints.save(checkpoint)
     case .reserve(let step):
@@ -369,7 +372,7 @@ extension Node {
     case .diverge(let step):
       end(.diverged, Outcome.divergence(of: id.role, at: step))
     case .finish:
-      end(.completed, nil)
+      end(departure?.outcome ?? .completed, departure?.reason)
     case .crash:
       logger.info("\(id) crashes: its fault says so")
       exitAsCrashed()
@@ -406,6 +409,7 @@ extension Node {
   }
 
   private func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector) {
+    hasRequestedGradient = true
     gradients?.perform { [mailbox] source in
       do {
         let sample = try source.gradient(
@@ -413,11 +417,34 @@ extension Node {
         if sample.skippedExamples > 0 { mailbox.post(.unusableExamples(sample.skippedExamples)) }
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.ignoresWork { mailbox.post(.ignoresWork) }
-        if sample.isLast, draw == 0 { mailbox.post(.stopped) }
+        if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss))
       } catch {
         mailbox.post(.failed("cannot compute the gradient of step \(step): \(error)"))
       }
+    }
+  }
+
+  private func handle(_ notice: Notice) {
+    switch notice {
+    case .finalModel(let parameters, _):
+      record.noteFinalModel()
+      gradients?.perform { [mailbox, steps = topology.training.steps] source in
+        do {
+          if let result = try source.finish(with: parameters) { mailbox.post(.validated(step: steps, result)) }
+        } catch {
+          mailbox.post(.failed("cannot hand the final model to the program: \(error)"))
+        }
+      }
+    case .stalled:
+      checkpoints.saveAll(machine.checkpoints)
+      logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
+    case .left:
+      departure = Conclusion(outcome: .left, reason: "\(notice)")
+      logger.notice("\(notice)")
+    case .stopped:
+      departure = Conclusion(outcome: .stopped, reason: "\(notice)")
+      logger.notice("stops at step \(record.step): \(notice)")
     }
   }
 
@@ -452,9 +479,6 @@ extension Node {
         )
       }
       evaluate(parameters, step: step)
-    case .skipped(let last, _, let step):
-      logger.notice(
-        "the run ends after step \(step) instead of \(last + 1): the training loops of most workers have ended")
     case .nonFinite(let step):
       let line =
         """
@@ -478,8 +502,8 @@ extension Node {
   }
 
   private func end(_ outcome: Outcome, _ reason: String?) {
-    // A run that has completed all steps can still fail in the last evaluation.
-    if conclusion == nil || (hasCompleted && outcome == .failed) {
+    // A run that has completed all steps can still fail in the last evaluation, and a program after its loop.
+    if conclusion == nil || (hasEndedOrderly && outcome == .failed) {
       conclusion = Conclusion(outcome: outcome, reason: reason)
     }
   }

@@ -86,11 +86,11 @@ enum NodeEvent: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double)
   /// The number of the worker's examples that cannot be used.
   case unusableExamples(Int)
-  /// The worker's own training loop has ended.
-  case stopped
+  /// The worker's own training loop has ended instead of computing this step.
+  case left(step: Int)
   /// The worker's program has not reduced its work, as it was asked to.
   case ignoresWork
-  /// The worker's program has ended after the last step.
+  /// The worker's program has ended after its training loop.
   case programEnded
   case evaluated(step: Int, Evaluation)
   /// A worker has measured the model of `step` on its own data.

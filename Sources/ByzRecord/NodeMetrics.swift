@@ -97,7 +97,7 @@ final class NodeMetrics {
     case .adapted(let step, _): isDue("adapted", at: step)
     case .nonFinite(let step): isDue("nonfinite", at: step)
     case .counted(let step, _): isDue("counted", at: step)
-    case .started, .continued, .ready, .resumed, .ended, .sent, .omitted: true
+    case .started, .continued, .ready, .resumed, .sent, .omitted: true
     }
   }
 

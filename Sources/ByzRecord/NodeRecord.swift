@@ -91,20 +91,17 @@ package final class NodeRecord {
     let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
     switch report {
     case .updated(let step, _, let contributors, let selected, let sample):
-      known.step = renumbered(step)
+      known.step = step
       if let sample {
         comparison.add(sample, from: contributors)
         suppressed.add(sample)
       }
       for worker in selected { selections[worker, default: 0] += 1 }
       countArrivals(contributors)
-    case .adopted(topology.training.steps - 1, _, _) where topology.canEndEarly:
-      // The node has skipped to the last step, and completed none.
-      break
     case .adopted(let step, _, _), .resumed(let step, _):
       known.step = step
     case .estimated(let step, _, let contributors, let source, _):
-      known.step = renumbered(step + 1)
+      known.step = step + 1
       omittedWork += 1 - workShare
       countArrivals(contributors)
       if isFirst("source", at: known.step - 1) { known.pulled?[source.rawValue, default: 0] += 1 }
@@ -113,8 +110,6 @@ package final class NodeRecord {
         known.rejected?["\(server)", default: [:]][refusal.name, default: NodeSummary.Rejections()].add(refusal)
       }
       // A rejection completes no step.
-      return write(report)
-    case .skipped:
       return write(report)
     case .adapted(_, let share):
       workShare = share
@@ -138,21 +133,18 @@ package final class NodeRecord {
       if metrics.permanent.previousStarts > 0 { milestones = milestones.drop { $0 < step } }
     }
     known.lastStepAt = now
-    if let processor { measure(processor, isLast: isLast) }
+    if let processor { measure(processor) }
     write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
       metrics.write(.sent(traffic.sent), isKept: topology.training.keepsEvaluation(of: step))
     }
   }
 
-  /// The number of steps that the node has completed when it reports `step`. A run that ends early skips to the last
-  /// step.
-  private func renumbered(_ step: Int) -> Int {
-    topology.canEndEarly && step >= topology.training.steps ? min(step, known.step + 1) : step
-  }
+  /// Records that a worker has the model after the last step. It may have skipped steps before.
+  package func noteFinalModel() { known.step = topology.training.steps }
 
   private func write(_ report: Report, isKept: Bool? = nil) {
-    metrics.write(MetricsEvent(report, completed: known.step, seed: topology.seed), isKept: isKept)
+    metrics.write(MetricsEvent(report, seed: topology.seed), isKept: isKept)
   }
 
   /// Whether `what` was not counted yet at `step` or later. If so, it counts now.
@@ -169,7 +161,6 @@ package final class NodeRecord {
 
   package func note(_ result: Evaluation, step: Int) {
     let isKept = topology.training.keepsEvaluation(of: step)
-    let step = topology.canEndEarly ? min(step, known.step) : step
     known.take(result, step: step)
     metrics.write(
       .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics), isKept: isKept)
@@ -177,7 +168,6 @@ package final class NodeRecord {
 
   /// Records how good the model of `step` is on a worker's own data.
   package func note(validation result: Evaluation, step: Int) {
-    let step = topology.canEndEarly ? min(step, known.step) : step
     omittedValidation = .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)
     if topology.training.keepsEvaluation(of: step) { writeValidation() }
   }
@@ -197,9 +187,8 @@ package final class NodeRecord {
     }
   }
 
-  private func measure(_ processor: () -> ProcessorTime, isLast: Bool) {
-    // A run that ends early does not reach its last milestones.
-    guard let milestone = isLast ? step : milestones.last(where: { $0 <= step }) else { return }
+  private func measure(_ processor: () -> ProcessorTime) {
+    guard let milestone = milestones.last(where: { $0 <= step }) else { return }
     milestones = milestones.drop { $0 <= step }
     known.usage.append(ResourceUsage(at: milestone, processor: processor))
   }

@@ -30,8 +30,9 @@ extension NodeSummary {
       ("its restarts", Plausible.isCount(restarts)),
       (
         "it completed before the last step",
-        outcome != .completed || step == topology.training.steps || topology.canEndEarly
+        outcome != .completed || step == topology.training.steps
       ),
+      ("it left, but is no worker", outcome != .left || node.role == .worker),
       ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Plausible.isTime)),
       ("its last step before its first", lastStepAt.map { $0 >= firstStepAt ?? $0 } ?? true),
       ("its accuracy", accuracy.map((0...1).contains) ?? true),

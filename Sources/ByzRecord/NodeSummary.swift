@@ -11,6 +11,10 @@ public enum Outcome: String, Codable, Sendable {
   case diverged
   /// The user stopped it.
   case interrupted
+  /// Of a worker: its own training loop ended before the last step.
+  case left
+  /// Too many workers left before the last step. The run can be exported and resumed.
+  case stopped
 
   package static func divergence(of role: Role, at step: Int) -> String {
     switch role {
@@ -140,7 +144,8 @@ extension Outcome {
   /// The exit status of a command with this outcome.
   public var exitStatus: Int32 {
     switch self {
-    case .completed: ExitStatus.completed
+    case .completed, .left: ExitStatus.completed
+    case .stopped: ExitStatus.stopped
     case .failed, .diverged: ExitStatus.failed
     case .interrupted: ExitStatus.interrupted
     }

@@ -187,6 +187,8 @@ extension RunDirectory {
       case _ where nodeExit == .late: .lost("it \(NodeExit.late)")
       case .diverged: .diverged(summary.reason)
       case .interrupted: .interrupted(summary.reason)
+      case .left: .left(summary.reason)
+      case .stopped: .stopped(summary.reason)
       case .failed: .lost(summary.reason)
       }
     return NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
@@ -220,8 +222,7 @@ struct SummaryBuilder {
     let servers = topology.quorums.serverIDs.compactMap { honest[$0] }
     let workers = topology.quorums.workerIDs.compactMap { honest[$0] }
     let ordered = servers.sorted { ($0.step, -($0.lastStepAt ?? 0)) < ($1.step, -($1.lastStepAt ?? 0)) }
-    // In a run that can end early, a lagging server skips steps, and has completed fewer.
-    let typical = verdict.outcome == .completed && !topology.canEndEarly ? ordered.first : ordered.middle
+    let typical = verdict.outcome == .completed ? ordered.first : ordered.middle
     let (steps, seconds) = (typical?.step ?? history.step, typical?.seconds)
     let sent: [String: TrafficCounters.Sent] = honest.values.reduce(into: [:]) {
       $0.merge($1.sent, uniquingKeysWith: +)

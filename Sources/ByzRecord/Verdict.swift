@@ -14,6 +14,10 @@ package struct NodeOutcome: Hashable, Sendable {
     case diverged(String?)
     /// It was asked to stop before the last step.
     case interrupted(String?)
+    /// It is a worker whose own training loop ended before the last step.
+    case left(String?)
+    /// It ended before the last step, because too many peers left.
+    case stopped(String?)
     /// It ended otherwise before the last step, or left no information.
     case lost(String?)
   }
@@ -29,12 +33,16 @@ package struct NodeOutcome: Hashable, Sendable {
     self.hasFailed = hasFailed
   }
 
+  fileprivate var hasLeft: Bool { if case .left = state { true } else { false } }
+  fileprivate var isStopped: Bool { if case .stopped = state { true } else { false } }
+  fileprivate var isGone: Bool { if case .lost = state { true } else { isDiverged } }
   fileprivate var isDiverged: Bool { if case .diverged = state { true } else { false } }
   fileprivate var isInterrupted: Bool { if case .interrupted = state { true } else { state == .running } }
 
   package var reason: String? {
     switch state {
-    case .diverged(let reason), .interrupted(let reason), .lost(let reason): reason
+    case .diverged(let reason), .interrupted(let reason), .left(let reason), .stopped(let reason), .lost(let reason):
+      reason
     case .running, .completed: nil
     }
   }
@@ -75,8 +83,13 @@ package struct Verdict: Equatable {
       nodeOutcomes[id]?.hasFailed == true && topology.faults[id]?.parts.contains { CustomFunction($0) != nil } == true
     }
     let diverged = weakQuorums { isHonest($0) && $1.isDiverged }.flatMap(\.nodes)
-    let gone = weakQuorums { $1.state != .completed && !$1.isInterrupted }
-    let unfinished = weakQuorums { isHonest($0) && $1.state != .completed }.flatMap(\.nodes)
+    let gone = weakQuorums { $1.isGone }
+    let unfinished = weakQuorums { isHonest($0) && $1.state != .completed && !$1.hasLeft }.flatMap(\.nodes)
+    let left = ids.filter { nodeOutcomes[$0]?.hasLeft == true }
+    let stopped = weakQuorums { $1.isStopped }.flatMap(\.nodes)
+    let absent = left.count + topology.quorums.workerIDs.count { nodeOutcomes[$0]?.isGone == true }
+    let isDeserted =
+      !left.isEmpty && absent > topology.quorums.spareWorkers && weakQuorums { $1.state == .completed }.isEmpty
     if !withoutAttack.isEmpty {
       outcome = .failed
       reasons = sentences(withoutAttack)
@@ -89,6 +102,11 @@ package struct Verdict: Equatable {
     } else if !gone.isEmpty {
       outcome = .failed
       reasons = gone.map(\.lossSentence) + sentences(gone.flatMap(\.nodes))
+    } else if isDeserted || !stopped.isEmpty {
+      outcome = .stopped
+      reasons =
+        sentences(left) + sentences(stopped).prefix(1)
+        + ["too few workers remain; the run can be exported (byzsgd export) and resumed (byzsgd resume)"]
     } else if !unfinished.isEmpty || !nodeOutcomes.contains(where: { isHonest($0.key) && $0.value.state == .completed })
     {
       let interrupted = ids.filter { isHonest($0) && nodeOutcomes[$0]?.isInterrupted == true }
@@ -96,16 +114,17 @@ package struct Verdict: Equatable {
       reasons = interrupted.isEmpty ? ["no honest node reached the end"] : Array(sentences(interrupted).prefix(1))
     } else {
       outcome = .completed
+      reasons = sentences(left)
     }
     self.nodeOutcomes = nodeOutcomes
     let outcome = outcome
     lost = Set(
       ids.filter { id in
         switch nodeOutcomes[id]?.state {
-        case .completed: false
+        case .completed, .left: false
         case .diverged: outcome != .diverged
         // Runs do not wait for faulty nodes.
-        case .interrupted, .running: outcome == .completed && isHonest(id)
+        case .interrupted, .stopped, .running: outcome == .completed && isHonest(id)
         case .lost, nil: true
         }
       })
@@ -116,7 +135,7 @@ package struct Verdict: Equatable {
     let verdict = Verdict(nodeOutcomes, in: topology)
     switch verdict.outcome {
     case .diverged, .failed: return verdict
-    case .completed, .interrupted:
+    case .completed, .interrupted, .left, .stopped:
       return nodeOutcomes.contains { topology.faults[$0.key] == nil && $0.value.state == .running } ? nil : verdict
     }
   }

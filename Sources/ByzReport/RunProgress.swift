@@ -64,8 +64,7 @@ package struct RunProgress {
 
   /// For example `step 120/500  training loss 0.31  accuracy 0.9123 at 100  34.1 steps/s  11 s left`.
   var line: String {
-    let canEndEarly = run.topology.canEndEarly
-    var parts = [canEndEarly ? "step \(step), at most \(total)" : "step \(step)/\(total)"]
+    var parts = ["step \(step)/\(total)"]
     if step > 0, let trainingLoss { parts.append(String(format: "training loss %.4g", trainingLoss)) }
     if let last = run.evaluations(\.accuracy).last {
       parts.append(String(format: "accuracy %.4f at %d", last.value, last.step))
@@ -78,7 +77,7 @@ package struct RunProgress {
       let seconds = Double(MonotonicTime.now.milliseconds - began.time.milliseconds) / 1000
       let rate = Double(step - began.step) / max(seconds, 0.001)
       parts.append(speedText(rate))
-      if !canEndEarly { parts.append(String(format: "%.0f s left", Double(total - step) / rate)) }
+      parts.append(String(format: "%.0f s left", Double(total - step) / rate))
     }
     return parts.joined(separator: "  ")
   }

@@ -20,7 +20,7 @@ public struct TopologyReport {
   public var text: String {
     // A program must be started to learn its examples.
     let shares = topology.model.sources.isEmpty ? shares : nil
-    let parts = [bounds, topology.isDescribed ? costs : nil, waiting, sites, shares, code, warnings, digest]
+    let parts = [bounds, leaving, topology.isDescribed ? costs : nil, waiting, sites, shares, code, warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
@@ -71,6 +71,17 @@ public struct TopologyReport {
         aggregation: \(topology.aggregation)
       \(pulls)
       \(guarantees)
+      """
+  }
+
+  /// What happens if scripts end early; nil without scripts.
+  private var leaving: String? {
+    guard topology.simulatesOwnLoops else { return nil }
+    let spare = topology.quorums.spareWorkers
+    return """
+      scripts that end early:
+        \(spare) of \(workers.count) workers may leave, less those that are silent; if more do, the run stalls
+        servers stop when \(workers.departuresToStop) have left
       """
   }
 

@@ -20,6 +20,8 @@ public final class SimulatedRun {
   private var traffic: [NodeID: TrafficCounters] = [:]
   private var hasStarted: Set<NodeID> = []
   private var ends: [NodeID: TraceEvent.End] = [:]
+  /// The last notice of each node, until it continues.
+  private var notices: [NodeID: Notice] = [:]
   private var gradientFailures: [NodeID: String] = [:]
   private var progress: RunProgress
   private var now = VirtualTime.start
@@ -81,11 +83,7 @@ public final class SimulatedRun {
       })
     for record in records.values { record.noteReadiness() }
     do { _ = try simulation.run() } catch is Stop {}
-    for (node, source) in sources {
-      do { try source.awaitEnd { interruption.isRaised } } catch {
-        (ends[node], gradientFailures[node]) = (.crashed, "after the last step: \(error)")
-      }
-    }
+    endPrograms()
     // Nodes that ended early violate `survival`, but the summary already covers them.
     let violations = simulation.violations.filter { $0.invariant != .survival }.map(\.description)
     display.finish()
@@ -96,6 +94,20 @@ public final class SimulatedRun {
     return try directory.summarize(
       topology, launchedAt: 0, violations: violations, traceDigest: simulation.traceDigest,
       realSeconds: (ContinuousClock.now - start) / .seconds(1), convicted: convicted)
+  }
+
+  /// Hands the final model to programs with their own loops, and lets them end: they may still save their models.
+  private func endPrograms() {
+    for (node, source) in sources where !interruption.isRaised {
+      do {
+        if case .finalModel(let parameters, _) = notices[node], let result = try source.finish(with: parameters) {
+          records[node]?.note(validation: result, step: topology.training.steps)
+        }
+        try source.awaitEnd { interruption.isRaised }
+      } catch {
+        (ends[node], gradientFailures[node]) = (.crashed, "after its training loop: \(error)")
+      }
+    }
   }
 
   private var convicted: [Conviction] {
@@ -111,11 +123,14 @@ public final class SimulatedRun {
   }
 
   private func nodeOutcome(of node: NodeID) -> NodeOutcome.State {
-    switch ends[node] {
-    case .crashed, .silenced: .lost(gradientFailures[node])
-    case .finished: .completed
-    case .diverged: .diverged(Outcome.divergence(of: node.role, at: records[node]?.step ?? 0))
-    case nil: .running
+    switch (ends[node], notices[node]) {
+    case (.crashed, _), (.silenced, _): .lost(gradientFailures[node])
+    case (.diverged, _): .diverged(Outcome.divergence(of: node.role, at: records[node]?.step ?? 0))
+    case (_, .left): .left(notices[node]?.description)
+    // Nothing ends a stall in a simulation.
+    case (_, .stopped), (_, .stalled): .stopped(notices[node]?.description)
+    case (.finished, _): .completed
+    case (nil, _): .running
     }
   }
 
@@ -127,7 +142,7 @@ public final class SimulatedRun {
       })
     switch Verdict.early(nodeOutcomes, in: topology)?.outcome {
     case .diverged, .failed: throw Stop()
-    case .completed, .interrupted, nil: break
+    case .completed, .interrupted, .left, .stopped, nil: break
     }
     if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
       display.show("\(node) ended at step \(records[node]?.step ?? 0): \(reason.harmless)")
@@ -143,6 +158,8 @@ public final class SimulatedRun {
     case .lost(let failure): (outcome, reason) = (.failed, failure)
     case .diverged(let divergence): (outcome, reason) = (.diverged, divergence)
     case .completed: (outcome, reason) = (.completed, nil)
+    case .left(let why): (outcome, reason) = (.left, why)
+    case .stopped(let why): (outcome, reason) = (.stopped, why)
     // The run ends with the honest nodes. Others may not have finished.
     case .running, .interrupted:
       (outcome, reason) = (hasFinished ? .completed : .interrupted, nil)
@@ -171,16 +188,21 @@ extension SimulatedRun {
     case .rejected(let sender, let reason):
       traffic[node, default: TrafficCounters()].countDropped(from: sender, reason.rawValue)
     case .reported(let report):
+      if case .stalled = notices[node] { notices[node] = nil }
       records[node]?.note(withExactNoise(report), traffic: { traffic[node] })
       try evaluate(report, of: node)
       if !display.isQuiet { progress.show(on: display) }
+    case .notified(let notice):
+      notices[node] = notice
+      if case .finalModel = notice { records[node]?.noteFinalModel() }
+      if case .left = notice { display.show("\(node) \(notice)") }
     case .failed(let reason):
       gradientFailures[node] = reason
     case .ended(let end):
       ends[node] = end
       if end != .finished { try judge(node) }
     case .event(.start):
-      ends[node] = nil
+      (ends[node], notices[node]) = (nil, nil)
       // The record has noted the first start itself.
       if !hasStarted.insert(node).inserted {
         records[node]?.noteRestart(after: traffic[node] ?? TrafficCounters())
@@ -207,7 +229,7 @@ extension SimulatedRun {
       .resumed(let step, let parameters):
       guard topology.training.evaluates(after: step) else { return }
       records[server]?.note(try evaluation(of: parameters, by: server), step: step)
-    case .skipped, .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
+    case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
       break
     }
   }

@@ -106,7 +106,7 @@ public struct SweepTable {
     } else if rows.contains(where: { $0.outcome == "completed" }) {
       parts.append("completed")
     }
-    for outcome in ["diverged", "failed", "invalid", "unfinished"] {
+    for outcome in ["diverged", "failed", "stopped", "invalid", "unfinished"] {
       let count = rows.count { ($0.outcome ?? "unfinished") == outcome }
       if count > 0 { parts.append(count == rows.count ? outcome : "\(count) of \(rows.count) \(outcome)") }
     }

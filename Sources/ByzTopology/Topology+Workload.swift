@@ -24,7 +24,8 @@ extension Topology {
       state: state.map { WorkloadRun.StateFile(path: $0, every: work.calls * settings.checkpointEvery) }, common: common
     )
     run.validation = ValidationSchedule(
-      every: training.evaluateEvery, steps: training.steps, gradientsPerStep: work.calls)
+      every: training.evaluateEvery, steps: training.steps + (model.hasOwnLoop ? 1 : 0),
+      gradientsPerStep: work.calls)
     run.targetedPoison = targetedPoison
     return run
   }
@@ -58,18 +59,14 @@ extension Topology {
 
   /// Checks what a program with its own training loop cannot do.
   private func checkOwnLoop() throws {
-    let (n, f) = (quorums.servers.count, quorums.servers.byzantine)
     let poisoning = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
       fault.parts.filter { $0.poison != nil }.map {
         "faults.\(node): \($0.name) needs a program that calls byzsgd.train: byzsgd.join leaves the examples to the "
           + "program"
       }
     }
-    let few =
-      "servers: a program that calls byzsgd.join needs servers.count >= 3 * servers.byzantine + 1, and \(n) < "
-      + "\(3 * f + 1)"
     let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"
-    let problems = poisoning + (n > 3 * f ? [] : [few]) + ((model as? PythonModel)?.isShared == true ? [shared] : [])
+    let problems = poisoning + ((model as? PythonModel)?.isShared == true ? [shared] : [])
     if !problems.isEmpty { throw TopologyError(problems: problems) }
   }
 }

@@ -205,9 +205,8 @@ extension Topology {
   /// Whether the filters of a synchronous run work for this model. If not, `described(by:)` rejects `pull: filtered`.
   package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics }
 
-  /// Whether the run ends when the training loops of most workers have ended. In simulations, `loop_ends` can replace
-  /// these loops.
-  public var canEndEarly: Bool { model.hasOwnLoop || !schedule.loopEnds.isEmpty }
+  /// Whether workers have training loops of their own, or behave so in a simulation because of `simulation.leaves`.
+  public var simulatesOwnLoops: Bool { model.hasOwnLoop || !schedule.leaves.isEmpty }
 
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {
@@ -215,12 +214,22 @@ extension Topology {
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
       dimension: model.dimension, statistics: model.statistics, seed: seed, topologyDigest: digest,
-      usesFilters: usesFilters, canEndEarly: model.hasOwnLoop, work: work.full)
+      usesFilters: usesFilters, hasOwnLoops: model.hasOwnLoop, work: work.full)
+  }
+
+  private var leavingWarnings: [String] {
+    let workers = quorums.workers
+    guard simulatesOwnLoops, workers.quorum <= 2 * workers.byzantine else { return [] }
+    return [
+      "scripts can leave, so servers wait for 2 f_w + 1 = \(2 * workers.byzantine + 1) of \(workers.count) workers, and "
+        + "silent ones can stall the run; \(3 * workers.byzantine + 1) workers prevent that"
+    ]
   }
 
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
-    exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + ignoredFields
+    exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
+      + ignoredFields
       + weakQuorums(in: faults.keys).map { quorum in
         let (faulty, role) = (quorum.nodes.count, quorum.role.rawValue)
         return "\(faulty) \(role)\(faulty == 1 ? " has a fault" : "s have faults") but \(role)s.byzantine is "

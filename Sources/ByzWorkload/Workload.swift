@@ -20,7 +20,7 @@ public protocol Workload: Hashable, Sendable {
   /// Learning rate, clipping and weight decay of the topology do not apply then.
   var hasOwnOptimizer: Bool { get }
 
-  /// Whether the workload's program has a training loop of its own, and decides when a worker has finished. Such a
+  /// Whether the workload's program has a training loop of its own, which gets the final model, and may end early. Such a
   /// program has its own optimizer, too. It cannot repeat a mini-batch, and runs in one process for each worker.
   var hasOwnLoop: Bool { get }
 
@@ -236,8 +236,8 @@ public struct GradientSample: Sendable {
   public let loss: Double
   /// The number of the worker's examples that were skipped so far because they cannot be used.
   public let skippedExamples: Int
-  /// Whether the worker's own training loop has ended (`Workload.hasOwnLoop`).
-  public let isLast: Bool
+  /// Whether the worker's own training loop has ended early (`Workload.hasOwnLoop`). The gradient is then NaN.
+  public let hasLeft: Bool
   /// The quality of the common model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?
   /// Whether the user's program was asked for reduced work, and has not read how much.
@@ -248,11 +248,11 @@ public struct GradientSample: Sendable {
 
   /// A gradient with its loss.
   public init(
-    gradient: Vector, loss: Double, skippedExamples: Int = 0, isLast: Bool = false, validation: Evaluation? = nil,
+    gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil,
     ignoresWork: Bool = false
   ) {
     (self.validation, self.ignoresWork) = (validation, ignoresWork)
-    (self.gradient, self.loss, self.skippedExamples, self.isLast) = (gradient, loss, skippedExamples, isLast)
+    (self.gradient, self.loss, self.skippedExamples, self.hasLeft) = (gradient, loss, skippedExamples, hasLeft)
   }
 }
 
@@ -274,7 +274,12 @@ public protocol GradientSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
 
-  /// After the last step, waits until a program with its own loop has ended: it may still measure and save its model.
+  /// Hands the model after the last step to a program with its own loop.
+  ///
+  /// - Returns: the quality of that model on the worker's own validation data, if it was measured.
+  func finish(with parameters: Vector) throws -> Evaluation?
+
+  /// Waits until a program that has the final model, or has left, has ended: it may still measure and save its model.
   ///
   /// - Parameter isCancelled: whether to return earlier. Called about fifty times a second.
   /// - Throws: if the program failed.
@@ -282,6 +287,9 @@ public protocol GradientSource {
 }
 
 extension GradientSource {
+  /// By default, there is no such program.
+  public func finish(with parameters: Vector) -> Evaluation? { nil }
+
   /// By default, there is no such program.
   public func awaitEnd(unless isCancelled: () -> Bool) {}
 

@@ -75,6 +75,17 @@ import Testing
     #expect(watch.verdict?.outcome == .completed && watch.verdict?.lost == [.server(2), .worker(1)])
   }
 
+  /// The servers only know of one worker that left, and would serve forever.
+  @Test func aRunThatStallsAfterAWorkerLeftIsEnded() throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end([.worker(0)], .left, in: topology).merging(end([.worker(1)], .failed, in: topology)) { $1 }
+    _ = watch.note(exits, at: 1, now: start)
+    #expect(watch.verdict == nil)
+    _ = watch.note(exits, at: 1, now: later(longWait))
+    #expect(watch.verdict?.outcome == .stopped && watch.verdict?.lost == [.worker(1)])
+  }
+
   @Test func withoutByzantineNodesOneSuffices() throws {
     let topology = try topology(byzantine: 0)
     var watch = RunWatch(of: topology, in: directory)

@@ -153,7 +153,7 @@ extension Transcript {
         retainedSteps: Int(settings["retained"] ?? "3") ?? 3, signatures: settings["signed"],
         checkpointEvery: Int(settings["every"] ?? "0") ?? 0),
       rule: MinimumDiameterAveraging(), dimension: 1, usesFilters: settings["filters"] != "no",
-      canEndEarly: settings["loops"] == "own")
+      hasOwnLoops: settings["loops"] == "own")
   }
 
   private static func mode(_ settings: [String: String]) -> TrainingMode {
@@ -173,8 +173,8 @@ extension Transcript {
     case "convicted": return .convicted(try words.next { NodeID($0) })
     case "reconnected": return .reconnected(try words.next { NodeID($0) })
     case "timer": return .timer(try timer(&words))
-    case "stopped": return .stopped
-    case "stop": return .received(.stop, from: try words.sender())
+    case "leaves": return .left(step: try words.next { Int($0) })
+    case "left": return .received(.left(step: try words.next { Int($0) }), from: try words.sender())
     case "done": return .received(.done, from: try words.sender())
     case "digest":
       let message = Message.digest(step: try words.next { Int($0) }, try words.next(digest))
@@ -250,8 +250,8 @@ extension Transcript {
     case .report(.updated(let step, let parameters, let contributors, let selected, _)):
       "reached \(step) with \(parameters), averaged \(list(selected)) of \(list(contributors))"
     case .report(.adapted(let step, let share)): "work \(share) from \(step)"
-    case .report(.skipped(let step, let parameters, let previous)):
-      "skipped from \(previous) to \(step) with \(parameters)"
+    case .notify(.finalModel(let model, let contributors)): "final model \(model) from \(list(contributors))"
+    case .notify(let notice): "notify \(notice)"
     case .report(.resumed(let step, let parameters)): "resumed \(step) with \(parameters)"
     case .save(let checkpoint):
       "save \(checkpoint.step)" + (checkpoint.model.map { " model \($0)" } ?? "")
@@ -290,7 +290,7 @@ extension Transcript {
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .counts(let counts): "counts \(describe(counts))"
     case .arrival(let arrival): "arrival \(arrival.timing)"
-    case .stop: "stop"
+    case .left(let step): "left \(step)"
     case .done: "done"
     }
   }

@@ -24,6 +24,23 @@ import Testing
   static let cases = [
     Case(testDescription: "all completed", nodeOutcomes: [:], outcome: .completed),
     Case(
+      testDescription: "one worker left", nodeOutcomes: [.worker(1): .left("left at step 2")], outcome: .completed,
+      reasons: ["worker-1: left at step 2"]),
+    Case(
+      testDescription: "one server says that workers left", nodeOutcomes: [.server(1): .stopped("x")],
+      outcome: .completed, lost: [.server(1)]),
+    Case(
+      testDescription: "too many workers left",
+      nodeOutcomes: [
+        .server(0): .stopped("y"), .server(1): .stopped("y"), .server(2): .stopped("y"), .server(3): .stopped("y"),
+        .server(4): .stopped("y"), .worker(0): .left("x"), .worker(1): .left("x"), .worker(2): .stopped("z"),
+      ],
+      outcome: .stopped,
+      reasons: [
+        "worker-0, worker-1: x", "server-0, server-1, server-2, server-3, server-4: y",
+        "too few workers remain; the run can be exported (byzsgd export) and resumed (byzsgd resume)",
+      ]),
+    Case(
       testDescription: "as many lost as are declared",
       nodeOutcomes: [.server(2): .lost(nil), .worker(0): .lost("no data")],
       outcome: .completed, lost: [.server(2), .worker(0)]),

@@ -79,7 +79,7 @@ struct CheckedRun {
 
   mutating func restarts(_ node: NodeID) { checker.restart(number(node)) }
 
-  mutating func hasComputed(_ node: NodeID) { checker.computed(by: number(node)) }
+  mutating func hasComputed(_ node: NodeID) { checker.computed(0, by: number(node)) }
 }
 
 func servers(_ indices: Int...) -> [NodeID] { indices.map(NodeID.server) }

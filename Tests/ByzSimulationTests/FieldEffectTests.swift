@@ -71,7 +71,7 @@ import Testing
     "simulation.cuts": ["[{nodes: [server-0], to_ms: 30}]"],
     "simulation.restarts": ["[{node: server-0, at_ms: 20}]"],
     "simulation.outages": ["[{at_ms: 20}]"],
-    "simulation.loop_ends": ["{worker-0: 9}"],
+    "simulation.leaves": ["{worker-0: 9}"],
     "simulation.adversary": ["{delays: behind, hold_ms: 9}"],
   ]
 

@@ -23,7 +23,7 @@ import Testing
     #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 15) }
+  @Test func allArePinned() { #expect(Self.names.count == 13) }
 
   /// q_ps = 6 is below 3 f_ps + 1 = 7. Two faulty servers take part until two honest ones have fallen behind, and
   /// then fall silent. Four honest servers are left, but catching up needs five models. All models stay correct.

@@ -8,7 +8,7 @@ import Testing
   /// Otherwise every shutdown of the host would count as a failure.
   @Test func aNodeThatIsStoppedHasNotFailed() throws {
     let unit = try Repository.text(of: "scripts/packaging/byzsgd@.service")
-    #expect(unit.contains("\nSuccessExitStatus=\(ExitStatus.interrupted)\n"))
+    #expect(unit.contains("\nSuccessExitStatus=\(ExitStatus.interrupted) \(ExitStatus.stopped)\n"))
     #expect(unit.contains("\nRestartPreventExitStatus=\(ExitStatus.usage)\n"))
   }
 }

@@ -123,14 +123,14 @@ import Testing
       "fast",
       """
       : must be a mapping with the keys delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
-      cuts, restarts, outages, loop_ends, adversary, not 'fast'
+      cuts, restarts, outages, leaves, adversary, not 'fast'
       """
     ),
     (
       "{zebra: 1}",
       """
       .zebra: unknown key; known keys: delay_ms, mbit_per_s, gradient_ms, late, loss, slow_ms, worker_gradient_ms, \
-      cuts, restarts, outages, loop_ends, adversary
+      cuts, restarts, outages, leaves, adversary
       """
     ),
     ("{gradients_ms: 1}", ".gradients_ms: unknown key; did you mean 'gradient_ms'?"),

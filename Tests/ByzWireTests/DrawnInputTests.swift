@@ -82,16 +82,14 @@ import Testing
     guard configuration.quorums.contains(claimed), message.senders.contains(claimed.role) else { return false }
     switch message {
     case .vector(_, let step, let vector): return (0..<100).contains(step) && vector.count == 6
-    case .request(_, let step), .digest(let step, _): return (0..<100).contains(step)
+    case .request(_, let step), .digest(let step, _), .left(let step): return (0..<100).contains(step)
     // Vectors are not signed in this run.
     case .forwarded, .statements: return false
     case .resumption(let word):
       let steps = word.saved.union(word.ready)
       return steps.allSatisfy((0..<100).contains) && max(word.saved.count, word.ready.count) <= ResumeVote.maxSteps
     case .counts(let counts): return counts.isPossible(in: 100)
-    // Workers have no training loops of their own.
-    case .stop, .arrival: return true
-    case .done: return true
+    case .arrival, .done: return true
     }
   }
 }

@@ -52,7 +52,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .resumption(let word): return [header, word.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .counts(let counts): return [header, counts.bytes]
-  case .request, .arrival, .stop, .done: return [header]
+  case .request, .arrival, .left, .done: return [header]
   }
 }
 

@@ -238,8 +238,8 @@ import Testing
     #expect(try Double(measured[0]).map { abs($0 - (try files.summary().accuracy ?? 0)) < 1e-4 } == true, "\(measured)")
   }
 
-  /// Workers with training loops of their own, a server and a worker of which are attackers. The run ends with the
-  /// loops, and all scripts have the same model then.
+  /// Workers with training loops of their own, a server and a worker of which are attackers. All scripts end with
+  /// the final model.
   @Test func scriptsWithTheirOwnLoops() throws {
     let program = try directory.write(
       """
@@ -261,8 +261,9 @@ import Testing
       run = byzsgd.join(model, test=test)
       x, y = examples(run.worker.index)
       optimizer = torch.optim.Adam(model.parameters(), 0.01)
+      train = run.loader(torch.utils.data.DataLoader(range(500), batch_size=100, shuffle=True))
       for epoch in run.epochs(40, optimizer):
-          for rows in torch.randperm(500).split(100):
+          for rows in train:
               loss = nn.functional.cross_entropy(model(x[rows]), y[rows])
               optimizer.zero_grad()
               loss.backward()
@@ -273,18 +274,18 @@ import Testing
     let topology = try directory.write(
       """
       model: {python: \(program)}
-      training: {steps: 1000, local_steps: 5, evaluate_every: 10}
+      training: {steps: 40, local_steps: 5, evaluate_every: 10}
       servers: {count: 5, byzantine: 1}
       workers: {count: 4, byzantine: 1}
-      # On a busy host, late scripts would take fewer local steps, and the run more steps.
+      # On a busy host, late scripts would take fewer local steps.
       quorum: {adapt_above_ms: 0}
       faults: {server-4: reversed, worker-3: little-is-enough}
       """, to: "loop.yaml")
     func check(_ result: Program.Result, models: [String]) throws {
       let summary = try files.summary()
-      #expect(result.status == 0 && summary.lost.isEmpty && 35...50 ~= summary.steps, "\(result.errors)")
+      #expect(result.status == 0 && summary.lost.isEmpty && summary.steps == 40, "\(result.errors)")
       #expect(summary.accuracy ?? 0 > 0.9, "\(summary)")
-      // In the simulator, the scripts with which the attacker estimates others' momentums print their model, too.
+      // In the simulator, the attacker's script may print its model, too.
       #expect(models.count >= 3 && Set(models).count == 1, "\(models)")
     }
     let launched = try Program.run("launch", topology, "--run-directory", files.path)

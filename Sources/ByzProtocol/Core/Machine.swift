@@ -55,8 +55,8 @@ public enum Event: Sendable {
   case reconnected(NodeID)
   /// The result of `computeGradient`, with the mean loss of the mini-batch.
   case gradient(step: Int, draw: Int, Vector, loss: Double)
-  /// The worker's own training loop has ended. This event precedes the gradient of the same step.
-  case stopped
+  /// The worker's own training loop has ended. This event replaces the gradient of `step`.
+  case left(step: Int)
   /// The worker's program cannot reduce its work. This event precedes the gradient that has shown it.
   case ignoresWork
   /// The time of a `schedule` action is over.
@@ -102,6 +102,8 @@ public enum Action: Sendable {
   case schedule(Timer, afterMilliseconds: Int)
   /// Record a report for metrics and progress.
   case report(Report)
+  /// Act on the end of a worker's own training loop.
+  case notify(Notice)
   /// Write the checkpoint to disk. Nothing waits for it.
   case save(Checkpoint)
   /// Persist that this node may have signed vectors of all steps below the given one.
@@ -147,9 +149,6 @@ public enum Report: Sendable {
     step: Int, parameters: Vector, contributors: [NodeID], selected: [NodeID], sample: AggregationSample? = nil)
   /// A restarted server continues from its own checkpoint of `step`.
   case resumed(step: Int, parameters: Vector)
-  /// A server skipped from step `from` to the last step, because enough workers' own training loops have ended.
-  /// `parameters` is the median of the servers' models.
-  case skipped(step: Int, parameters: Vector, from: Int)
   /// A server that fell behind adopted the median of the models of `contributors`.
   case adopted(step: Int, parameters: Vector, contributors: [NodeID])
   /// A worker computed a gradient at the median of the models of `contributors`, or at the one that it pulled. In some

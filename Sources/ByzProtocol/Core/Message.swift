@@ -69,17 +69,18 @@ public enum Message: Hashable, Sendable {
   /// When the receiver's last momentum arrived at the sender, a server. Sent in every step where workers adapt their
   /// work.
   case arrival(Arrival)
-  /// The run can end before its last step, if workers have training loops of their own: the sender is a worker whose
-  /// loop has ended, or a server that knows of enough such workers (`EarlyEnd`).
-  case stop
-  /// The sender reached the last step.
+  /// The sender takes no part in `step` and later ones (`Departures`).
+  case left(step: Int)
+  /// The sender needs nothing more: it reached the last step, or is a worker whose servers have stopped.
   case done
 
-  /// The step of the vector or digest that is sent or requested.
+  /// The step of the vector or digest that is sent or requested, or at which the sender left.
   package var step: Int? {
     switch self {
-    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _): step
-    case .resumption, .statements, .counts, .arrival, .stop, .done: nil
+    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _),
+      .left(let step):
+      step
+    case .resumption, .statements, .counts, .arrival, .done: nil
     }
   }
 
@@ -87,7 +88,7 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _): vector
-    case .request, .digest, .resumption, .statements, .counts, .arrival, .stop, .done: nil
+    case .request, .digest, .resumption, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -95,7 +96,7 @@ public enum Message: Hashable, Sendable {
   public var subject: Statement.Subject? {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _): .vector(kind, step: step)
-    case .request, .digest, .resumption, .statements, .counts, .arrival, .stop, .done: nil
+    case .request, .digest, .resumption, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -111,7 +112,7 @@ public enum Message: Hashable, Sendable {
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
     case .digest, .resumption, .counts, .arrival: [.server]
-    case .statements, .stop, .done: Role.allCases
+    case .statements, .left, .done: Role.allCases
     }
   }
 
@@ -123,8 +124,8 @@ public enum Message: Hashable, Sendable {
     case .request(.model, _), .request(.momentum, _): Role.allCases
     case .request(let kind, _): [kind.sender]
     case .digest, .counts, .arrival: [.worker]
-    case .resumption, .stop: [.server]
-    case .statements, .done: Role.allCases
+    case .resumption: [.server]
+    case .statements, .left, .done: Role.allCases
     }
   }
 }

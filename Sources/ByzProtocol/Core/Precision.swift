@@ -66,7 +66,7 @@ public struct VectorEncoding: Sendable {
     case .resumption(let vote): vote.bytes.count
     case .statements(_, let statements): SignedStatement.length * statements.count
     case .counts: MomentumCounts.length
-    case .request, .arrival, .stop, .done: 0
+    case .request, .arrival, .left, .done: 0
     }
   }
 }

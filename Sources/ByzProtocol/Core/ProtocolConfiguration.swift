@@ -20,9 +20,9 @@ public struct ProtocolConfiguration: Sendable {
   /// Whether workers of a synchronous run can check pulled models with filters. These rely on the learning rate and the
   /// trained parameters, so they do not work where workers have their own optimizers or send buffers of the model.
   public let usesFilters: Bool
-  /// Whether workers have training loops of their own. The run then ends when most of these have ended (`EarlyEnd`),
-  /// and workers only take the model in the last step.
-  public package(set) var canEndEarly: Bool
+  /// Whether workers have training loops of their own. They then get the model after the last step, too, and can leave
+  /// (`Departures`).
+  public package(set) var hasOwnLoops: Bool
   /// The full work of a step.
   public let work: WorkSize
   /// How many *other* servers' models of one step a server needs in order to adopt their median
@@ -37,7 +37,7 @@ public struct ProtocolConfiguration: Sendable {
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
     dimension: Int,
     statistics: Int = 0, seed: UInt64 = 0, topologyDigest: [UInt8] = [], usesFilters: Bool = true,
-    canEndEarly: Bool = false, work: WorkSize? = nil
+    hasOwnLoops: Bool = false, work: WorkSize? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -55,7 +55,7 @@ public struct ProtocolConfiguration: Sendable {
     self.seed = seed
     self.topologyDigest = topologyDigest
     self.usesFilters = usesFilters
-    self.canEndEarly = canEndEarly
+    self.hasOwnLoops = hasOwnLoops
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
     adoptionQuorum = quorums.adoptionQuorum
   }
@@ -87,8 +87,18 @@ public struct ProtocolConfiguration: Sendable {
   }
 
   /// Whether servers gather (take the median of their models) after the update of `step`: T divides t + 1, and there
-  /// are several servers. A run that can end early also gathers before its last step (`ServerMachine.endEarly`).
+  /// are several servers.
   public func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
+
+  /// The number of steps whose models are sent. Workers with their own loops also get the model after the last step.
+  public var modelSteps: Int { training.steps + (hasOwnLoops ? 1 : 0) }
+
+  private func steps(of message: Message) -> Int {
+    switch message {
+    case .vector(.model, _, _), .forwarded(.model, _, _, _), .request(.model, _): modelSteps
+    default: training.steps
+    }
+  }
 
   /// How vectors are encoded on links.
   public var encoding: VectorEncoding { VectorEncoding(training.precision, statistics: statistics) }
@@ -105,8 +115,7 @@ public struct ProtocolConfiguration: Sendable {
 
   /// The first step at or after `step` that ends with a gather.
   public func nextGather(from step: Int) -> Int {
-    let next = step + (training.gatherEvery - 1 - step % training.gatherEvery)
-    return canEndEarly && step < training.steps - 1 ? min(next, training.steps - 2) : next
+    step + (training.gatherEvery - 1 - step % training.gatherEvery)
   }
 
   /// Whether servers at `step` send workers the counts of their momentums: after gathers, at least ten steps apart, and
@@ -131,9 +140,9 @@ public struct ProtocolConfiguration: Sendable {
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
     if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
-    if case .stop = message, !canEndEarly { return .unexpected }
-    if case .done = message, sender.role == .worker, receiver.role == .worker { return .unexpected }
-    if let step = message.step, !(0..<training.steps).contains(step) { return .outOfRange }
+    if case .left = message, !hasOwnLoops { return .unexpected }
+    if sender.role == .worker, receiver.role == .worker { return .unexpected }
+    if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     if case .vector(_, _, let vector) = message, vector.count != dimension { return .wrongDimension }
     return nil
   }

@@ -72,11 +72,13 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
-  mutating func verdict(present: [NodeID], quorum: Int, failureDetector: FailureDetector, at time: Duration) -> Verdict
-  {
+  /// - Parameter absent: peers that have left, for which the grace period does not wait.
+  mutating func verdict(
+    present: [NodeID], absent: [NodeID] = [], quorum: Int, failureDetector: FailureDetector, at time: Duration
+  ) -> Verdict {
     guard present.count >= quorum else { return .missing }
     fixGrace(at: time)
-    guard failureDetector.expectsMore(than: present, in: round), passed < parts.count else { return .proceed }
+    guard failureDetector.expectsMore(than: present + absent, in: round), passed < parts.count else { return .proceed }
     if isPartRunning { return .grace }
     isPartRunning = true
     return .startGrace

@@ -8,6 +8,10 @@ extension ServerMachine {
 
   mutating func retry() -> [Action] {
     wait.requestCount += 1
+    return stopIfLeftBehind() ?? reportStall() + requestAgain()
+  }
+
+  private mutating func requestAgain() -> [Action] {
     let again = waitPolicy.scheduleRetry(of: wait)
     // Unless the step is late, the missing vectors may well be in flight.
     guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }

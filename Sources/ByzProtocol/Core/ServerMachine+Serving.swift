@@ -6,7 +6,7 @@ extension ServerMachine {
   /// - Parameter exactly: whether to prefer the model of `first`, so that a worker that asks several servers gets
   ///   models of one step. A momentum requests the newest model.
   mutating func serve(_ worker: NodeID, modelFrom first: Int, exactly: Bool) -> [Action] {
-    guard first < configuration.training.steps else { return [] }
+    guard first < configuration.modelSteps else { return [] }
     guard first <= step, !isResuming else {
       let request = (step: first, isDigest: false)
       // The worker may have restarted, and its explicit request replaces earlier ones.
@@ -14,7 +14,7 @@ extension ServerMachine {
       return []
     }
     guard let kept = exactly ? sentModels.vector(of: first) : sentModels.newest else {
-      // A server that skipped to the last gather has no model of the run's last step.
+      // A server that has jumped into the last gather has no model of the run's last step.
       if case .lingering = phase { return requestHistory() }
       return []
     }

@@ -16,7 +16,7 @@ public struct ServerMachine: Machine {
     case collecting
     /// Gather: the update of `step` gave `own`; waits for the other servers' models.
     case gathering(own: Vector)
-    /// The last step is reached. Others may still need this server's vectors.
+    /// The last step is reached, or too many peers have left. Others may still need this server's vectors.
     case lingering
     case diverged
   }
@@ -65,9 +65,9 @@ public struct ServerMachine: Machine {
   /// Other servers' checkpoints of steps for which this server has none.
   var peerCheckpoints: PeerHistory
   var lingering: Lingering
-  var earlyEnd: EarlyEnd
-  /// The step from which this server skips to the end of the run, while it gathers for that.
-  var skippedFrom: Int?
+  var departures: Departures
+  /// The last step in which this server has reported a stall.
+  var stalledStep: Int?
 
   /// A new or restarted server.
   ///
@@ -99,7 +99,7 @@ public struct ServerMachine: Machine {
     peerGatherModels = PeerHistory(steps: configuration.settings.retainedSteps)
     recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
-    earlyEnd = EarlyEnd(by: id, configuration.quorums)
+    departures = Departures(configuration.quorums)
     replies = ReplyThrottle(configuration.settings)
     checkpoint = Checkpoint(step: 0, model: model)
     peerCheckpoints = Self.noCheckpoints(in: configuration)
@@ -109,8 +109,6 @@ public struct ServerMachine: Machine {
 
   public var checkpoints: [Checkpoint] {
     if isResuming { return [] }
-    // A restarted server that has joined the last gather has no model yet.
-    if case .gathering = phase, sentModels.newest == nil { return [] }
     let earlier = sentModels.vectors(from: 0).filter { $0.step < step }
     return earlier.map { kept in
       // For a step that the server skipped, only the model exists.
@@ -149,13 +147,7 @@ public struct ServerMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    if case .reconnected(let peer) = event, peer.role == .server, earlyEnd.isAnnounced {
-      return [.send(.stop, to: [peer])] + react(to: event)
-    }
-    return react(to: event)
-  }
-
-  private mutating func react(to event: Event) -> [Action] {
+    if case .reconnected(let peer) = event { noteReturn(of: peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
     case (.diverged, _):
@@ -191,7 +183,7 @@ public struct ServerMachine: Machine {
     case (_, .convicted(let peer)):
       return exclude(peer)
     // Timers whose wait is over, and events for workers or faulty nodes.
-    case (_, .timer), (_, .gradient), (_, .stopped), (_, .ignoresWork), (_, .start), (_, .overheard):
+    case (_, .timer), (_, .gradient), (_, .left), (_, .ignoresWork), (_, .start), (_, .overheard):
       return []
     }
   }
@@ -234,16 +226,18 @@ public struct ServerMachine: Machine {
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)
-    case .stop:
-      return noteStop(of: sender)
+    case .left(let step):
+      departures.note(sender, leftAt: step)
+      return lingering.release(sender) + advance()
     case .done:
       return lingering.release(sender)
     }
   }
 
   private mutating func receive(momentum: Vector, of step: Int, from sender: NodeID) -> [Action] {
+    noteReturn(of: sender, at: step)
     waitPolicy.vectorArrived(.momentum, step: step, during: wait)
-    let isQuorumComplete = step == self.step && momentums.inbox.senders(of: step).count >= momentums.quorum(of: step)
+    let isQuorumComplete = step == self.step && momentums.inbox.senders(of: step).count >= momentumQuorum
     let rejection = momentums.inbox.take(momentum, step: step, from: sender)
     if rejection == nil || rejection == .late {
       ledger.receive(step, from: sender, at: now, isQuorumComplete: isQuorumComplete)
@@ -277,7 +271,6 @@ public struct ServerMachine: Machine {
 extension ServerMachine {
   private mutating func scatter() -> [Action] {
     phase = .collecting
-    if case let actions = endEarly(), !actions.isEmpty { return actions }
     // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
     // keep doubling.
     waitPolicy.beginStep(at: now, timingLastStep: !isCutOffFromWorkers)
@@ -286,10 +279,7 @@ extension ServerMachine {
     forgetOld()
     let due = pendingRequests.filter { $0.value.step <= step }
     for worker in due.keys { pendingRequests[worker] = nil }
-    // All workers get the last model of a run that can end early. Some are busy with their own training loop, and have
-    // not requested it yet.
-    let isLast = configuration.canEndEarly && step == configuration.training.steps - 1
-    let models = isLast ? workers : due.filter { !$0.value.isDigest }.keys.sorted()
+    let models = due.filter { !$0.value.isDigest }.keys.sorted()
     let digests = due.filter { $0.value.isDigest }.keys.sorted()
     for worker in models { ledger.modelSent(of: step, to: worker, at: now) }
     return (models.isEmpty ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: models)])
@@ -325,18 +315,20 @@ extension ServerMachine {
 
   private mutating func advance() -> [Action] {
     guard let collector = awaited else { return [] }
-    let (present, quorum) = (collector.inbox.senders(of: step), collector.quorum(of: step))
+    let (present, quorum) = (collector.inbox.senders(of: step), awaitedQuorum)
     if case .collecting = phase, present.count >= quorum, let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) {
       return actions
     }
-    switch wait.verdict(present: present, quorum: quorum, failureDetector: collector.failureDetector, at: now) {
+    switch wait.verdict(
+      present: present, absent: absentWorkers, quorum: quorum, failureDetector: collector.failureDetector, at: now)
+    {
     case .proceed:
       let inputs = collector.inbox.vectors(of: step)
       if case .gathering(let own) = phase { return contract(inputs + [(sender: id, vector: own)]) }
       return update(with: inputs)
     case .startGrace: return [wait.startGrace]
     case .grace: return []
-    case .missing: return askIfBehind()
+    case .missing: return stopIfDeserted() ?? askIfBehind()
     }
   }
 
@@ -347,6 +339,8 @@ extension ServerMachine {
     case .resuming, .lingering, .diverged: nil
     }
   }
+
+  var awaitedQuorum: Int { if case .gathering = phase { gatherModels.quorum(of: step) } else { momentumQuorum } }
 
   private mutating func update(with inputs: [(sender: NodeID, vector: Vector)]) -> [Action] {
     let contributors = inputs.map(\.sender)
@@ -383,11 +377,7 @@ extension ServerMachine {
     return workers.map { .send(.arrival(ledger.arrival(of: $0)), to: [$0]) }
   }
 
-  mutating func report(_ result: Vector, gatheredFrom servers: [NodeID] = []) -> Action {
-    if let previous = skippedFrom {
-      // A single server skips to the last step without a gather.
-      return .report(.skipped(step: configuration.training.steps - 1, parameters: result, from: previous))
-    }
+  private func report(_ result: Vector, gatheredFrom servers: [NodeID] = []) -> Action {
     guard let aggregated else {
       return .report(.adopted(step: step + 1, parameters: result, contributors: servers))
     }
@@ -400,7 +390,6 @@ extension ServerMachine {
   mutating func move(to step: Int, with model: Vector) -> [Action] {
     self.step = step
     self.model = model
-    skippedFrom = nil
     aggregated?.sample = nil
     previousCheckpoints = (previousCheckpoints + [checkpoint]).filter { $0.step >= oldestKept && $0.step < step }
     checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: memory.aggregate)
@@ -415,7 +404,16 @@ extension ServerMachine {
   private mutating func linger() -> [Action] {
     phase = .lingering
     forgetOld()
-    return lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
+    return sendFinalModel() + lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
+  }
+
+  /// Workers with their own loops get the model without a request: a slow one may ask only after this server has ended.
+  private mutating func sendFinalModel() -> [Action] {
+    guard configuration.hasOwnLoops else { return [] }
+    sentModels.keep(model, of: step)
+    let receivers = workers.filter { departures.of(.worker)[$0] == nil }
+    return receivers.isEmpty
+      ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: receivers)]
   }
 
   private func sendCounts() -> [Action] {

@@ -17,7 +17,7 @@ public struct WorkerMachine: Machine {
     case computing(Candidate)
     /// Has the gradient, and computes the one at the previous model on the same mini-batch.
     case comparing(Candidate, gradient: Vector, loss: Double)
-    /// The last momentum is sent. Servers may still request it.
+    /// The worker takes no further step. Servers may still request its last momentums.
     case lingering
     case diverged
   }
@@ -60,8 +60,7 @@ public struct WorkerMachine: Machine {
   private var replies: ReplyThrottle
   var now = Duration.zero
   private var lingering: Lingering
-  /// Whether the worker's own training loop has ended. Its gradients are zero from then on.
-  private var hasStopped = false
+  private var departures: Departures
   var filters: PullFilters
   var digests: [NodeID: (step: Int, digest: ModelDigest)] = [:]
   private var counts: [NodeID: MomentumCounts] = [:]
@@ -94,6 +93,7 @@ public struct WorkerMachine: Machine {
     momentums = Retention(steps: configuration.settings.retainedSteps)
     replies = ReplyThrottle(configuration.settings)
     lingering = Lingering(for: servers)
+    departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
   }
 
@@ -122,11 +122,7 @@ public struct WorkerMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    if case .reconnected(let peer) = event, hasStopped { return [.send(.stop, to: [peer])] + react(to: event) }
-    return react(to: event)
-  }
-
-  private mutating func react(to event: Event) -> [Action] {
+    if case .reconnected(let peer) = event, departures.forget(peer) { lingering.expect(peer) }
     if lingering.isOver { return [] }
     switch (phase, event) {
     case (.diverged, _):
@@ -134,9 +130,9 @@ public struct WorkerMachine: Machine {
     case (_, .ignoresWork):
       workPolicy.keepFullWork()
       return []
-    case (_, .stopped):
-      hasStopped = true
-      return [.send(.stop, to: servers)]
+    case (.computing(let candidate), .left(let step)) where step == candidate.step,
+      (.comparing(let candidate, _, _), .left(let step)) where step == candidate.step:
+      return [.notify(.left(step: step))] + linger(saying: .left(step: step))
     case (.collecting, .start):
       waitPolicy.beginStep(at: now)
       return awaitQuorum() + ask(servers)
@@ -171,7 +167,7 @@ public struct WorkerMachine: Machine {
       // Workers do not communicate with each other.
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
-    case (_, .gradient), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard):
+    case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard):
       return []
     }
   }
@@ -213,10 +209,13 @@ public struct WorkerMachine: Machine {
     case .arrival(let arrival):
       workPolicy.note(arrival, from: sender)
       return []
-    case .resumption, .forwarded, .statements, .stop:
-      // `rejection` drops votes, stops and forwarded vectors, which only servers get. `SigningMachine` handles
-      // statements.
+    case .resumption, .forwarded, .statements:
+      // `rejection` drops votes and forwarded vectors, which only servers get. `SigningMachine` handles statements.
       return []
+    case .left(let step):
+      departures.note(sender, leftAt: step)
+      guard !lingering.hasBegun, departures.areTooMany(of: .server) else { return lingering.release(sender) }
+      return lingering.release(sender) + [.notify(.stopped(left: departures.of(.server)))] + linger()
     case .done:
       return lingering.release(sender)
     }
@@ -230,6 +229,11 @@ public struct WorkerMachine: Machine {
     guard median.steps != countedSteps else { return [] }
     countedSteps = median.steps
     return [.report(.counted(step: nextStep, [id: median]))]
+  }
+
+  private mutating func linger(saying farewell: Message = .done) -> [Action] {
+    phase = .lingering
+    return lingering.begin(saying: farewell, forMilliseconds: waitPolicy.lingerMilliseconds)
   }
 
   private mutating func proceed() -> [Action] {
@@ -250,7 +254,9 @@ extension WorkerMachine {
     // If more servers are missing than may be Byzantine, some honest ones are behind. A quorum then keeps the run from
     // leaving them behind.
     let arePullsSafe = absentees.count <= configuration.quorums.servers.byzantine
-    return filters.canJudge(step) && arePullsSafe ? startPull() : awaitQuorum() + askIfNotSent(step) + collect()
+    // The final model is always a median.
+    if step < configuration.training.steps, filters.canJudge(step), arePullsSafe { return startPull() }
+    return awaitQuorum() + askIfNotSent(step) + collect()
   }
 
   private func askIfNotSent(_ step: Int) -> [Action] {
@@ -301,6 +307,9 @@ extension WorkerMachine {
     waitPolicy.close(wait)
     if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
     models.inbox.want(step + 1)
+    if step == configuration.training.steps {
+      return [.notify(.finalModel(parameters, contributors: contributors))] + linger()
+    }
     return compute(
       Candidate(
         step: step, parameters: parameters, contributors: contributors, distances: distances, source: .median))
@@ -368,7 +377,7 @@ extension WorkerMachine {
     let newest = servers.map { models.inbox.newestStep(from: $0) ?? 0 }
     guard newest.contains(where: { $0 > models.wanted }) else { return [] }
     let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
-    return next.filter { $0.key < configuration.training.steps }.sorted { $0.key < $1.key }
+    return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }
       .map { .send(.request(.model, step: $0.key), to: $0.value) }
   }
 }
@@ -402,13 +411,11 @@ extension WorkerMachine {
       distances: candidate.distances)
     // A worker's own training loop may not report its loss.
     let nonFinite =
-      isFinite && (loss.isFinite || configuration.canEndEarly) ? [] : [Action.report(.nonFinite(step: step))]
+      isFinite && (loss.isFinite || configuration.hasOwnLoops) ? [] : [Action.report(.nonFinite(step: step))]
     let sent =
       [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
       + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
-    if nextStep < configuration.training.steps { return sent + awaitModels(of: nextStep) }
-    phase = .lingering
-    return sent + lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
+    return sent + (nextStep < configuration.modelSteps ? awaitModels(of: nextStep) : linger())
   }
 
   /// The vector to send for `gradient`, and whether all of it is finite.

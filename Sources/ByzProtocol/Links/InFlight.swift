@@ -37,7 +37,7 @@ public struct InFlight: Sendable {
     switch message {
     case .request:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .digest, .resumption, .statements, .counts, .arrival, .stop, .done:
+    case .digest, .resumption, .statements, .counts, .arrival, .left, .done:
       return receivers.map { ($0, 0) }
     case .vector(_, let step, _), .forwarded(_, let step, _, _):
       let slot = message.slot(retaining: retainedSteps)
@@ -56,7 +56,7 @@ public struct InFlight: Sendable {
     switch message {
     case .vector, .forwarded: if Self.isLater(number, than: received[peer] ?? 0) { received[peer] = number }
     case .request: acknowledged[peer] = number
-    case .digest, .resumption, .statements, .counts, .arrival, .stop, .done: break
+    case .digest, .resumption, .statements, .counts, .arrival, .left, .done: break
     }
   }
 

@@ -28,7 +28,7 @@ extension Message {
     case .statements(.firstStatement, _): return vectors + VectorKind.allCases.count + 4
     case .statements(.news, _): return vectors + VectorKind.allCases.count + 5
     case .counts: return vectors + VectorKind.allCases.count + 6
-    case .stop: return vectors + VectorKind.allCases.count + 7
+    case .left: return vectors + VectorKind.allCases.count + 7
     case .arrival: return vectors + VectorKind.allCases.count + 8
     // Each accused node or author has its own slots, so that these messages do not replace each other.
     case .statements(.proof, let statements):

@@ -75,7 +75,7 @@ extension Message {
     case .statements: "statements"
     case .counts: "counts"
     case .arrival: "arrival"
-    case .stop: "stop"
+    case .left: "left"
     case .done: "done"
     }
   }

@@ -13,13 +13,13 @@ import ByzNumerics
 extension ServerMachine {
   func requestHistory() -> [Action] {
     let first = oldestUnserved ?? step + 1
-    guard !others.isEmpty, first < configuration.training.steps else { return [] }
+    guard !others.isEmpty, first < configuration.modelSteps else { return [] }
     return [.send(.request(.model, step: first), to: others)] + requestFromWorker(modelsFrom: step + 1)
   }
 
   /// If vectors are signed, requests models from one worker after another, since each keeps a quorum of them.
   func requestFromWorker(modelsFrom first: Int) -> [Action] {
-    guard configuration.areVectorsSigned, first < configuration.training.steps else { return [] }
+    guard configuration.areVectorsSigned, first < configuration.modelSteps else { return [] }
     let worker = workers[(id.index + wait.requestCount) % workers.count]
     return [.send(.request(.model, step: first), to: [worker])]
   }
@@ -134,23 +134,10 @@ extension ServerMachine {
       // If vectors are signed, the server would never have a model of that step to serve.
       gatherStep == step || !configuration.areVectorsSigned
     else { return nil }
-    return join(gatherAfter: gatherStep, with: coordinatewiseMedian(of: models.map(\.vector)))
-  }
-
-  /// Lets a restarted server join the gather of a run that ends early. The others have skipped to it from different
-  /// steps, so that too few may have models of any one step.
-  mutating func joinLastGather() -> [Action]? {
-    let last = configuration.training.steps - 2
-    let models = gatherModels.inbox.vectors(of: last)
-    guard configuration.canEndEarly, models.count >= configuration.adoptionQuorum else { return nil }
-    return join(gatherAfter: last, with: coordinatewiseMedian(of: models.map(\.vector)))
-  }
-
-  mutating func join(gatherAfter gatherStep: Int, with model: Vector) -> [Action] {
     step = gatherStep
     aggregated = nil
     gatherModels.inbox.want(gatherStep)
-    return gather(model)
+    return gather(coordinatewiseMedian(of: models.map(\.vector)))
   }
 
   /// Whether this server may adopt others' models. In a synchronous run it must have waited for its quorum for Delta:
@@ -159,7 +146,7 @@ extension ServerMachine {
     guard let awaited else { return false }
     if !configuration.training.mode.isSynchronous { return true }
     let settings = configuration.settings
-    return awaited.inbox.vectors(of: step).count < awaited.quorum(of: step)
+    return awaited.inbox.vectors(of: step).count < awaitedQuorum
       && wait.requestCount * settings.retryMilliseconds >= settings.delay.milliseconds
       && wait.requestCount > 0
   }

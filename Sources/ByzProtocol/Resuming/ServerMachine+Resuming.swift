@@ -18,7 +18,6 @@ extension ServerMachine {
   }
 
   mutating func retryResuming() -> [Action] {
-    if let joined = joinLastGather() { return joined }
     resumption.noteRetry()
     if wait.requestCount >= Resumption.requestsForNewest { addConfirmedCheckpoints() }
     _ = resumption.updateReady()
@@ -102,7 +101,7 @@ extension ServerMachine {
   }
 
   mutating func resumeFromAgreedStep() -> [Action] {
-    guard !resumesFromSignedCheckpoints, let newest = resumption.agreedStep,
+    guard !resumesFromSignedCheckpoints, !lingering.hasBegun, let newest = resumption.agreedStep,
       isResuming || newest > step, let checkpoint = resumption[newest], let model = checkpoint.model
     else { return [] }
     return resume(from: checkpoint, model)

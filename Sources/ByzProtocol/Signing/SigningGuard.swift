@@ -13,9 +13,6 @@ public struct Signing: Sendable {
   /// How long the steps that a node reserves for signing at once should last.
   public let reservationInterval: Duration
 
-  /// For how many steps a server that has lost its records must sign before it may sign the early end of a run.
-  package static let stepsBeforeEarlyEnd = EquivocationDetector.window
-
   public init(
     by signer: any Signer, reserved: Int?, incarnation: Statement.Hash, persistedStatements: [SignedStatement] = [],
     reservingEvery reservationInterval: Duration = .seconds(1)
@@ -88,8 +85,6 @@ struct SigningGuard {
   /// The step from which a node without records may sign: s + R of rule 4.
   private var safeStep: Int?
   private(set) var hasLostRecords = false
-  /// The newest step of a vector that this process has signed.
-  private var newestSigned = -1
 
   /// More vectors than a node produces before its partners reply, unless they are absent.
   private static let maxDeferred = 16
@@ -163,16 +158,6 @@ struct SigningGuard {
     if case .silent = state { state = .signing(from: first) }
   }
 
-  /// Whether this server may have signed vectors of `step`, one of the last steps, before it lost its records.
-  ///
-  /// The workers' steps cannot rule that out, because a server can skip to the end of the run from any step
-  /// (`EarlyEnd`). But if this server had skipped before, the others would have skipped, too. Then it could not sign
-  /// vectors of many steps from `first` on.
-  private func mayRepeat(_ step: Int, signingFrom first: Int) -> Bool {
-    hasLostRecords && id.role == .server && configuration.canEndEarly && step >= configuration.training.steps - 2
-      && newestSigned < min(step - 1, first + Signing.stepsBeforeEarlyEnd)
-  }
-
   /// Appends `action`, or what the node does instead if it may not sign the vector in it.
   mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
     guard case .send(.vector(let kind, let step, _), let receivers) = action, kind != .checkpoint else {
@@ -182,8 +167,7 @@ struct SigningGuard {
     switch state {
     case .unconfirmed(let partners, let deferred):
       state = .unconfirmed(by: partners, deferred: (deferred + [action]).suffix(Self.maxDeferred))
-    case .signing(let first) where step >= first && !mayRepeat(step, signingFrom: first):
-      newestSigned = max(newestSigned, step)
+    case .signing(let first) where step >= first:
       guard step >= reserved else { return actions.append(action) }
       if let reservedAt {
         let isQuick = time - reservedAt < reservationInterval
@@ -194,7 +178,7 @@ struct SigningGuard {
     case .signing, .silent:
       // The momentum would also have been the request for the next model.
       let next = step + 1
-      guard kind == .momentum, next < configuration.training.steps else { return }
+      guard kind == .momentum, next < configuration.modelSteps else { return }
       actions.append(.send(.request(.model, step: next), to: receivers))
     }
   }

@@ -70,7 +70,7 @@ public struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .stopped, .ignoresWork, .timer, .overheard, .convicted:
+    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted:
       return process(event, at: time)
     }
   }
@@ -100,8 +100,7 @@ public struct SigningMachine: Machine {
         step = reached
         proofs += recordEarly()
       }
-      let isLast = if case .send(.done, _) = action { true } else { false }
-      if isLast || step >= reportedAt + configuration.reportInterval { actions += report() }
+      if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded(let kind, let step, _, let author) = message {
         if let signed = signatures[author]?[.vector(kind, step: step)] {
           actions.append(.forward(message, signed, to: receivers))
@@ -225,6 +224,13 @@ extension ProtocolConfiguration {
 
 extension Action {
   fileprivate var isRejection: Bool { if case .reject = self { true } else { false } }
+
+  fileprivate var isFarewell: Bool {
+    switch self {
+    case .send(.done, _), .send(.left, _): true
+    default: false
+    }
+  }
 
   /// The step that the machine has reached, if the action shows it.
   fileprivate var reachedStep: Int? {

@@ -22,8 +22,8 @@ struct Checker {
   /// In synchronous runs: the honest servers' models by step, as workers receive them.
   private var fingerprints: [Int: Set<UInt64>] = [:]
   private var front = 0
-  /// The honest workers whose training loops have ended.
-  private var stopped: Set<Int> = []
+  /// The steps whose gradients each worker has computed, in any of its processes.
+  private var computedSteps: [Int: Set<Int>] = [:]
 
   init(
     _ configuration: ProtocolConfiguration, isHonest: [Bool], initialParameters: Vector, holdsDelta: Bool = false
@@ -32,7 +32,7 @@ struct Checker {
     self.holdsDelta = holdsDelta
     self.isHonest = isHonest
     roster = Roster(configuration.quorums)
-    nodes = roster.all.map { _ in CheckedNode(steps: configuration.training.steps) }
+    nodes = roster.all.map { _ in CheckedNode(steps: configuration.modelSteps) }
     includeModel(initialParameters, at: 0)
     fingerprints[0] = [TraceDigest.of(configuration.encoding.rounded(initialParameters))]
     for number in roster.all { restart(number) }
@@ -43,13 +43,13 @@ struct Checker {
 
   /// The index of a kind and step in an array over all kinds and steps.
   private func slot(_ kind: VectorKind, _ step: Int) -> Int {
-    (Int(kind.rawValue) - 1) * configuration.training.steps + step
+    (Int(kind.rawValue) - 1) * configuration.modelSteps + step
   }
 
   /// - Parameter isResuming: whether the node has its checkpoints. A server then waits for nothing until it knows from
   ///   which step to continue.
   mutating func restart(_ number: Int, isResuming: Bool = false) {
-    nodes[number] = CheckedNode(steps: configuration.training.steps)
+    nodes[number] = CheckedNode(steps: configuration.modelSteps)
     if !isResuming || !roster.isServer(number) { setWaits(of: number, step: 0) }
   }
 
@@ -61,7 +61,7 @@ struct Checker {
   }
 
   mutating func accepted(_ kind: VectorKind, step: Int, from sender: Int, by number: Int) {
-    guard isHonest[number], (0..<configuration.training.steps).contains(step) else { return }
+    guard isHonest[number], (0..<configuration.modelSteps).contains(step) else { return }
     let index = roster.id(sender).index
     nodes[number].arrived[slot(kind, step)].insert(index)
     for wait in nodes[number].waits.indices
@@ -87,8 +87,8 @@ struct Checker {
       if !configuration.training.mode.isSynchronous {
         check(parameters, within: models[step], "computes the gradient of step \(step) at a model", by: number)
       }
-    case .send(.stop, _) where !roster.isServer(number):
-      stopped.insert(number)
+    case .notify(let notice):
+      check(notice, by: number)
     case .report(let report):
       check(report, by: number)
     case .diverge(let step):
@@ -105,7 +105,10 @@ struct Checker {
     }
   }
 
-  mutating func computed(by number: Int) { nodes[number].isComputing = false }
+  mutating func computed(_ step: Int, by number: Int) {
+    nodes[number].isComputing = false
+    if configuration.hasOwnLoops { computedSteps[number, default: []].insert(step) }
+  }
 
   /// Checks whether node `number` should have continued. Called after everything that an event caused.
   mutating func settle(_ number: Int, at time: VirtualTime) {
@@ -150,20 +153,15 @@ extension Checker {
     case .updated(let step, let parameters, let contributors, _, _):
       // Vectors of convicted workers do not count.
       let convicted = nodes[number].convictedWorkers.subtracting(contributors).count
-      checkQuorum(contributors, quorums.momentumQuorum(besides: convicted), .momentum, step - 1, by: number)
+      let left = configuration.hasOwnLoops ? quorums.workers.byzantine : 0
+      checkQuorum(contributors, quorums.momentumQuorum(besides: convicted + left), .momentum, step - 1, by: number)
+      if configuration.hasOwnLoops { checkUpdates(contributors, besides: convicted, at: step - 1, by: number) }
       checkPresence(contributors, by: number, of: .momentum, at: step - 1)
       if configuration.gathers(after: step - 1) { checkGather(parameters, before: step, by: number) }
       reach(step, with: parameters, by: number)
     case .resumed(let step, let parameters):
       // The server may have sent other resuming servers checkpoints of steps that it now repeats.
       nodes[number].sent = Array(repeating: nil, count: nodes[number].sent.count)
-      reach(step, with: parameters, by: number)
-    case .skipped(let step, let parameters, let previous):
-      if stopped.count <= quorums.workers.byzantine {
-        self.report(
-          .quorum, number, "ended the run after step \(previous), when \(stopped.count) honest workers had stopped")
-      }
-      if quorums.servers.count > 1 { checkGather(parameters, before: step, by: number) }
       reach(step, with: parameters, by: number)
     case .adopted(let step, let parameters, let contributors):
       if contributors.contains(roster.id(number)) {
@@ -196,6 +194,34 @@ extension Checker {
       let isServer = roster.id(number).role == .server
       let isPossible = counts.values.allSatisfy { $0.isPossible(in: isServer ? step : configuration.training.steps) }
       if !isPossible { self.report(.consistency, number, "reports impossible counts of momentums at step \(step)") }
+    }
+  }
+
+  private mutating func check(_ notice: Notice, by number: Int) {
+    switch notice {
+    case .finalModel(let parameters, let contributors):
+      let step = configuration.training.steps
+      checkQuorum(contributors, configuration.quorums.servers.quorum, .model, step, by: number)
+      if isRangeGuaranteed { check(parameters, within: models[step], "ends with a model", by: number) }
+    case .stalled: return
+    case .left: lose(number)
+    case .stopped(let left):
+      if !left.keys.map(roster.number).contains(where: { isHonest[$0] }) {
+        report(.survival, number, "stopped, although no honest peer had left")
+      }
+      lose(number)
+    }
+    nodes[number].waits = []
+  }
+
+  private mutating func checkUpdates(_ contributors: [NodeID], besides convicted: Int, at step: Int, by number: Int) {
+    let needed = 2 * configuration.quorums.workers.byzantine + 1 - convicted
+    if contributors.count < needed {
+      report(.updates, number, "decided step \(step) with \(contributors.count) momentums; needs \(needed)")
+    }
+    for worker in contributors.map(roster.number)
+    where isHonest[worker] && computedSteps[worker]?.contains(step) != true {
+      report(.updates, number, "used a momentum of step \(step) that \(roster.id(worker)) has not computed")
     }
   }
 
@@ -344,13 +370,14 @@ extension Checker {
   private mutating func setWaits(of number: Int, step: Int) {
     let previous = nodes[number].waits
     nodes[number].waits = []
-    guard step < configuration.training.steps else { return }
+    guard step < (roster.isServer(number) ? configuration.training.steps : configuration.modelSteps) else { return }
     let quorums = configuration.quorums
     guard roster.isServer(number) else {
       nodes[number].waits = [Wait(kind: .model, step: step, quorum: quorums.servers.quorum, isActive: true)]
       return
     }
-    nodes[number].waits = [Wait(kind: .momentum, step: step, quorum: quorums.workers.quorum, isActive: true)]
+    let quorum = configuration.hasOwnLoops ? quorums.momentumQuorum(besides: 0, left: 0) : quorums.workers.quorum
+    nodes[number].waits = [Wait(kind: .momentum, step: step, quorum: quorum, isActive: true)]
     let gather = configuration.nextGather(from: step)
     guard quorums.servers.count > 1, gather < configuration.training.steps else { return }
     // Models of this Gather round that arrived at earlier steps still count.

@@ -73,7 +73,7 @@ struct EquivocationChecker {
       (subject, authors) = (.vector(.momentum, step: step - 1), contributors)
     case .estimated(let step, _, let contributors, _, _), .adopted(let step, _, let contributors):
       (subject, authors) = (.vector(.model, step: step), contributors)
-    case .resumed, .skipped, .rejected, .forged, .nonFinite, .counted, .adapted: return
+    case .resumed, .rejected, .forged, .nonFinite, .counted, .adapted: return
     }
     defer {
       acceptedHashes[node] = acceptedHashes[node]?.filter { key, _ in

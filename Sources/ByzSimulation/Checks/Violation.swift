@@ -15,6 +15,9 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     /// The results of gathers, adopted models and workers' medians lie between honest servers' values in every
     /// coordinate.
     case range
+    /// Where workers can leave, no step is decided without honest updates: each has 2 f_w + 1 momentums, so that the
+    /// rule has its full f, and every honest worker among them has computed that step.
+    case updates
     /// While Delta holds, no synchronous step misses an honest node.
     case synchrony
     /// A node's step never decreases.
@@ -27,9 +30,9 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case accountability
     /// A node continues once it has a quorum for its step and its grace period is over.
     case progress
-    /// An honest node does not diverge or end early.
+    /// An honest node does not diverge or crash.
     case survival
-    /// Every honest node reaches the last step.
+    /// Every honest node reaches the last step, unless workers leave.
     case liveness
     /// A machine's own invariants hold after every event.
     case state

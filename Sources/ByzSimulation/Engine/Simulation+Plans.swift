@@ -27,7 +27,7 @@ extension Simulation {
   mutating func stop(_ plan: Int) throws {
     let restart = topology.schedule.restarts[plan]
     let node = roster.number(restart.node)
-    guard nodes[node].condition == .running, nodes[node].step < configuration.training.steps else { return }
+    guard nodes[node].condition == .running, !nodes[node].isSettled else { return }
     // Servers need each other to agree on the step from which they resume.
     let areResuming =
       !topology.schedule.outages.isEmpty && nodes.indices.contains { isHonest[$0] && nodes[$0].step == 0 }
@@ -64,7 +64,7 @@ extension Simulation {
       nodes[node].condition = .down
       nodes[node].incarnation += 1
       nodes[node].honestAgainAt = nil
-      nodes[node].step = 0
+      (nodes[node].step, nodes[node].isSettled, nodes[node].hasLeft) = (0, false, false)
       try trace(.stopped, at: node)
       let delay = outage.after * (1 + Double(network.uniform()))
       queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
@@ -83,22 +83,28 @@ extension Simulation {
   /// Whether `node` can fail without more faulty nodes than declared.
   private func mayFail(_ node: Int) -> Bool {
     let group = roster.isServer(node) ? configuration.quorums.servers : configuration.quorums.workers
-    let faulty = roster.peers(of: node).count { !isHonest[$0] || nodes[$0].honestAgainAt != nil }
+    let faulty = roster.peers(of: node).count { mayBeMissing($0) }
     return isHonest[node] && nodes[node].honestAgainAt == nil && faulty < group.byzantine
+  }
+
+  private func mayBeMissing(_ node: Int) -> Bool {
+    !isHonest[node] || nodes[node].honestAgainAt != nil || nodes[node].hasLeft
+  }
+
+  /// Whether the protocol permits a stall: workers have left, the others may be too few, and too few have left for the
+  /// servers to stop.
+  private var mayStall: Bool {
+    let workers = roster.all.filter { !roster.isServer($0) }
+    let left = workers.filter { nodes[$0].hasLeft }
+    return !left.isEmpty && workers.count(where: mayBeMissing) > configuration.quorums.spareWorkers
+      && left.count { isHonest[$0] } < configuration.quorums.workers.departuresToStop
   }
 
   mutating func advance(_ node: Int, to step: Int) throws {
     nodes[node].step = step
+    if step == configuration.training.steps { settle(node) }
     guard isHonest[node] else { return }
     lastProgress = now
-    if step == configuration.training.steps { unfinishedNodes -= 1 }
-    // A server without records cannot sign an early end until it has signed for a while (`SigningGuard.mayRepeat`), and
-    // is faulty until then.
-    if configuration.areVectorsSigned, configuration.canEndEarly, roster.isServer(node), nodes[node].diskLosses > 0,
-      !nodes[node].hasSentVector
-    {
-      nodes[node].honestAgainAt = nodes[node].honestAgainAt.map { max($0, step + Signing.stepsBeforeEarlyEnd + 2) }
-    }
     let isSending = nodes[node].hasSentVector || !configuration.areVectorsSigned
     if let target = nodes[node].honestAgainAt, step >= target, isSending { nodes[node].honestAgainAt = nil }
     equivocations?.advanced({ [nodes] in nodes[$0].step }, at: now)
@@ -174,7 +180,10 @@ extension Simulation {
   }
 
   mutating func reportStall() {
-    let stragglers = roster.all.filter { isHonest[$0] && nodes[$0].step < configuration.training.steps }
+    if mayStall { return }
+    let stragglers = roster.all.filter {
+      isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft
+    }
     let names = stragglers.map { "\(roster.id($0)) at step \(nodes[$0].step)" }.joined(separator: ", ")
     let message = "stalled before step \(configuration.training.steps): \(names)"
     checker.now = now

@@ -72,8 +72,9 @@ public struct Simulation {
     var signed = 0
     /// If vectors are signed, a restarted node sends none at first.
     var hasSentVector = false
-    /// Whether a worker's own training loop has ended, or a server has sent `stop`.
-    var hasStopped = false
+    /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
+    var isSettled = false
+    var hasLeft = false
   }
 
   let topology: Topology
@@ -129,7 +130,7 @@ public struct Simulation {
     self.gradients = Gradients(threads: threads, needNorms: needNorms)
     self.observer = observer
     var configuration = topology.protocolConfiguration
-    configuration.canEndEarly = topology.canEndEarly
+    configuration.hasOwnLoops = topology.simulatesOwnLoops
     self.configuration = configuration
     self.hooks = hooks
     let roster = Roster(configuration.quorums)
@@ -229,14 +230,9 @@ public struct Simulation {
         try trace(.failed("the gradient of step \(step) failed: \(error)"), at: node)
         return try end(node, .crashed)
       }
-      let hasEnded = step >= topology.schedule.loopEnds[roster.id(node)] ?? .max
-      if sample.isLast || hasEnded, !nodes[node].hasStopped {
-        nodes[node].hasStopped = true
-        try feed(.stopped, to: node)
-      }
-      let isUnchanged = hasEnded || !topology.schedule.loopEnds.isEmpty && step == configuration.training.steps - 1
-      let gradient = isUnchanged ? sample.gradient.scaled(by: 0) : sample.gradient
-      try feed(.gradient(step: step, draw: draw, gradient, loss: sample.loss), to: node)
+      let hasLeft = draw == 0 && (sample.hasLeft || step >= topology.schedule.leaves[roster.id(node)] ?? .max)
+      try feed(
+        hasLeft ? .left(step: step) : .gradient(step: step, draw: draw, sample.gradient, loss: sample.loss), to: node)
     case .delivery(let delivery):
       try deliver(delivery)
     case .reconnection(let peer, let node):
@@ -284,7 +280,7 @@ public struct Simulation {
     guard nodes[node].condition == .running else { return }
     try trace(.event(event), at: node)
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
-    if case .gradient(_, draw: 0, _, _) = event { checker.computed(by: node) }
+    if case .gradient(let step, draw: 0, _, _) = event { checker.computed(step, by: node) }
     let isRejected = actions.contains { if case .reject = $0 { true } else { false } }
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
@@ -301,16 +297,8 @@ public struct Simulation {
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
       checker.report(.state, node, flaw)
     }
-    if !isMute(node) { checker.settle(node, at: now) }
-  }
-
-  /// Whether the node may be unable to sign, so that its progress is invisible. See `SigningGuard.mayRepeat`, too.
-  private func isMute(_ number: Int) -> Bool {
-    guard configuration.areVectorsSigned else { return false }
-    let node = nodes[number]
-    // A server that has sent `stop` can skip to the last gather from any step, and reports that only after the gather.
-    let isNearEnd = node.step >= configuration.training.steps - 2 || roster.isServer(number) && node.hasStopped
-    return !node.hasSentVector || configuration.canEndEarly && node.diskLosses > 0 && isNearEnd
+    // The progress of a node that may not sign yet is invisible.
+    if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.settle(node, at: now) }
   }
 
   private mutating func perform(_ action: Action, of node: Int) throws {
@@ -319,7 +307,6 @@ public struct Simulation {
       if case .vector(let kind, let step, _) = message, kind != .checkpoint {
         nodes[node].signed = max(nodes[node].signed, step + 1)
       }
-      if case .stop = message { nodes[node].hasStopped = true }
       try send(message, from: node, to: receivers)
     case .forward(let message, let signed, let receivers):
       try send(message, signed, from: node, to: receivers)
@@ -340,7 +327,11 @@ public struct Simulation {
       if isHonest[node] { equivocations?.used(report, by: node) }
       if case .counted = report { return }
       if case .adapted = report { return }
-      try advance(node, to: report.step)
+      // A worker with its own loop reaches the last step only with the final model.
+      let awaitsModel = configuration.hasOwnLoops && !roster.isServer(node)
+      try advance(node, to: awaitsModel ? min(report.step, configuration.training.steps - 1) : report.step)
+    case .notify(let notice):
+      try handle(notice, of: node)
     case .save(let checkpoint):
       save([checkpoint], of: node)
     case .reserve(let step):
@@ -364,6 +355,25 @@ public struct Simulation {
     }
   }
 
+  private mutating func handle(_ notice: Notice, of node: Int) throws {
+    try trace(.notified(notice), at: node)
+    switch notice {
+    case .finalModel: return try advance(node, to: configuration.training.steps)
+    case .stalled: return save(nodes[node].machine.checkpoints, of: node)
+    case .left: nodes[node].hasLeft = true
+    case .stopped: break
+    }
+    // It reports no further signatures.
+    if isHonest[node] { reportUnconvicted() }
+    settle(node)
+  }
+
+  /// Stops waiting for `node`.
+  mutating func settle(_ node: Int) {
+    if isHonest[node], !nodes[node].isSettled { unfinishedNodes -= 1 }
+    nodes[node].isSettled = true
+  }
+
   mutating func insert(_ event: Event, for node: Int, afterMilliseconds delay: Double) {
     queue.insert(
       .event(event, node: node, incarnation: nodes[node].incarnation), at: now + VirtualTime(milliseconds: delay))
@@ -371,10 +381,8 @@ public struct Simulation {
 
   mutating func end(_ node: Int, _ end: TraceEvent.End) throws {
     // Messages to this node are lost from now on, so reports of equivocation may not arrive.
-    if isHonest[node] {
-      reportUnconvicted()
-      if nodes[node].step < configuration.training.steps { unfinishedNodes -= 1 }
-    }
+    if isHonest[node] { reportUnconvicted() }
+    settle(node)
     nodes[node].condition = .ended
     if end != .finished { checker.lose(node) }
     try trace(.ended(end), at: node)
@@ -413,7 +421,7 @@ public struct Simulation {
     nodes[node].machine = try newMachine(of: node, resuming: hasDisk ? checkpoints : nil, after: nodes[node])
     nodes[node].session = newSession(of: node)
     nodes[node].condition = .running
-    (nodes[node].step, nodes[node].hasSentVector, nodes[node].hasStopped) = (0, false, false)
+    (nodes[node].step, nodes[node].hasSentVector) = (0, false)
     checker.restart(node, isResuming: hasDisk)
     try feed(.start, to: node)
     for peer in roster.all where peer != node && roster.areLinked(peer, node) {
@@ -426,7 +434,7 @@ public struct Simulation {
 extension Report {
   var step: Int {
     switch self {
-    case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _), .skipped(let step, _, _): step
+    case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _): step
     case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
     case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _), .adapted(let step, _): step
     }

@@ -72,7 +72,9 @@ extension TraceDigest {
       add(4)
       add(step)
       add(draw)
-    case .event(.stopped): add(15)
+    case .event(.left): add(15)
+    // The messages that cause and follow a notice cover it.
+    case .notified: break
     case .event(.timer(let timer)): add(timer)
     case .event(.reconnected(let peer)):
       add(6)
@@ -123,7 +125,7 @@ extension TraceDigest {
     case .arrival(let arrival):
       add(27 << 32)
       add(arrival.bits)
-    case .stop: add(26 << 32)
+    case .left(let step): add(26 << 32 | step)
     case .done: add(16 << 32)
     }
   }
@@ -152,7 +154,7 @@ extension TraceDigest {
     case .updated(_, let parameters, let contributors, let selected, _):
       for node in contributors + selected { add(node) }
       add(parameters)
-    case .resumed(_, let parameters), .skipped(_, let parameters, _): add(parameters)
+    case .resumed(_, let parameters): add(parameters)
     case .adopted(_, let parameters, let contributors):
       for node in contributors { add(node) }
       add(parameters)

@@ -33,9 +33,8 @@ extension TraceEvent.What: CustomStringConvertible {
       "reaches step \(step) with \(contributors.text), selected \(selected.text): \(parameters)"
     case .reported(.resumed(let step, let parameters)): "resumes from step \(step): \(parameters)"
     case .event(.ignoresWork): "cannot reduce its work"
-    case .event(.stopped): "has ended its training loop"
-    case .reported(.skipped(let step, let parameters, let previous)):
-      "skips from step \(previous) to the last, \(step): \(parameters)"
+    case .event(.left(let step)): "ends its training loop before step \(step)"
+    case .notified(let notice): "\(notice)"
     case .reported(.adopted(let step, let parameters, let contributors)):
       "adopts step \(step) from \(contributors.text): \(parameters)"
     case .reported(.estimated(let step, _, let contributors, .median, _)):
@@ -75,7 +74,7 @@ extension Message {
     case .statements(.firstStatement, _): "the first statement of the receiver"
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"
     case .arrival(let arrival): "arrival: \(arrival.timing)"
-    case .stop: "stop"
+    case .left(let step): "left \(step)"
     case .done: "done"
     }
   }

@@ -16,6 +16,7 @@ public struct TraceEvent: Sendable {
     /// link.
     case lost(Message, to: NodeID)
     case reported(Report)
+    case notified(Notice)
     case rejected(from: NodeID, Rejection)
     /// The node can prove that another one equivocated.
     case convicted(Evidence)

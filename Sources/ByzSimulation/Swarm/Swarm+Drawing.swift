@@ -32,7 +32,7 @@ extension Swarm {
     training.localSteps = slowness.localSteps()
     schedule.bandwidth = slowness.bandwidth(dimension: dimension)
     draw.addOutages(to: &schedule, &settings, quorums, steps: steps)
-    draw.addLoopEnds(to: &schedule, quorums, steps: steps)
+    draw.addLeaves(to: &schedule, quorums, faults: faults, steps: steps)
     sites.addSpeeds(to: &schedule, &training, &settings, quorums)
     sites.addMembers(to: &schedule, quorums)
     if isSigned { draw.setEquivocations(&faults, &schedule, steps: steps) }
@@ -89,7 +89,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, loopEnds, sites
+    case outages, equivocations, leaves, sites
   }
 
   /// Starts the draws of `stream`.
@@ -124,12 +124,18 @@ extension Draw {
     }
   }
 
-  /// In one of five scenarios workers have training loops of their own. Most end before the last step.
-  fileprivate func addLoopEnds(to schedule: inout Schedule, _ quorums: Quorums, steps: Int) {
-    var draw = stream(.loopEnds)
-    guard draw.happens(0.2), quorums.hasServerMajority else { return }
-    let maxSteps = draw.integer(1...2 * steps)
-    for worker in quorums.workerIDs { schedule.loopEnds[worker] = draw.integer(maxSteps / 2...maxSteps) }
+  /// In one of five scenarios workers have training loops of their own. Mostly no more leave than the run can spare.
+  func addLeaves(to schedule: inout Schedule, _ quorums: Quorums, faults: [NodeID: FaultSpecification], steps: Int) {
+    var draw = stream(.leaves)
+    guard draw.happens(0.2), quorums.workers.quorum > 2 * quorums.workers.byzantine else { return }
+    var spare = draw.happens(0.3) ? .max : quorums.spareWorkers - faults.keys.count { $0.role == .worker }
+    // Scripts that stop early by the common model leave together.
+    let common = draw.happens(0.5) ? draw.integer(0...steps - 1) : nil
+    for worker in quorums.workerIDs {
+      let leaves = (faults[worker] != nil || spare > 0) && draw.happens(0.6)
+      if leaves, faults[worker] == nil { spare -= 1 }
+      schedule.leaves[worker] = leaves ? common ?? draw.integer(0...steps - 1) : steps
+    }
   }
 
   /// In one of three scenarios some workers need their own time for a gradient, and late ones reduce their work.

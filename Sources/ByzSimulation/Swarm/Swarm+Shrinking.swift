@@ -112,7 +112,7 @@ extension Schedule {
     for index in restarts.indices { reduce(true) { $0.restarts.remove(at: index) } }
     for index in outages.indices { reduce(true) { $0.outages.remove(at: index) } }
     reduce(!workerGradients.isEmpty) { $0.workerGradients = [:] }
-    reduce(!loopEnds.isEmpty) { $0.loopEnds = [:] }
+    reduce(!leaves.isEmpty) { $0.leaves = [:] }
     reduce(adversary != nil) { $0.adversary = nil }
     if let adversary {
       reduce(adversary.silence != nil) { $0.adversary?.silence = nil }
@@ -132,7 +132,7 @@ extension Schedule {
     schedule.restarts = restarts.filter { quorums.contains($0.node) }
     schedule.workerGradients = workerGradients.filter { quorums.contains($0.key) }
     for index in outages.indices { schedule.outages[index].joining = outages[index].joining.filter(quorums.contains) }
-    schedule.loopEnds = loopEnds.filter { quorums.contains($0.key) }
+    schedule.leaves = leaves.filter { quorums.contains($0.key) }
     for index in cuts.indices { schedule.cuts[index].nodes = cuts[index].nodes.filter(quorums.contains) }
     schedule.cuts.removeAll { $0.nodes.isEmpty || $0.nodes.count == quorums.nodeIDs.count }
     return schedule

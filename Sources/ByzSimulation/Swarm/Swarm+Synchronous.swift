@@ -38,6 +38,7 @@ extension Swarm {
       schedule.bandwidth = slowness.bandwidth(dimension: dimension)
       draw.addOutages(to: &schedule, &settings, quorums, steps: steps)
     }
+    draw.addLeaves(to: &schedule, quorums, faults: faults, steps: steps)
     return Topology(
       name: "synchronous-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
       training: training, quorums: quorums, settings: settings, faults: faults,

@@ -74,6 +74,8 @@ public enum ExitStatus {
   public static let completed: Int32 = 0
   /// The run failed, or its model diverged.
   public static let failed: Int32 = 1
+  /// The run stopped before its last step, because workers left.
+  public static let stopped: Int32 = 3
   /// Wrong usage, or a topology that cannot be run.
   public static let usage: Int32 = 64
   /// A node whose fault is `crash`.

@@ -20,7 +20,7 @@ struct ScheduleValues {
 
   init(_ field: Field) {
     let parts = [
-      "late", "loss", "slow_ms", "worker_gradient_ms", "cuts", "restarts", "outages", "loop_ends", "adversary",
+      "late", "loss", "slow_ms", "worker_gradient_ms", "cuts", "restarts", "outages", "leaves", "adversary",
     ]
     let section = Section<String>(field, known: ["delay_ms"] + Schedule.fields.map(\.key) + parts)
     schedule.delay = section["delay_ms"].delay(defaultValue: schedule.delay)
@@ -47,7 +47,7 @@ struct ScheduleValues {
           after: outage["after_ms"].milliseconds(defaultValue: 0),
           isOrderly: outage["orderly"].bool(), joining: Set(joining)))
     }
-    schedule.loopEnds = byNode(section["loop_ends"], "steps", onlyWorkers: "have training loops") {
+    schedule.leaves = byNode(section["leaves"], "steps", onlyWorkers: "can leave") {
       $0.integer(in: 0...NumberBounds.largest, defaultValue: 0)
     }
     schedule.adversary = section["adversary"].adversary()

@@ -194,8 +194,8 @@ extension Schedule {
         "All nodes stop, and restart one after the other with their checkpoints. New members without any replace the "
           + "nodes in `joining`."
       ),
-      "loop_ends": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.largest)).described(
-        "By worker: the step after which its training loop ends, as in programs that call `byzsgd.join`."),
+      "leaves": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.largest)).described(
+        "By worker: the step at which it leaves, like a script with `byzsgd.join` that ends early."),
       "adversary": JSONValue.mapping([
         "delays": .choice(of: NetworkAdversary.Target.allCases.map(\.rawValue)), "hold_ms": time,
         "silent_at_gap": .integer(in: 1...NumberBounds.largest),

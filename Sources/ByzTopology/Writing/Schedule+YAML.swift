@@ -10,7 +10,7 @@ extension Schedule {
     lines += Self.mapping("slow_ms", slow) + Self.mapping("worker_gradient_ms", workerGradients)
     lines += Self.list("cuts", cuts.map(\.yaml)) + Self.list("restarts", restarts.map(\.yaml))
     lines += Self.list("outages", outages.map(\.yaml))
-    lines += Self.mapping("loop_ends", loopEnds)
+    lines += Self.mapping("leaves", leaves)
     if let adversary { lines.append("adversary: \(adversary.yaml)") }
     return lines
   }

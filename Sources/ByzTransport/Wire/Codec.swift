@@ -69,7 +69,7 @@ extension Codec {
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
     case .arrival(let arrival): header(.arrival, elements: Int(arrival.bits))
-    case .stop: header(.stop)
+    case .left(let step): header(.left, step: step)
     case .done: header(.done)
     }
   }
@@ -222,9 +222,7 @@ extension Codec {
       guard let arrival = Arrival(bits: fields.elements) else { throw .dimension(fields.elements) }
       if let payload { throw .payloadLength(payload.count) }
       return .arrival(arrival)
-    case .stop:
-      try requireNothing(in: fields, payload)
-      return .stop
+    case .left: return .left(step: try step(of: fields, without: payload))
     case .done:
       try requireNothing(in: fields, payload)
       return .done
@@ -234,7 +232,7 @@ extension Codec {
 
   /// Decodes a signed statement; nil if no node of this run can make it.
   public func statement(at bytes: UnsafeRawBufferPointer) -> SignedStatement? {
-    SignedStatement(at: bytes, in: configuration.quorums, steps: configuration.training.steps)
+    SignedStatement(at: bytes, in: configuration.quorums, steps: configuration.modelSteps)
   }
 
   private func statements(in payload: UnsafeRawBufferPointer?) throws(WireError) -> [SignedStatement] {
@@ -259,7 +257,7 @@ extension Codec {
   }
 
   private func step(of fields: HeaderFields) throws(WireError) -> Int {
-    guard fields.step < UInt64(configuration.training.steps) else { throw .step(fields.step) }
+    guard fields.step < UInt64(configuration.modelSteps) else { throw .step(fields.step) }
     return Int(fields.step)
   }
 

@@ -75,7 +75,7 @@ extension Message {
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .arrival, .stop, .done: nil
+    case .request, .arrival, .left, .done: nil
     }
   }
 }

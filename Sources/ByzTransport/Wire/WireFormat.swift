@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 3                                                 |
+/// |      4 |     2 | version, 4                                                 |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -25,7 +25,7 @@ import ByzProtocol
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each.
 public enum WireFormat {
-  public static let version: UInt16 = 3
+  public static let version: UInt16 = 4
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -57,7 +57,7 @@ public enum WireFormat {
     case hello = 33
     /// The payload is `MomentumCounts`.
     case counts = 35
-    case stop = 36
+    case left = 36
     case arrival = 37
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
@@ -66,7 +66,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .digest, .resumption, .statements, .counts, .arrival, .stop, .done, .hello, .refusal: false
+      case .digest, .resumption, .statements, .counts, .arrival, .left, .done, .hello, .refusal: false
       }
     }
   }

@@ -224,12 +224,14 @@ struct PythonRequest: Encodable {
     /// Write the initial parameters.
     case start
     case gradient
+    /// Take the model after the last step, and end the training loop.
+    case finish
     case evaluate
     /// Save a model in a directory, in its library's format.
     case save
   }
 
-  let task: Task
+  var task: Task
   var threads: Int?
   var worker, workers, batch, step, draw, localSteps: Int?
   /// The run's batch and local steps, which are larger if the worker has reduced its work.
@@ -260,8 +262,10 @@ private final class PythonGradientSource: DescendingSource {
   let run: WorkloadRun
   /// The processes for an attacker's further mini-batches, which a program with its own loop cannot draw.
   private var others: [Int: PythonModel] = [:]
-  /// Whether the program has got the last model.
-  private var hasLastModel = false
+  /// By draw, the last step requested of a program with its own loop.
+  private var lastSteps: [Int: Int] = [:]
+  /// The draws whose loops have ended, by leaving or with the final model. Their processes get no more tasks.
+  private var endedDraws: Set<Int> = []
   private lazy var validation = run.validation
 
   init(model: PythonModel, worker: Int, run: WorkloadRun) { (self.model, self.worker, self.run) = (model, worker, run) }
@@ -272,20 +276,19 @@ private final class PythonGradientSource: DescendingSource {
     /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
     let examples: [Int]?
     let skippedExamples: Int?
-    /// Whether the program's own loop has ended.
-    let hasEnded: Bool?
+    /// Whether the program's own loop has ended early. It has then written no vector.
+    let hasLeft: Bool?
     let validation: PythonEvaluator.Answer?
     /// Those of `batch` and `local_steps` that were reduced, and that the program has not read.
     let unread: [String]?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, unread, skippedExamples = "left_out", hasEnded = "ended"
+      case loss, examples, validation, unread, skippedExamples = "left_out", hasLeft = "left"
     }
 
     func sample(of gradient: Vector, by program: String) throws -> GradientSample {
       GradientSample(
         gradient: gradient, loss: loss ?? .nan, skippedExamples: max(0, skippedExamples ?? 0),
-        isLast: hasEnded ?? false,
         validation: try validation?.evaluation(by: program), ignoresWork: unread?.isEmpty == false)
     }
   }
@@ -293,14 +296,16 @@ private final class PythonGradientSource: DescendingSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
+    restartLoop(of: draw, unlessBefore: step)
+    if endedDraws.contains(draw) { return leave(draw) }
     var (answer, gradient) = try compute(
       at: parameters, step: step, draw: draw, poison: poison, work: work)
+    if answer.hasLeft == true, model.hasOwnLoop { return leave(draw) }
     if let work, work.localSteps < run.localSteps, answer.unread?.contains("local_steps") != true {
       // Extrapolates the optimizer's steps, so that the vector is as long as other workers'.
       gradient = gradient.dropLast(model.statistics).scaled(by: Float(run.localSteps) / Float(work.localSteps))
         .joined(withLast: model.statistics, of: gradient)
     }
-    if step == run.steps - 1, draw == 0 { hasLastModel = true }
     return try answer.sample(of: gradient, by: model.program.path)
   }
 
@@ -336,8 +341,29 @@ private final class PythonGradientSource: DescendingSource {
       partitionValue: model.partition.value)
   }
 
+  /// A training loop cannot go back, so a step that it has passed needs a new process.
+  private func restartLoop(of draw: Int, unlessBefore step: Int) {
+    guard model.hasOwnLoop, let last = lastSteps.updateValue(step, forKey: draw), step <= last else { return }
+    process(for: draw).program.stop()
+    endedDraws.remove(draw)
+  }
+
+  private func leave(_ draw: Int) -> GradientSample {
+    endedDraws.insert(draw)
+    return GradientSample(gradient: Vector(repeating: .nan, count: model.dimension), loss: .nan, hasLeft: true)
+  }
+
+  func finish(with parameters: Vector) throws -> Evaluation? {
+    restartLoop(of: 0, unlessBefore: run.steps)
+    guard model.hasOwnLoop, endedDraws.insert(0).inserted else { return nil }
+    var request = request(step: run.steps, draw: 0, poison: nil, work: nil)
+    (request.task, request.savesState) = (.finish, request.savesState.map { _ in false })
+    let (answer, _): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)
+    return try answer.validation?.evaluation(by: model.program.path)
+  }
+
   func awaitEnd(unless isCancelled: () -> Bool) throws {
-    guard model.hasOwnLoop, hasLastModel else { return }
+    guard endedDraws.contains(0) else { return }
     while model.program.isRunning {
       if isCancelled() { return }
       usleep(20_000)

@@ -25,7 +25,7 @@ struct EvaluateCommand: Command {
     let model = try checkingUsage { try directory.medianModel(in: topology) }
     let evaluator = try checkingUsage { try self.evaluator(of: topology) }
     let evaluation = try evaluator.evaluate(model.parameters)
-    return try finish(printing: "\(topology.name(of: model.step)): \(evaluation)\n")
+    return try finish(printing: "step \(model.step): \(evaluation)\n")
   }
 
   private func evaluator(of topology: Topology) throws -> any Evaluator {

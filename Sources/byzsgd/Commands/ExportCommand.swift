@@ -48,13 +48,7 @@ struct ExportCommand: Command {
       try checkingUsage { try directory.export(model.parameters, of: topology, to: file) }
     }
     return try finish(
-      printing: "\(file): the median of \(model.servers.count) servers' models after \(topology.name(of: model.step))\n"
+      printing: "\(file): the median of \(model.servers.count) servers' models after step \(model.step)\n"
     )
   }
-}
-
-extension Topology {
-  /// For example `step 500`. A run that can end early has skipped steps before the last one, whose number would
-  /// mislead.
-  func name(of step: Int) -> String { canEndEarly && step == training.steps ? "the last step" : "step \(step)" }
 }

@@ -77,11 +77,9 @@ struct StoppedRun {
     guard let summary = directory.readSummary() else { return nil }
     let more = "to continue, ask for more steps with --set training.steps=..."
     try require(wanted.training.steps >= summary.steps, "the run has already reached step \(summary.steps); \(more)")
-    // Its workers' own training loops have ended.
-    let hasEndedEarly = topology.canEndEarly && summary.steps < topology.training.steps
-    guard summary.outcome == .completed, wanted.training.steps == summary.steps || hasEndedEarly else { return nil }
+    guard summary.outcome == .completed, wanted.training.steps == summary.steps else { return nil }
     options.terminal.display(for: topology).show(
-      "the run has completed its \(summary.steps) steps" + (hasEndedEarly ? "" : "; \(more)"))
+      "the run has completed its \(summary.steps) steps; \(more)")
     return summary
   }
 

@@ -100,7 +100,9 @@ struct RunLaunch {
   func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws
     -> Int32
   {
-    if summary.outcome == .interrupted { display.show("to continue: \(continuation(of: topology, in: directory))") }
+    if [.interrupted, .stopped].contains(summary.outcome) {
+      display.show("to continue: \(continuation(of: topology, in: directory))")
+    }
     return try options.terminal.report(summary, directory)
   }
 

@@ -21,6 +21,7 @@ struct BuggyMachine: Machine {
   /// This node's own statement, as another node returned it.
   private var echo: SignedStatement?
   private var step = 0
+  private var dimension = 0
   private var skippedSteps: Set<Int> = []
 
   private static let earlyDistance = 32
@@ -42,6 +43,7 @@ struct BuggyMachine: Machine {
       if case .adopted = report { skippedSteps.formUnion(step + 1..<max(step + 1, report.step)) }
       step = max(step, report.step)
     }
+    for case .computeGradient(_, _, _, _, let parameters) in actions { dimension = parameters.count }
     return actions.compactMap(alteredAction)
   }
 
@@ -53,6 +55,8 @@ struct BuggyMachine: Machine {
       return [.received(.vector(kind, step: step, vector), from: credited ?? sender, signed: signed)]
     case (.staleMomentum, .received(.vector(.momentum, let step, let vector), let sender, let signed)):
       return [event, .received(.vector(.momentum, step: step + 1, vector), from: sender, signed: signed)]
+    case (.zerosAfterLoop, .left(let step)):
+      return [.gradient(step: step, draw: 0, Vector(repeating: 0, count: dimension), loss: 0)]
     case (.echoedStatement, .received(_, _, let signed?)) where signed.statement.author == id:
       echo = signed
     case (.steplessSignatures, .received(.statements(let topic, let statements), let sender, _)):

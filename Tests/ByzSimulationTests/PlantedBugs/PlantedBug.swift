@@ -47,6 +47,8 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case earlySigning = "early-signing"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
+  /// A worker whose training loop has ended sends zeros instead of leaving.
+  case zerosAfterLoop = "zeros-after-loop"
 }
 
 extension PlantedBug {

@@ -49,7 +49,7 @@ extension FuzzTarget {
       case .counts(let counts):
         try demand(
           counts.bytes.elementsEqual(payload) && counts.isPossible(in: Run.steps), "the payload is not \(counts)")
-      case .request, .arrival, .stop, .done: try demand(frames.count == 1, "\(message) has a payload")
+      case .request, .arrival, .left, .done: try demand(frames.count == 1, "\(message) has a payload")
       }
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
@@ -91,7 +91,7 @@ private enum Run {
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
-      case .request, .arrival, .stop, .done: return [[0] + header]
+      case .request, .arrival, .left, .done: return [[0] + header]
       }
     }
     var counts = MomentumCounts()
@@ -101,7 +101,7 @@ private enum Run {
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
-    } + (ModelDigest(digest).map { frames(server, .digest(step: 5, $0)) } ?? []) + frames(worker, .stop)
+    } + (ModelDigest(digest).map { frames(server, .digest(step: 5, $0)) } ?? []) + frames(worker, .left(step: 5))
       + frames(worker, .done)
       + frames(server, .counts(counts))
       + frames(server, .resumption(ResumeVote(saved: [3, 50], ready: [3], isWaiting: true)))

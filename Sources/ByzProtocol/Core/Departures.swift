@@ -1,0 +1,60 @@
+/// The peers that have said that they left the run, each with the first step in which it takes no part.
+///
+/// A worker leaves when its own training loop ends early. A server leaves when too many workers have, and the remaining
+/// nodes follow the servers. Nodes need no agreement for this, since none skips a step.
+///
+/// A Byzantine peer may say so to some nodes only, or continue afterwards. That gains it little over silence:
+///
+/// 1. A node only stops waiting for the peer. The rule's f stays as it is, because an honest worker may have left.
+/// 2. A node stops only if more peers of a role have left than may be Byzantine, so that an honest one is among them.
+struct Departures {
+  private let quorums: Quorums
+  private var steps: [NodeID: Int] = [:]
+
+  init(_ quorums: Quorums) { self.quorums = quorums }
+
+  mutating func note(_ peer: NodeID, leftAt step: Int) { steps[peer] = step }
+
+  /// Forgets that `peer` has left, because it has sent a vector of `step` or, with nil, may have been restarted. A peer
+  /// that is still leaving says so again. Returns whether there was something to forget.
+  mutating func forget(_ peer: NodeID, seenAt step: Int? = nil) -> Bool {
+    guard let left = steps[peer], step ?? left >= left else { return false }
+    steps[peer] = nil
+    return true
+  }
+
+  /// The peers of `role` that take no part in `step`; by default all that have left.
+  func of(_ role: Role, at step: Int = .max) -> [NodeID: Int] {
+    steps.filter { $0.key.role == role && $0.value <= step }
+  }
+
+  /// Whether no quorum of `role` is left for `step`, and an honest node is among those that left.
+  func areTooMany(of role: Role, at step: Int = .max) -> Bool {
+    let group = role == .server ? quorums.servers : quorums.workers
+    return of(role, at: step).count >= group.departuresToStop
+  }
+}
+
+extension Group {
+  /// max(f, n - q) + 1: if so many of the group have left, the other nodes stop.
+  public var departuresToStop: Int { max(byzantine, count - quorum) + 1 }
+}
+
+extension Quorums {
+  /// How many momentums a server waits for if workers can leave.
+  ///
+  /// Only a trusted server has a quorum above n_w - f_w, and stops waiting for up to f_w workers. No server continues
+  /// with fewer than 2 f_w + 1 momentums, not even in a synchronous run: a missing worker may have left and not be
+  /// Byzantine, and a restarted server cannot know. Only convictions lower that number.
+  ///
+  /// - Parameters:
+  ///   - convicted: how many convicted workers have no momentum that counts.
+  ///   - left: how many others have left.
+  public func momentumQuorum(besides convicted: Int, left: Int) -> Int {
+    let fewest = min(2 * workers.byzantine + 1, workers.count - min(convicted, workers.byzantine))
+    return max(fewest, momentumQuorum(besides: convicted + left))
+  }
+
+  /// How many workers may leave, or be silent after others have left, while the run continues.
+  public var spareWorkers: Int { workers.count - momentumQuorum(besides: 0, left: workers.count) }
+}

@@ -1,0 +1,30 @@
+import ByzNumerics
+
+/// How a node's part in a run ends, if workers have training loops of their own.
+public enum Notice: Sendable, CustomStringConvertible {
+  /// A worker has the model after the last step, the median of the models of `contributors`, for its program.
+  case finalModel(Vector, contributors: [NodeID])
+  /// This worker takes no part in `step` and later ones. It lingers, and `Action.finish` follows.
+  case left(step: Int)
+  /// This server lacks a quorum after these workers left at these steps. It keeps serving, and may continue. Its
+  /// checkpoints must be saved.
+  case stalled(left: [NodeID: Int])
+  /// This node takes no further step, because these peers left at these steps. It lingers, and `Action.finish` follows.
+  case stopped(left: [NodeID: Int])
+
+  /// For example `stalled: workers left: worker-0 at step 20`.
+  public var description: String {
+    switch self {
+    case .finalModel(_, let servers):
+      "has the final model, the median of \(servers.map(\.description).joined(separator: ", "))"
+    case .left(let step): "left at step \(step), because its training loop has ended"
+    case .stalled(let left): "stalled: \(Self.text(of: left))"
+    case .stopped(let left): Self.text(of: left)
+    }
+  }
+
+  private static func text(of left: [NodeID: Int]) -> String {
+    let nodes = left.sorted { $0.key < $1.key }.map { "\($0.key) at step \($0.value)" }.joined(separator: ", ")
+    return (left.keys.contains { $0.role == .worker } ? "workers left: " : "servers stopped: ") + nodes
+  }
+}
