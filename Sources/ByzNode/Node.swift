@@ -307,6 +307,10 @@ extension Node {
       record.note(validation: result, step: step)
     case .left(let step):
       if conclusion == nil { try pass(.left(step: step)) }
+      // If many scripts end in one step, the servers may have stopped before this one.
+      guard departure?.outcome == .stopped else { return }
+      handle(Notice.left(step: step))
+      if conclusion?.outcome == .stopped { conclusion = departure }
     case .ignoresWork:
       guard conclusion == nil else { return }
       if let line = logThrottle.note("\(GradientSample.ignoredWorkText); this worker does the full work from now on") {
