@@ -106,6 +106,7 @@ public final class SimulatedRun {
         try source.awaitEnd { interruption.isRaised }
       } catch {
         (ends[node], gradientFailures[node]) = (.crashed, "after its training loop: \(error)")
+        display.show("\(node) failed after its training loop: \("\(error)".harmless)")
       }
     }
   }
