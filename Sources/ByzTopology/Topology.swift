@@ -221,8 +221,8 @@ extension Topology {
     let workers = quorums.workers
     guard simulatesOwnLoops, workers.quorum <= 2 * workers.byzantine else { return [] }
     return [
-      "scripts can leave, so servers wait for 2 f_w + 1 = \(2 * workers.byzantine + 1) of \(workers.count) workers, and "
-        + "silent ones can stall the run; \(3 * workers.byzantine + 1) workers prevent that"
+      "scripts can leave, so servers wait for 2 f_w + 1 = \(2 * workers.byzantine + 1) of \(workers.count) workers, "
+        + "and silent ones can stall the run; \(3 * workers.byzantine + 1) workers prevent that"
     ]
   }
 

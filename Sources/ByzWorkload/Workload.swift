@@ -20,7 +20,7 @@ public protocol Workload: Hashable, Sendable {
   /// Learning rate, clipping and weight decay of the topology do not apply then.
   var hasOwnOptimizer: Bool { get }
 
-  /// Whether the workload's program has a training loop of its own, which gets the final model, and may end early. Such a
+  /// Whether the workload's program has its own training loop, which gets the final model, and may end early. Such a
   /// program has its own optimizer, too. It cannot repeat a mini-batch, and runs in one process for each worker.
   var hasOwnLoop: Bool { get }
 
