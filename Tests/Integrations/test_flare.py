@@ -21,6 +21,7 @@ from nvflare.apis.signal import Signal
 from nvflare.apis.wf_comm_spec import WFCommSpec
 from nvflare.app_common.abstract.fl_model import FLModel
 from nvflare.app_common.utils.fl_model_utils import FLModelUtils
+from nvflare.app_common.workflows.fedavg import FedAvg
 from nvflare.private.fed.server.server_json_config import ServerJsonConfigurator
 from nvflare.recipe import SimEnv
 from problem import ATTACKER, CLIENTS, distance, guide, train
@@ -133,8 +134,10 @@ class FlareTests(unittest.TestCase):
 
     def test_roles_are_a_part_of_the_job(self):
         self.assertLess(run(JOB.replace("f=1", "f=1, roles={'numpy_key': 'trained'}"))[0], 0.05)
-        with self.assertRaisesRegex(ValueError, "no array of the model has the role 'trained'"):
+        # The job ends without a model.
+        with mock.patch.object(FedAvg, "panic") as panic, self.assertRaises(FileNotFoundError):
             run(JOB.replace("f=1", "f=1, roles={'numpy_key': 'frozen'}"))
+        self.assertIn("no array of the model has the role 'trained'", str(panic.call_args))
 
     def test_a_server_without_an_initial_model(self):
         aggregator = Robust(f=0)

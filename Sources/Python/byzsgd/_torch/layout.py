@@ -96,8 +96,8 @@ class Layout:
             self.entries[name] = Entry(same, role)
             if identity in local:
                 self.chosen_local.append(name)
-        # While the slots are kept, no other object can get an identity that is in their structure.
-        self.fingerprints, self.slots, self.structure = {}, slots, structure_of(slots)
+        # While the slots are kept, no other object can get an identity that is in the structure.
+        self.fingerprints, self.slots, self.structure = {}, slots, structure_of(module)
 
     def having(self, *roles):
         """The entries with these roles, by name."""
@@ -156,9 +156,10 @@ class Layout:
 
         Wrappers change names, conversions replace buffers, and `SyncBatchNorm` moves tensors to new layers.
         """
-        slots = slots_of(self.module)
-        if structure_of(slots) == self.structure:
+        structure = structure_of(self.module)
+        if structure == self.structure:
             return
+        slots = slots_of(self.module)
         by_tensor, by_address = grouped(slots), {slot.address: slot for slot in slots}
         by_name, missing = {plain(slot.path): slot for slot in slots}, []
         for name, entry in self.entries.items():
@@ -182,7 +183,7 @@ class Layout:
             )
         self.check_shapes()
         self.check_additions(slots)
-        self.slots, self.structure = slots, structure_of(slots)
+        self.slots, self.structure = slots, structure
 
     def check_shapes(self):
         for name, entry in self.having(TRAINED, STATISTIC, COUNTER).items():
@@ -287,9 +288,15 @@ def grouped(slots):
     return groups
 
 
-def structure_of(slots):
-    """A value that changes with the layers, their tensors, or the shapes of these."""
-    return [(id(slot.part), id(slot.tensor), slot.tensor.shape) for slot in slots]
+def structure_of(module):
+    """A value that changes with the layers, their tensors, or the shapes of these. It is quicker than `slots_of`."""
+    return [
+        (id(part), id(tensor), tensor.shape)
+        for _, part in module.named_modules()
+        for tensors in (part._parameters, part._buffers)
+        for _, tensor in tensors.items()
+        if tensor is not None
+    ]
 
 
 def plain(name):

@@ -47,8 +47,13 @@ def tensors_of(selector, module, names):
         patterns = selector, f"{selector}[./]*"
         return [tensor for name, tensor in names.items() if any(fnmatchcase(name, each) for each in patterns)]
     is_class = isinstance(selector, type)
-    parts = [part for part in module.modules() if isinstance(part, selector)] if is_class else [selector]
+    parts = [part for part in parts_of(module) if isinstance(part, selector)] if is_class else [selector]
     return [tensor for part in parts for tensor in (*part.parameters(), *part.buffers())]
+
+
+def parts_of(module):
+    """All layers. Keras does not register those in lists with PyTorch, and has no public way to list them all."""
+    return [layer for part in module.modules() for layer in getattr(part, "_flatten_layers", lambda: [part])()]
 
 
 def mismatch(selector, module, names):
@@ -58,7 +63,7 @@ def mismatch(selector, module, names):
         text = f'"{selector}"'
     elif isinstance(selector, type):
         wanted = text = selector.__name__
-        candidates = [type(part).__name__ for part in module.modules() if tensors_of(part, module, names)]
+        candidates = [type(part).__name__ for part in parts_of(module) if tensors_of(part, module, names)]
     else:
         return (
             f"has {describe(selector)}, which selects no tensor of the model: pass a part of this model, or its name, "
