@@ -113,8 +113,8 @@ let package = Package(
     .target(
       name: "ByzCommandLine",
       dependencies: [
-        "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload",
-        argumentParser,
+        "ByzFields", "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology",
+        "ByzWorkload", argumentParser,
       ]),
     .target(
       name: "ByzBenchmark",

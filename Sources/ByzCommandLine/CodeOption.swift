@@ -82,11 +82,13 @@ extension CodeConsent {
   ) throws -> Topology {
     let topology = try checkingUsage(read)
     let nodes = here(topology)
-    let running = try checkingUsage {
-      try topology.running(by: self, for: nodes.isEmpty ? topology.quorums.nodeIDs : nodes, from: path)
-    }
+    let served = nodes.isEmpty ? topology.quorums.nodeIDs : nodes
+    let running = try checkingUsage { try topology.running(by: self, for: served, from: path) }
+    announceArguments(of: [running]) { _ in served }
     let missing = (running.missingData(for: nodes) + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
-    return try checkingUsage { try running.described(by: running.model.described(seed: running.seed)) }
+    // A single node uses one process for everything.
+    let model = running.model(of: nodes.count == 1 ? nodes[0] : nil)
+    return try checkingUsage { try running.described(by: model.described(seed: running.seed)) }
   }
 }

@@ -8,6 +8,11 @@ extension String {
   }
 }
 
+extension [String] {
+  /// The texts as a YAML list on one line.
+  package var yamlList: String { "[\(map(\.yamlScalar).joined(separator: ", "))]" }
+}
+
 extension Unicode.Scalar {
   fileprivate var inDoubleQuotes: String {
     switch self {

@@ -7,6 +7,7 @@ extension MetricsLine {
   private struct Fields: Decodable {
     let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy: Double?
     let omitted, steps: Int?
+    let nonfinite_steps, unusable_examples, resets: Int?
     let arrived, used: [Int]?
     let step, resumed, ended, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
     let workers, selected, adopted, servers: [String]?
@@ -96,6 +97,9 @@ extension MetricsLine {
     if let step = fields.omitted, let steps = fields.steps {
       let tally = Tally(steps: steps, arrived: fields.arrived ?? [], used: fields.used ?? [])
       return .omitted(step: step, tally, bestAccuracy: fields.best_accuracy)
+    }
+    if let steps = fields.nonfinite_steps, let examples = fields.unusable_examples, let resets = fields.resets {
+      return .fellBack(Fallbacks(nonfinite: steps, unusableExamples: examples, resets: resets))
     }
     if let sent = fields.sent { return .sent(sent) }
     if fields.ready == true { return .ready }

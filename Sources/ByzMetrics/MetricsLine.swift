@@ -37,6 +37,8 @@ public enum MetricsEvent: Equatable, Sendable {
   case adapted(step: Int, share: Double)
   /// The loss or the gradient of a worker was not finite, and it sent its previous momentum again.
   case nonFinite(step: Int)
+  /// A worker's fallbacks since the run's start. Written when they have changed.
+  case fellBack(Fallbacks)
   /// A worker rejected a server's model. `value` is what a filter measured, and `bound` the highest value that it
   /// accepts.
   case rejected(step: Int, server: NodeID, reason: String, value: Double?, bound: Double?)
@@ -118,6 +120,10 @@ extension MetricsLine {
       add("adapted", step.description)
       add("work", share)
     case .nonFinite(let step): add("nonfinite", step.description)
+    case .fellBack(let counts):
+      add("nonfinite_steps", counts.nonfinite.description)
+      add("unusable_examples", counts.unusableExamples.description)
+      add("resets", counts.resets.description)
     case .forged(let step, let samples, let areOverheard):
       add("forged", step.description)
       add(areOverheard ? "overheard" : "estimated", samples.description)

@@ -47,6 +47,8 @@ package struct NodeHistory: Sendable {
 
   /// Losses of mini-batches by step, with the seconds since the run's start.
   package private(set) var losses: Downsampled<(time: Double, value: Double)>
+  /// The loss of the first step, which `losses` may lack.
+  package private(set) var initialLoss: Double?
   /// By step and server: the distance of the server's model from the median, divided by the median's norm; NaN if
   /// unknown.
   package private(set) var distances: Downsampled<[Float]>
@@ -120,6 +122,7 @@ package struct NodeHistory: Sendable {
       }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
       count(event, at: step)
+      if step == 1, let loss, Plausible.isMetric(loss) { initialLoss = loss }
       if losses.keeps(step), let loss, Plausible.isMetric(loss) { losses[step] = (time: time, value: loss) }
       // A line has the number of completed steps, one more than the step of the models that the worker used.
       if self.distances.keeps(step - 1), !servers.isEmpty, servers.count == distances.count {

@@ -9,6 +9,7 @@ package struct ProcessHistory: Sendable {
   package private(set) var starts = 0
   /// Whether the last process is ready for its first step.
   package private(set) var isReady = false
+  package private(set) var fallbacks = Fallbacks()
   private var lastSent: [String: TrafficCounters.Sent] = [:]
   /// Messages of all earlier processes, by kind; of a killed process, those up to its last evaluation.
   private var previouslySent: [String: TrafficCounters.Sent] = [:]
@@ -36,6 +37,7 @@ package struct ProcessHistory: Sendable {
       (previouslySent, lastSent) = (sent, [:])
       if case .continued = event { starts = 1 } else { starts += 1 }
     case .ready: isReady = true
+    case .fellBack(let counts) where counts.arePlausible: fallbacks = counts
     case .sent(let sent):
       if Plausible.areCounts(sent) { lastSent = sent }
     default: break

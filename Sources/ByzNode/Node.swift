@@ -54,7 +54,8 @@ public final class Node {
   /// The first step whose vectors this node may sign: it may have signed earlier ones before it was restarted.
   private let signsFrom: Int
   private let directory: RunDirectory
-  private let programState: String
+  /// Nil unless this is a worker with a user's program.
+  private let programState: String?
   private let metricsPage: WebServer?
   /// The servers whose first model was compared with the initial model of this node's own program.
   private var compared: Set<NodeID> = []
@@ -100,14 +101,13 @@ public final class Node {
     metricsPage = try metrics.map { try MetricsPage(mailbox: mailbox, steps: topology.training.steps).open(at: $0) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger)
-    programState = directory.programState(of: id)
-    if resumption == .none {
-      unlink(programState)
-      if let previous = directory.archiveCheckpoints(of: id) {
-        logger.notice(
-          "starts without its earlier checkpoints, which are now in \(previous); to use them, pass --resume")
-      }
+    let hasProgram = id.role == .worker && !topology.model.sources.isEmpty
+    programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
+    if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
+      logger.notice("starts without its earlier checkpoints, which are now in \(previous); to use them, pass --resume")
     }
+    // A resumed server may lack the file of the initial model.
+    if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
     let left = resumption == .none ? nil : try directory.checkpoints(of: id, in: topology)
     for problem in left?.problems ?? [] { logger.warning("\(problem); ignored") }
     if let found = left?.found {
@@ -319,8 +319,8 @@ extension Node {
       end(.failed, reason)
     case .ready:
       record.noteReadiness()
-    case .unusableExamples(let count):
-      record.unusableExamples = count
+    case .fellBack(let unusableExamples, let resets):
+      record.note(unusableExamples: unusableExamples, resets: resets)
     case .interrupted:
       isInterrupted = true
       end(.interrupted, "stopped by a signal at step \(record.step)")
@@ -410,7 +410,9 @@ extension Node {
       do {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
-        if sample.skippedExamples > 0 { mailbox.post(.unusableExamples(sample.skippedExamples)) }
+        if sample.skippedExamples > 0 || sample.resets > 0 {
+          mailbox.post(.fellBack(unusableExamples: sample.skippedExamples, resets: sample.resets))
+        }
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.ignoresWork { mailbox.post(.ignoresWork) }
         if sample.isLast, draw == 0 { mailbox.post(.stopped) }

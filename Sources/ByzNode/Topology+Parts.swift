@@ -45,13 +45,13 @@ extension Topology {
   ///
   /// - Parameters:
   ///   - worker: the node.
-  ///   - state: the file in which the user's program keeps the worker's state; nil for none.
+  ///   - state: the directory in which the user's program keeps the worker's state; nil for none.
   ///   - common: examples that workers of this process share.
   public func gradientSource(
     of worker: NodeID, keepingIn state: String? = nil, sharing common: CommonExamples? = nil
   ) throws -> any GradientSource {
     let run = run(of: worker, keepingIn: state, sharing: common)
-    let source = try model.gradientSource(of: worker.index, in: run)
+    let source = try model(of: worker).gradientSource(of: worker.index, in: run)
     return GradientPlan(training, on: model).calls == 1
       ? source : LocalSteps(source: source, training: training, statistics: model.statistics)
   }
@@ -62,6 +62,6 @@ extension Topology {
   ///   - server: the node.
   ///   - common: examples that nodes of this process share.
   public func evaluator(of server: NodeID, sharing common: CommonExamples? = nil) throws -> any Evaluator {
-    try model.evaluator(in: run(of: server, sharing: common))
+    try model(of: server).evaluator(in: run(of: server, sharing: common))
   }
 }

@@ -39,7 +39,7 @@ package struct NodeFile: Sendable {
     topology in
     3 * (4 * topology.model.dimension + 512 * topology.model.tensors.count) + 1 << 16
   }
-  /// The state of the user's program on a worker. Only the program knows its format and size.
+  /// The directory of the user's program on a worker, with the site's secret, its local layers and its optimizer.
   package static let programState = NodeFile(name: "program-state", isPrivate: true) { _ in 0 }
   package static let summary = NodeFile(name: "summary.json") { _ in 1 << 20 }
   /// A `NodeExit`, written by the process that watches the node.

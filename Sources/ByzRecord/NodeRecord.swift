@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -32,8 +33,10 @@ package final class NodeRecord {
   private var milestones: ArraySlice<Int>
   /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
   private var (workShare, omittedWork) = (1.0, 0.0)
-  /// The number of a worker's examples that cannot be used; nil for none.
-  package var unusableExamples: Int?
+  /// Those of all processes of a worker, and those that its metrics have.
+  private var (fallbacks, writtenFallbacks) = (Fallbacks(), Fallbacks())
+  /// The trained part of the initial model, while a server has had no other.
+  private var unmovedModel: Vector?
   package var step: Int { known.step }
 
   /// Starts the record of a process, or continues that of an earlier one.
@@ -64,12 +67,40 @@ package final class NodeRecord {
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
       rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
+    if id.role == .worker {
+      var earlier = directory.metricsFollower(of: id, in: topology)
+      earlier.update()
+      (fallbacks, writtenFallbacks) = (earlier.processes.fallbacks, earlier.processes.fallbacks)
+    }
     // This summary belongs to an earlier process.
     unlink(directory.summary(of: id))
     metrics.write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
   }
 
   package func noteReadiness() { metrics.write(.ready) }
+
+  /// Records that `unusableExamples` of a worker cannot be used, and that its optimizer had `resets` more.
+  package func note(unusableExamples: Int, resets: Int) {
+    fallbacks.unusableExamples = max(fallbacks.unusableExamples, unusableExamples)
+    fallbacks.resets += resets
+  }
+
+  private func writeFallbacks() {
+    if fallbacks != writtenFallbacks { metrics.write(.fellBack(fallbacks)) }
+    writtenFallbacks = fallbacks
+  }
+
+  /// Makes a server's summary say if it never has another model than `initial`, the model of step 0.
+  package func watchModel(from initial: Vector) { unmovedModel = initial.dropLast(topology.model.statistics) }
+
+  private func watchModel(in report: Report) {
+    guard let initial = unmovedModel else { return }
+    switch report {
+    case .updated(_, let model, _, _, _), .adopted(_, let model, _), .resumed(_, let model):
+      if model.dropLast(model.count - initial.count) != initial { unmovedModel = nil }
+    default: break
+    }
+  }
 
   /// Records the restart of a simulated node, with what it had sent before.
   package func noteRestart(after traffic: TrafficCounters) {
@@ -89,6 +120,7 @@ package final class NodeRecord {
   ) {
     let isLast = if case .updated(topology.training.steps, _, _, _, _) = report { true } else { false }
     let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
+    watchModel(in: report)
     switch report {
     case .updated(let step, _, let contributors, let selected, let sample):
       known.step = renumbered(step)
@@ -120,7 +152,7 @@ package final class NodeRecord {
       workShare = share
       return write(report)
     case .nonFinite(let step):
-      if isFirst("nonfinite", at: step) { known.nonfinite = (known.nonfinite ?? 0) + 1 }
+      if isFirst("nonfinite", at: step) { fallbacks.nonfinite += 1 }
       return write(report)
     case .counted(_, let counts):
       known.momentums = counts[id]
@@ -138,6 +170,7 @@ package final class NodeRecord {
       if metrics.permanent.previousStarts > 0 { milestones = milestones.drop { $0 < step } }
     }
     known.lastStepAt = now
+    if Thinning.keeps(step) { writeFallbacks() }
     if let processor { measure(processor, isLast: isLast) }
     write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
@@ -209,6 +242,7 @@ package final class NodeRecord {
   ) throws -> NodeSummary {
     try keep(checkpoints, hasCompleted: outcome == .completed, traffic: traffic)
     writeValidation()
+    writeFallbacks()
     metrics.writeOmitted()
     // If the run is resumed, the counts of this process are read from here.
     metrics.write(.sent(traffic.sent))
@@ -237,7 +271,11 @@ package final class NodeRecord {
 
   package func summary(_ outcome: Outcome, reason: String?, _ traffic: TrafficCounters) -> NodeSummary {
     var summary = known
-    (summary.outcome, summary.reason, summary.unusableExamples) = (outcome, reason, unusableExamples)
+    (summary.outcome, summary.reason) = (outcome, reason)
+    // Steps that are repeated after a restart count again.
+    summary.nonfinite = min(fallbacks.nonfinite, topology.training.steps).ifPositive
+    (summary.unusableExamples, summary.resets) = (fallbacks.unusableExamples.ifPositive, fallbacks.resets.ifPositive)
+    if unmovedModel != nil { summary.unmoved = true }
     if quorumsUsed > 0 {
       summary.arrived = shares(arrivals)
       if omittedWork > 0 { summary.work = 1 - omittedWork / Double(quorumsUsed) }
@@ -266,4 +304,9 @@ extension NodeSummary {
     metrics = evaluation.metrics.filter { Plausible.isMetric($0.value) }
     evaluatedStep = step
   }
+}
+
+extension Int {
+  /// Nil for 0, which summaries omit.
+  var ifPositive: Int? { self > 0 ? self : nil }
 }

@@ -53,6 +53,7 @@ extension NodeSummary {
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
       ("its examples", Plausible.isCount(unusableExamples ?? 0)),
+      ("its resets", Plausible.isCount(resets ?? 0)),
       (
         "its pulls",
         (pulled ?? [:]).allSatisfy { ModelSource(rawValue: $0.key) != nil && steps.contains($0.value) }

@@ -66,7 +66,7 @@ public struct NodeSummary: Codable, Sendable {
   public var reason: String?
   /// A server's number of updates, or a worker's number of momentums, including skipped steps.
   public var step: Int
-  /// The number of restarts. All other values are about the last process.
+  /// The number of restarts. Fallbacks cover all processes, other values only the last one.
   public var restarts = 0
   /// In seconds since 1970, like all times; in a simulated run, since its start.
   public var startedAt: Double
@@ -103,6 +103,10 @@ public struct NodeSummary: Codable, Sendable {
   public var nonfinite: Int?
   /// Workers only: the number of examples that cannot be used; nil for none.
   public var unusableExamples: Int?
+  /// Workers only: how often the program has reset its optimizer; nil for never.
+  public var resets: Int?
+  /// Servers only: true if the trained part of its model has always been that of step 0.
+  public var unmoved: Bool?
   /// Workers of synchronous runs only: the number of steps by source of the model (`ModelSource`).
   public var pulled: [String: Int]?
   /// Workers of synchronous runs only: rejected models, by server and reason (`ModelRejection.name`).

@@ -27,6 +27,8 @@ public struct RunSummary: Codable, Sendable {
     public var nonfinite: Int?
     /// The number of its examples that cannot be used.
     public var unusableExamples: Int?
+    /// How often its program has reset the optimizer.
+    public var resets: Int?
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
     public var pulled: [String: Int]?
     public var rejected: [String: [String: NodeSummary.Rejections]]?
@@ -189,7 +191,9 @@ extension RunDirectory {
       case .interrupted: .interrupted(summary.reason)
       case .failed: .lost(summary.reason)
       }
-    return NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
+    var outcome = NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
+    outcome.isUnmoved = node.role == .server && summary.unmoved == true
+    return outcome
   }
 
   /// How the process of `node` ended; nil if it was not watched, or was restarted and runs.
@@ -284,11 +288,15 @@ struct SummaryBuilder {
   private func node(
     _ id: NodeID, _ summary: NodeSummary?, _ history: RunHistory, arrived: Double?, selected: Double? = nil
   ) -> RunSummary.Node {
-    RunSummary.Node(
+    // A killed worker has no summary.
+    let fallbacks = history.nodes[id]?.processes.fallbacks
+    return RunSummary.Node(
       id: "\(id)", honest: topology.faults[id] == nil, fault: topology.faults[id]?.description,
       step: summary?.step ?? history.nodes[id]?.step ?? 0, restarts: verdict.nodeOutcomes[id]?.restarts ?? 0,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
-      forged: summary?.forged, nonfinite: summary?.nonfinite, unusableExamples: summary?.unusableExamples,
+      forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,
+      unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,
+      resets: summary?.resets ?? fallbacks?.resets.ifPositive,
       pulled: summary?.pulled,
       rejected: summary?.rejected, work: summary?.work,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)

@@ -22,6 +22,8 @@ package struct NodeOutcome: Hashable, Sendable {
   package var restarts = 0
   /// Whether the node itself reports an error.
   package var hasFailed = false
+  /// Whether a server reports that its model has always been the initial one.
+  package var isUnmoved = false
 
   package init(_ state: State, restarts: Int = 0, hasFailed: Bool = false) {
     self.state = state
@@ -51,6 +53,10 @@ package struct Verdict: Equatable {
   package let nodeOutcomes: [NodeID: NodeOutcome]
   /// The nodes that did not reach the end, without those that stopped or diverged when the whole run ended.
   package let lost: Set<NodeID>
+
+  private static let unmovedSentence =
+    "the model never moved: its trained parameters are those of step 0; check that the learning rate is above 0, that "
+    + "the loss depends on them, and that the optimizer has them and skips no steps"
 
   /// - Parameters:
   ///   - nodeOutcomes: the outcome of each node. Missing nodes count as lost, and running ones as interrupted.
@@ -94,6 +100,9 @@ package struct Verdict: Equatable {
       let interrupted = ids.filter { isHonest($0) && nodeOutcomes[$0]?.isInterrupted == true }
       outcome = interrupted.isEmpty ? .failed : .interrupted
       reasons = interrupted.isEmpty ? ["no honest node reached the end"] : Array(sentences(interrupted).prefix(1))
+    } else if !weakQuorums({ isHonest($0) && $1.state == .completed && $1.isUnmoved }).isEmpty {
+      outcome = .failed
+      reasons = [Self.unmovedSentence]
     } else {
       outcome = .completed
     }

@@ -16,7 +16,7 @@ extension RunSummary {
     lines += (servers + workers).map(row) + [""] + validationLines + outageLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
-    lines += workers.compactMap(\.nonfiniteText) + workers.compactMap(\.unusableExamplesText)
+    lines += fallbackLines
     lines += warnings.map { "warning: \($0)" }
     if !lost.isEmpty { lines.append("lost: \(lost.joined(separator: ", "))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
@@ -24,6 +24,11 @@ extension RunSummary {
     // Untrusted text may come from another organisation's run.
     return lines.flatMap { $0.split(separator: "\n", omittingEmptySubsequences: false) }
       .map { String($0).harmless(atMost: 4_000) }.joined(separator: "\n")
+  }
+
+  /// What honest workers have skipped or reset, a sentence each.
+  package var fallbackLines: [String] {
+    workers.flatMap { [$0.nonfiniteText, $0.unusableExamplesText, $0.resetsText] }.compactMap(\.self)
   }
 
   private func pullsText(_ pulled: [String: Double]) -> String {
@@ -104,6 +109,11 @@ extension RunSummary.Node {
   fileprivate var unusableExamplesText: String? {
     guard honest, let unusableExamples, unusableExamples > 0 else { return nil }
     return "\(id): \(unusableExamples) of its examples could not be used; its log names them"
+  }
+
+  fileprivate var resetsText: String? {
+    guard honest, let resets, resets > 0 else { return nil }
+    return "\(id): its optimizer was reset \(resets == 1 ? "once" : "\(resets) times"); its log says why"
   }
 
   /// Nil for attackers, whose gradients don't matter.

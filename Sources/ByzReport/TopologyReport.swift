@@ -52,6 +52,7 @@ public struct TopologyReport {
     guard !files.isEmpty else { return nil }
     let consent = CodeConsent(beside: path)
     var lines = files.map { "  \($0.path.shown(atMost: 1000)) (\($0.field)): \(consent.state(of: $0))" }
+    lines += topology.argumentLines(of: topology.quorums.nodeIDs).map { "  \($0)" }
     let others = Set(files.flatMap(consent.importable)).subtracting(files.map(\.name)).sorted()
     if !others.isEmpty {
       let more = others.count > 8 ? " and \(others.count - 8) more" : ""
@@ -196,7 +197,7 @@ public struct TopologyReport {
     var problem: (any Error)?
     let lines = shown.compactMap { worker -> String? in
       var known: [Int]?
-      do { known = try topology.model.examples(of: worker.index, in: topology.run(of: worker)) } catch {
+      do { known = try topology.model(of: worker).examples(of: worker.index, in: topology.run(of: worker)) } catch {
         problem = problem ?? error
       }
       guard let classes = known else { return nil }
@@ -266,7 +267,7 @@ public struct TopologyReport {
   }
 
   private var warnings: String? {
-    let warnings = topology.warnings
+    let warnings = ([topology.programProblem].compactMap(\.self) + topology.warnings)
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
   }
 

@@ -25,10 +25,10 @@ public final class SimulatedRun {
   private var now = VirtualTime.start
   private let common = CommonExamples()
   private let encoding: VectorEncoding
-  /// By the data directory of a server; nil for the common data.
-  private var evaluators: [String?: any Evaluator] = [:]
+  /// By the data directory of a server (nil for the common data), followed by its own arguments.
+  private var evaluators: [[String?]: any Evaluator] = [:]
   /// The last evaluation on each data set. Honest servers often have equal models.
-  private var lastEvaluated: [String?: (parameters: Vector, result: Evaluation)] = [:]
+  private var lastEvaluated: [[String?]: (parameters: Vector, result: Evaluation)] = [:]
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
   /// The workers whose programs have not reduced their work.
@@ -71,7 +71,7 @@ public final class SimulatedRun {
         let source = try topology.gradientSource(of: node, sharing: common)
         sources.append((node, source))
         return ObservedSource(source: source) { step, sample in
-          if sample.skippedExamples > 0 { self.records[node]?.unusableExamples = sample.skippedExamples }
+          self.records[node]?.note(unusableExamples: sample.skippedExamples, resets: sample.resets)
           if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
             self.display.show(
               "warning: \(node): \(GradientSample.ignoredWorkText); the simulation treats it as reduced")
@@ -79,6 +79,8 @@ public final class SimulatedRun {
           if let result = sample.validation { self.records[node]?.note(validation: result, step: step) }
         }
       })
+    let initial = try topology.initialParameters()
+    for server in topology.quorums.serverIDs { records[server]?.watchModel(from: initial) }
     for record in records.values { record.noteReadiness() }
     do { _ = try simulation.run() } catch is Stop {}
     for (node, source) in sources {
@@ -213,12 +215,12 @@ extension SimulatedRun {
   }
 
   private func evaluation(of parameters: Vector, by server: NodeID) throws -> Evaluation {
-    let dataPath = topology.nodes[server]?.dataPath
-    if let last = lastEvaluated[dataPath], last.parameters == parameters { return last.result }
-    let evaluator = try evaluators[dataPath] ?? topology.evaluator(of: server, sharing: common)
-    evaluators[dataPath] = evaluator
+    let data = [topology.nodes[server]?.dataPath] + (topology.nodes[server]?.program.arguments ?? [])
+    if let last = lastEvaluated[data], last.parameters == parameters { return last.result }
+    let evaluator = try evaluators[data] ?? topology.evaluator(of: server, sharing: common)
+    evaluators[data] = evaluator
     let result = try evaluator.evaluate(parameters)
-    lastEvaluated[dataPath] = (parameters, result)
+    lastEvaluated[data] = (parameters, result)
     return result
   }
 }

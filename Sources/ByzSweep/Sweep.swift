@@ -99,6 +99,7 @@ public final class Sweep {
         described[sources] = topology.computing(with: model)
       }
       let whole = described[sources].map { topology.computing(with: $0.model) } ?? topology
+      if let problem = whole.programProblem { throw Failure(description: problem) }
       for sentence in whole.ignoredFields { idle[sentence, default: 0] += 1 }
     }
     for (sentence, count) in idle.sorted(by: { $0.key < $1.key }) {

@@ -16,8 +16,11 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
   /// The Python that the topology names for `host`.
   package func python(on host: String) -> String? { python[host] ?? python["*"] }
 
+  /// The variable with which a site draws its random numbers from the public seed. Only the site itself may set it.
+  package static let reproducibleVariable = "BYZSGD_REPRODUCIBLE"
+
   /// Variables that describe a host, and so cannot be taken from another.
-  private static let variablesOfHosts = ["HOME", "LD_LIBRARY_PATH"]
+  private static let variablesOfHosts = ["HOME", "LD_LIBRARY_PATH", reproducibleVariable]
 
   static let fields: [FieldDeclaration<LaunchSettings>] = [
     FieldDeclaration(
@@ -37,7 +40,7 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       }),
     FieldDeclaration(
       "environment", "Names of environment variables. Nodes on other hosts get the values that they have for `launch`.",
-      schema: .items(.anyText), yaml: { $0.environment.isEmpty ? nil : list($0.environment) },
+      schema: .items(.anyText), yaml: { $0.environment.isEmpty ? nil : $0.environment.yamlList },
       read: { field, settings in
         settings.environment = (field.items() ?? []).compactMap { item in
           guard let name = item.required("the name of a variable").text() else { return nil }
@@ -50,7 +53,7 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       "files",
       "Files and directories in the program's directory that hosts get besides its modules; `*` stands for any text. "
         + "Default: those that the program opens.",
-      schema: .items(.anyText), yaml: { $0.files.map(list) },
+      schema: .items(.anyText), yaml: { $0.files?.yamlList },
       read: { field, settings in
         settings.files = field.items()?.compactMap { item in
           guard let path = item.required("a path").text() else { return nil }
@@ -62,8 +65,6 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       "max_megabytes", \.maxMegabytes, in: 1...10_000,
       "The largest size of all files that a host gets with the program."),
   ]
-
-  private static func list(_ texts: [String]) -> String { "[\(texts.map(\.yamlScalar).joined(separator: ", "))]" }
 
   init(_ field: Field) { Self.fields.read(Section(field, known: Self.fields.map(\.key)), into: &self) }
 }

@@ -225,7 +225,8 @@ extension Topology {
     let running = consent.runningFiles(for: Set(code().map(\.path)))
     let refused = code(of: nodes).filter { running[$0.path] == nil }
     guard refused.isEmpty else {
-      throw TopologyError(problems: refused.map { "\(path): \(consent.objection(to: $0))" })
+      let arguments = refused.contains { model.sources.contains($0.path) } ? argumentLines(of: nodes) : []
+      throw TopologyError(problems: (refused.map(consent.objection) + arguments).map { "\(path): \($0)" })
     }
     return movingCode { running[$0] ?? $0 }
   }

@@ -9,8 +9,8 @@ extension Topology {
   ///
   /// - Parameters:
   ///   - node: the node.
-  ///   - state: the file in which a worker's program saves its state; nil for none.
-  ///   - common: examples that the nodes of this process share.
+  ///   - state: the directory in which a worker's program keeps its state; nil for none.
+  ///   - common: examples that the nodes of a simulation share; nil for a real node.
   package func run(
     of node: NodeID, keepingIn state: String? = nil, sharing common: CommonExamples? = nil
   ) -> WorkloadRun {
@@ -21,11 +21,12 @@ extension Topology {
       seed: seed, workers: quorums.workers.count, batch: training.batch, dataPath: nodes[node]?.dataPath,
       localSteps: work.gradientsPerCall, steps: work.calls * training.steps,
       threads: max(1, ProcessInfo.processInfo.activeProcessorCount / max(1, neighbours)),
-      state: state.map { WorkloadRun.StateFile(path: $0, every: work.calls * settings.checkpointEvery) }, common: common
+      state: state.map { WorkloadRun.StateDirectory(path: $0, every: work.calls * settings.checkpointEvery) }, common: common
     )
     run.validation = ValidationSchedule(
       every: training.evaluateEvery, steps: training.steps, gradientsPerStep: work.calls)
     run.targetedPoison = targetedPoison
+    run.isReproducible = common != nil
     return run
   }
 
@@ -52,6 +53,7 @@ extension Topology {
       FaultCatalogue.violation(of: fault, on: model.trainedTensors).map { "faults.\(node): \($0)" }
     }
     if !unfit.isEmpty { throw TopologyError(problems: unfit) }
+    if let problem = computing(with: model).programProblem { throw TopologyError(problems: [problem]) }
     if model.hasOwnLoop { try checkOwnLoop() }
     return computing(with: model)
   }

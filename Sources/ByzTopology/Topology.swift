@@ -37,6 +37,13 @@ public struct Topology: Sendable, Equatable {
   /// What `launch` takes along to other hosts.
   package var launch = LaunchSettings()
 
+  /// Whether `training.steps` was written, and is not the default.
+  package var statesSteps: Bool {
+    get { source.statesSteps }
+    set { source.statesSteps = newValue }
+  }
+
+  private var source = Source()
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload
 
@@ -107,6 +114,8 @@ public struct NodePlacement: Hashable, Sendable {
   public var site: String?
   /// The largest share of a step's work that a worker does, above 0 and at most 1; nil for 1.
   public var workShare: Double?
+  /// How its Python program is started, in addition to the model's options.
+  package var program = ProgramOptions()
 
   /// All parts are optional.
   public init(
@@ -130,7 +139,18 @@ public struct NodePlacement: Hashable, Sendable {
   package var resolvedSite: String? { site ?? resolvedHost }
 
   /// The parts that remain if the node runs on another host with another key.
-  package var portable: NodePlacement { NodePlacement(dataPath: dataPath, site: site, workShare: workShare) }
+  package var portable: NodePlacement {
+    var placement = NodePlacement(dataPath: dataPath, site: site, workShare: workShare)
+    placement.program = program
+    return placement
+  }
+}
+
+/// How a topology was written. That makes no difference between two runs.
+private struct Source: Sendable, Equatable {
+  var statesSteps = true
+
+  static func == (left: Self, right: Self) -> Bool { true }
 }
 
 private struct ComparableWorkload: Sendable, Equatable {

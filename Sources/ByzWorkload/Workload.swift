@@ -148,30 +148,32 @@ public struct WorkloadRun: Sendable {
   public let steps: Int
   /// The number of threads for the user's program.
   public let threads: Int
-  /// The file in which the user's program saves a worker's state; nil if the run cannot be resumed.
-  public let state: StateFile?
+  /// The directory in which the user's program keeps a worker's secret and state; nil outside of real workers.
+  public let state: StateDirectory?
   /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
   public let common: CommonExamples?
   /// When a worker measures the common model on its own data; nil for never.
   public var validation: ValidationSchedule?
   /// The attack whose success an evaluator measures; nil for none.
   public var targetedPoison: Poison?
+  /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.
+  public var isReproducible = false
 
-  /// A file for a worker's state, such as an optimizer's, with which a restarted program continues.
-  public struct StateFile: Sendable {
+  /// A directory for a worker's state, such as an optimizer's, with which a restarted program continues.
+  public struct StateDirectory: Sendable {
     /// An absolute path.
     public let path: String
     /// The number of gradients between two writes; 0 for never.
     public let every: Int
 
-    /// The file at `path`, written after every `every` gradients.
+    /// The directory at `path`, in which the state is saved after every `every` gradients.
     public init(path: String, every: Int) { (self.path, self.every) = (path, every) }
   }
 
   /// The settings of one node's run.
   public init(
     seed: UInt64, workers: Int, batch: Int, dataPath: String? = nil, localSteps: Int = 1, steps: Int = 1,
-    threads: Int = 1, state: StateFile? = nil, common: CommonExamples? = nil
+    threads: Int = 1, state: StateDirectory? = nil, common: CommonExamples? = nil
   ) {
     (self.seed, self.workers, self.batch, self.dataPath) = (seed, workers, batch, dataPath)
     (self.localSteps, self.steps, self.threads) = (localSteps, steps, threads)
@@ -242,6 +244,8 @@ public struct GradientSample: Sendable {
   public var validation: Evaluation?
   /// Whether the user's program was asked for reduced work, and has not read how much.
   public var ignoresWork = false
+  /// How often the user's program has reset its optimizer since the previous sample.
+  public var resets = 0
 
   package static let ignoredWorkText =
     "the program does not read task.batch and task.local_steps in each task, so its work cannot be reduced"

@@ -15,7 +15,7 @@ struct HarmWarnings {
   /// In fewer steps, the start of a process decides how often it is in time.
   private static let fewestSteps = 20
 
-  var sentences: [String] { [decline, lateAttackers, suppression].compactMap(\.self) }
+  var sentences: [String] { [run.lossAboveInitial, decline, lateAttackers, suppression].compactMap(\.self) }
 
   private var decline: String? {
     (fallenAccuracy ?? risenLoss).map {

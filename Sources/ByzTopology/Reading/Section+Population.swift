@@ -2,11 +2,12 @@ import ByzFields
 import ByzKeys
 import ByzProtocol
 import ByzText
+import ByzWorkload
 
 enum NodeKey: String, CaseIterable {
   case id, host, address, bind, proxy
   case publicKey = "public_key"
-  case data, bus, site, work
+  case data, bus, site, work, arguments, processes
 }
 
 typealias ListedNode = (id: NodeID, placement: NodePlacement, section: Section<NodeKey>)
@@ -126,7 +127,9 @@ extension NodePlacement {
       section[.bus].report("only servers have a bus; leave it out")
     }
     let work = section[.work]
-    if role == .server, work.value != nil { work.report("only workers compute gradients; leave it out") }
+    for field in [work, section[.processes]] where role == .server && field.value != nil {
+      field.report("only workers compute gradients; leave it out")
+    }
     self.init(
       host: section[.host].host(), address: address.endpoint(directory: directory, binding: false),
       bind: section[.bind].endpoint(directory: directory, binding: true), publicKey: section[.publicKey].publicKey(),
@@ -134,6 +137,7 @@ extension NodePlacement {
       site: section[.site].value.map { _ in section[.site].runName(defaultValue: "") },
       workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
     proxy = section[.proxy].proxy()
+    program = ProgramOptions(arguments: section[.arguments], processes: section[.processes])
   }
 }
 

@@ -91,6 +91,11 @@ extension Topology {
     if !type(of: model.workload).hasData {
       for node in listing where node.placement.dataPath != nil { Workloads.reportUnusedData(node.section[.data]) }
     }
+    if !(model.workload is PythonModel) {
+      for field in listing.flatMap({ [$0.section[.arguments], $0.section[.processes]] }) where field.value != nil {
+        field.report("applies only to a model with 'python'")
+      }
+    }
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
@@ -103,6 +108,8 @@ extension Topology {
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
+    statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
+    self.model = self.model(of: nil)
   }
 }
 

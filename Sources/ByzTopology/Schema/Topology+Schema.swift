@@ -154,6 +154,10 @@ extension NodePlacement {
           "Workers only: the largest share of a step's examples that it computes. See "
             + "[slow-sites.md](../guides/slow-sites.md)."
         ),
+        "arguments": ProgramOptions.argumentsSchema.described(
+          "Command-line arguments of the node's Python program, after `model.arguments`."),
+        "processes": .integer(in: ProgramOptions.processCounts).described(
+          "Workers only: replaces `model.processes`, for example with the number of the site's GPUs."),
         "bus": .anyText.described(
           "Faulty servers only: where accomplices receive what it observes. Honest nodes ignore it."),
       ], required: ["id"])

@@ -50,7 +50,7 @@ extension Topology {
       ]
       let given =
         fields.compactMap { key, value in value.map { "\(key): \($0.yamlScalar)" } }
-        + (placement.workShare.map { ["work: \($0)"] } ?? [])
+        + (placement.workShare.map { ["work: \($0)"] } ?? []) + placement.program.yaml
       return "  - {\(given.joined(separator: ", "))}"
     }
     return section("\(role.rawValue)s", ["byzantine: \(group.byzantine)", "nodes:"] + lines)

@@ -96,6 +96,8 @@ extension TopologyDraft {
   /// - Parameter described: the model that the program has described.
   /// - Throws: if the section `model` is written in a way that permits no insertion.
   public func inserting(_ described: PythonModel) throws(TopologyError) -> String {
+    // The program may have run from another path, or with other arguments.
+    let described = (topology.model as? PythonModel)?.described(as: described) ?? described
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
     let read = try? Topology.draft(yaml: result, file: path)
     var expected = topology.computing(with: described)

@@ -10,7 +10,7 @@ import Synchronization
 /// A topology that describes what the program trains can be read and compared without running it. `CodeConsent` decides
 /// whether the program may run.
 public struct PythonModel: Hashable, Sendable {
-  let program: PythonProgram
+  private(set) var program: PythonProgram
   /// The absolute path of the data directory. Nodes can have their own.
   package var dataPath: String
   /// What the program trains; nil until `described(seed:)` has found out.
@@ -19,15 +19,48 @@ public struct PythonModel: Hashable, Sendable {
   var partition = DataPartition.equal
   /// Whether one process serves all workers of a host.
   public private(set) var isShared = false
+  /// How the program is started at all nodes.
+  package private(set) var options = ProgramOptions()
+  /// The arguments that follow those of a node.
+  package private(set) var lastArguments: [String] = []
 
   /// Gets a message when a program of this process died and is restarted. If nil, the message goes to standard error.
   package static let restartListener = Mutex<(@Sendable (String) -> Void)?>(nil)
 
   /// The same model with its program at `path`.
   public func running(_ path: String) -> PythonModel {
-    PythonModel(
-      program: PythonProgram(path), dataPath: dataPath, description: description, partition: partition,
-      isShared: isShared)
+    var model = self
+    model.program = PythonProgram(path, program.options)
+    return model
+  }
+
+  /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
+  package func started(with options: ProgramOptions) -> PythonModel {
+    var model = self
+    if options != program.options { model.program = PythonProgram(program.path, options) }
+    return model
+  }
+
+  /// The same model with the description of `other`.
+  package func described(as other: PythonModel) -> PythonModel {
+    var model = self
+    model.description = other.description
+    return model
+  }
+
+  /// The number of optimizer steps that a script takes alone, with the data of `worker`; nil if it does not say, as
+  /// for a stream without a length. The script computes one gradient for this, in a process of its own.
+  ///
+  /// - Throws: an error in the program, such as missing data.
+  package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> Int? {
+    let probe = WorkloadRun(
+      seed: run.seed, workers: run.workers, batch: run.batch, dataPath: run.dataPath, steps: NumberBounds.largest,
+      threads: run.threads)
+    let model = running(program.path)
+    defer { model.release() }
+    let source = PythonGradientSource(model: model, worker: worker, run: probe)
+    let answer = try source.compute(at: model.initialParameters(seed: run.seed), step: 0, draw: 0, poison: nil).answer
+    return answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
   }
 
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
@@ -143,7 +176,9 @@ extension PythonModel: Workload {
 
   /// The program with its tensors, so that a reader need not run it.
   public var yaml: [String] {
-    let fields = ["python: \(program.path.yamlScalar)"] + (isShared ? ["process: host"] : []) + descriptionFields
+    let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
+    let start = (isShared ? ["process: host"] : []) + options.yaml + last
+    let fields = ["python: \(program.path.yamlScalar)"] + start + descriptionFields
     return [
       "model: {\(fields.joined(separator: ", "))}",
       "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
@@ -152,7 +187,7 @@ extension PythonModel: Workload {
 }
 
 extension PythonModel: WorkloadKind {
-  package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics", "process"]
+  package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments"]
   package static let hasData = true
 
   package static var schema: JSONValue {
@@ -166,6 +201,11 @@ extension PythonModel: WorkloadKind {
       "process": .choice(of: ["worker", "host"]).described(
         "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
         defaultValue: "worker"),
+      "processes": .integer(in: ProgramOptions.processCounts).described(
+        "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
+      "arguments": ProgramOptions.argumentsSchema.described("The program's command-line arguments, at all nodes."),
+      "last_arguments": ProgramOptions.argumentsSchema.described(
+        "Arguments that follow those of the model and of the node. What follows `--` in a command replaces them."),
       "loss": .anyText.described("The name of the program's loss.\(written)"),
       "optimizer": .choice(of: ["own"]).described("Set to `own` if the program has its own optimizer.\(written)"),
       "loop": .choice(of: ["own"]).described(
@@ -204,7 +244,9 @@ extension PythonModel: WorkloadKind {
     return PythonModel(
       program: PythonProgram(path), dataPath: dataPath, description: description,
       partition: DataPartition.read(section["partition"]),
-      isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false)
+      isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false,
+      options: ProgramOptions(arguments: model["arguments"], processes: model["processes"]),
+      lastArguments: model["last_arguments"].programArguments())
   }
 
   private static func shapes(in field: Field) -> [ParameterShape] {
@@ -242,9 +284,11 @@ struct PythonRequest: Encodable {
   var poison: PythonPoison?
   /// Whether to measure the model on the worker's validation data first.
   var validates: Bool?
-  /// The path of the worker's state, and whether to write it after this gradient.
+  /// The directory of the worker's state, and whether to write it after this gradient.
   var state: String?
   var savesState: Bool?
+  /// True if random numbers follow from the seed, and not from a secret of the site.
+  var reproducible: Bool?
   /// The node's data directory, or the directory to write to.
   var path: String?
   /// How to divide a common data set, with the parameter of that method.
@@ -263,6 +307,8 @@ private final class PythonGradientSource: DescendingSource {
   /// Whether the program has got the last model.
   private var hasLastModel = false
   private lazy var validation = run.validation
+  /// The resets of the optimizer that the program has reported, and the process that did.
+  private var reported = (resets: 0, start: 0)
 
   init(model: PythonModel, worker: Int, run: WorkloadRun) { (self.model, self.worker, self.run) = (model, worker, run) }
 
@@ -272,6 +318,9 @@ private final class PythonGradientSource: DescendingSource {
     /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
     let examples: [Int]?
     let skippedExamples: Int?
+    /// How often this process has reset the optimizer.
+    let resets: Int?
+    let stepsAlone: Int?
     /// Whether the program's own loop has ended.
     let hasEnded: Bool?
     let validation: PythonEvaluator.Answer?
@@ -279,6 +328,7 @@ private final class PythonGradientSource: DescendingSource {
     let unread: [String]?
 
     enum CodingKeys: String, CodingKey {
+      case resets, stepsAlone = "steps_alone"
       case loss, examples, validation, unread, skippedExamples = "left_out", hasEnded = "ended"
     }
 
@@ -301,7 +351,17 @@ private final class PythonGradientSource: DescendingSource {
         .joined(withLast: model.statistics, of: gradient)
     }
     if step == run.steps - 1, draw == 0 { hasLastModel = true }
-    return try answer.sample(of: gradient, by: model.program.path)
+    var sample = try answer.sample(of: gradient, by: model.program.path)
+    if draw == 0 { sample.resets = newResets(in: answer) }
+    return sample
+  }
+
+  /// The resets since the previous answer. A restarted program counts from 0.
+  private func newResets(in answer: Answer) -> Int {
+    guard let resets = answer.resets, 0...NumberBounds.largest ~= resets else { return 0 }
+    let start = model.program.starts
+    defer { reported = (resets, start) }
+    return max(0, resets - (start == reported.start ? reported.resets : 0))
   }
 
   func meanGradient(
@@ -332,6 +392,7 @@ private final class PythonGradientSource: DescendingSource {
       steps: run.steps * run.localSteps, poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
+      reproducible: run.isReproducible ? true : nil,
       path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
       partitionValue: model.partition.value)
   }

@@ -33,9 +33,9 @@ final class PythonProcess {
     }
   }
 
-  /// Starts the program at `path`, and waits for its description, which takes some seconds.
-  static func start(_ path: String, seed: UInt64) throws -> (PythonProcess, PythonDescription) {
-    let process = try PythonProcess(path)
+  /// Starts the program at `path` with `options`, and waits for its description, which takes some seconds.
+  static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (PythonProcess, PythonDescription) {
+    let process = try PythonProcess(path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
     process.descends = answer.descends
@@ -49,7 +49,7 @@ final class PythonProcess {
   }
 
   /// - Parameter name: the program's name in errors, if that is not its path.
-  private init(_ path: String, called name: String? = nil) throws {
+  private init(_ path: String, _ options: ProgramOptions = ProgramOptions(), called name: String? = nil) throws {
     program = name ?? path
     var ends: [Int32] = [0, 0]
     let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
@@ -62,7 +62,7 @@ final class PythonProcess {
     socket = ends[0]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)",
-      Self.withoutOwnLibraries + [Self.interpreter, try Self.package(), path], input: ends[1],
+      Self.withoutOwnLibraries + Self.setting(processes: options.processes) + [Self.interpreter, try Self.package(), path] + options.arguments, input: ends[1],
       output: memory, errorOutput: STDERR_FILENO)
   }
 
@@ -101,6 +101,12 @@ final class PythonProcess {
     let own = (try? executableDirectory()).map { "\($0)/lib" }
     return own != nil && ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"] == own
       ? ["env", "--unset=LD_LIBRARY_PATH"] : []
+  }
+
+  /// A command that tells the package the number of ranks. Only the topology decides it.
+  private static func setting(processes: Int?) -> [String] {
+    let name = "BYZSGD_PROCESSES"
+    return processes.map { ["env", "\(name)=\($0)"] } ?? (getenv(name) == nil ? [] : ["env", "--unset=\(name)"])
   }
 
   static func package() throws -> String {

@@ -8,8 +8,10 @@ import Foundation
 /// The process starts when it is needed, and restarts after it died. Results depend on each request alone.
 final class PythonProgram: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
   let path: String
+  let options: ProgramOptions
   private let lock = NSLock()
   private var running: Running?
+  private var startCount = 0
   /// Tasks that succeeded once. If the program dies at one of them, it is restarted. An exception would only occur
   /// again.
   private var succeeded: Set<PythonRequest.Task> = []
@@ -21,7 +23,10 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let memory: VectorFile
   }
 
-  init(_ path: String) { self.path = path }
+  init(_ path: String, _ options: ProgramOptions = ProgramOptions()) { (self.path, self.options) = (path, options) }
+
+  /// How many processes have been started so far.
+  var starts: Int { lock.withLock { startCount } }
 
   /// Starts the program with this `seed`, and returns what it trains.
   func describe(seed: UInt64) throws -> PythonDescription {
@@ -113,7 +118,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   private func start(seed: UInt64) throws -> Running {
     if let running, running.seed == seed { return running }
-    let (process, description) = try PythonProcess.start(path, seed: seed)
+    let (process, description) = try PythonProcess.start(path, options, seed: seed)
+    startCount += 1
     let memory = VectorFile(process.memory, count: description.dimension)
     // New vectors are allocated in this memory, so that they need not be copied.
     VectorFile.shared.withLock { $0 = memory }

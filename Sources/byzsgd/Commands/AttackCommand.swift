@@ -25,6 +25,7 @@ struct AttackCommand: Command {
     help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
   var topology: String
 
+  @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
   @OptionGroup var code: CodeOption
 
@@ -100,7 +101,7 @@ struct AttackCommand: Command {
     let consent = rules.reduce(try code.consent(beside: topology, assignments: fields.assignments)) {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
-    let source = AttackPlan.Source(path: topology, assignments: fields.assignments, code: code.files, consent: consent)
+    let source = AttackPlan.Source(path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
     let all = try rules.isEmpty ? [source.honestTopology(with: nil)] : rules.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
     let (first, quorums) = (all[0], all[0].quorums)

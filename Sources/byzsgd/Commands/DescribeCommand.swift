@@ -12,30 +12,36 @@ struct DescribeCommand: Command {
       Runs the Python program that the topology names, and adds its loss and the names and shapes of its tensors to \
       the topology. Other organisations can then compute the digest of the run, and read the program, before they run \
       it. Run this command again after you have changed the program.
+
+      For a program that calls byzsgd.join, also prints the value of training.steps that equals the script alone.
       """)
 
   @Argument(help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]))
   var topology: String
 
+  @OptionGroup var arguments: ProgramArguments
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
     let draft = try checkingUsage { try TopologyDraft(file: topology) }
     let consent = try code.consent(beside: topology, assignments: [])
     let running = try checkingUsage {
-      try draft.topology.running(by: consent, for: draft.topology.quorums.nodeIDs, from: topology)
+      try Topology.draft(yaml: draft.text, file: topology, overriding: arguments.assignments)
+        .running(by: consent, for: draft.topology.quorums.nodeIDs, from: topology)
     }
+    announceArguments(of: [running], at: \.quorums.nodeIDs)
     let model = try unwrap(
       running.model as? PythonModel,
       "\(topology): model: there is no program to describe; what this model trains follows from the topology")
     let described = try model.redescribed(seed: running.seed)
     let text = try checkingUsage { try draft.inserting(described) }
-    let trained = described.trainedText
+    let whole = running.computing(with: described)
+    let trained = described.trainedText + (ScriptLength(in: whole).map { "\n\($0.sentence)" } ?? "")
     if text == draft.text {
       return try finish(printing: "nothing to do: \(topology) already describes its program: \(trained)\n")
     }
     try checkingUsage { try editFile(at: topology, from: draft.text, to: text) }
-    let shares = TopologyReport(running.computing(with: described), file: topology).shares
+    let shares = TopologyReport(whole, file: topology).shares
     return try finish(
       printing: """
         added the description of its program to \(topology): \(trained)

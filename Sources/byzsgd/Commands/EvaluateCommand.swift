@@ -39,6 +39,7 @@ struct EvaluateCommand: Command {
       return try topology.model.evaluator(in: run)
     }
     let path = try unwrap(program, "name the Python program of this model")
+    announceArguments(of: [topology])
     return try own.running(RunDirectory.absolute(path)).evaluator(in: run)
   }
 }

@@ -42,6 +42,7 @@ struct ExportCommand: Command {
     if let program {
       let own = try unwrap(
         topology.model as? PythonModel, "\(program): the model of this run is not a Python model")
+      announceArguments(of: [topology])
       try own.running(RunDirectory.absolute(program)).save(
         model.parameters, seed: topology.seed, to: RunDirectory.absolute(file))
     } else {

@@ -6,6 +6,7 @@ import ByzNode
 import ByzProtocol
 import ByzRecord
 import ByzSystem
+import ByzText
 import ByzTopology
 import ByzWeb
 import ByzWorkload
@@ -25,6 +26,8 @@ struct NodeCommand: Command {
   var id: String
 
   @OptionGroup var options: TopologyOptions
+
+  @OptionGroup var arguments: ProgramArguments
 
   @OptionGroup var code: CodeOption
 
@@ -61,7 +64,7 @@ struct NodeCommand: Command {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     let topology = try code.prepare(
-      options.topology, overriding: overrides.fields.assignments, faults: overrides.faults,
+      options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
       running: { _ in [NodeID(id)].compactMap(\.self) })
     let node = try findNode(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
@@ -94,7 +97,9 @@ struct NodeCommand: Command {
     if node.role == .worker, (topology.model as? PythonModel)?.isShared == true {
       // Programs that start from now on share a process with those that have the same value.
       topology.model.release()
-      setenv("BYZSGD_SHARED_PROCESS", "\(topology.digestText) \(RunDirectory.absolute(directory.path))", 1)
+      let key = [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
+      // A variable has a limited length.
+      setenv("BYZSGD_SHARED_PROCESS", sha256(of: key.joined(separator: "\0")).hexadecimal, 1)
     }
     let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
     let logger = Logger(label: "byzsgd") { _ in handler }

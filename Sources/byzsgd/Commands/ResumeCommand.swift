@@ -56,7 +56,7 @@ struct StoppedRun {
     let wanted =
       try path.map(overrides.read)
       ?? checkingUsage {
-        try directory.readTopology(overriding: overrides.fields.assignments, faults: overrides.faults)
+        try directory.readTopology(overriding: options.assignments, faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }

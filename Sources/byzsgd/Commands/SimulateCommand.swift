@@ -23,6 +23,7 @@ struct SimulateCommand: Command {
     completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
   var topology: String?
 
+  @OptionGroup var arguments: ProgramArguments
   @OptionGroup var overrides: TopologyOverrides
   @OptionGroup var code: CodeOption
   @OptionGroup var destination: RunDirectoryOption
@@ -66,7 +67,7 @@ struct SimulateCommand: Command {
       try require(!isGiven, "\(option) needs --swarm; to set fields of a topology, use --set")
     }
     try require(!trace || !terminal.json, "--trace cannot be combined with --json")
-    let topology = try code.prepare(path, overriding: overrides.fields.assignments, faults: overrides.faults)
+    let topology = try code.prepare(path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
     try requireSimulable(topology.training.steps, of: "\(path): training.steps")
     let directory = try destination.directory(for: topology)
     let display = terminal.display(for: topology, isQuiet: trace)
@@ -85,6 +86,7 @@ struct SimulateCommand: Command {
     try require(
       !trace && destination.runDirectory == nil && overrides.isEmpty && code.files.isEmpty,
       "--trace, --run-directory, --set, --fault and --code need a topology; to use them, replay a scenario")
+    try require(arguments.assignments.isEmpty, "arguments after -- need a topology with a Python program")
     try require(
       count > 0 && steps ?? 1 > 0 && (0...1_000_000_000_000).contains(seed ?? 0),
       "--swarm and --steps must be at least 1, --seed from 0 to 1000000000000")

@@ -24,6 +24,8 @@ struct SweepCommand: Command {
   @Argument(help: "The grid, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
   var grid: String
 
+  @OptionGroup var arguments: ProgramArguments
+
   @OptionGroup var fields: FieldOverrides
 
   @OptionGroup var code: CodeOption
@@ -73,8 +75,8 @@ struct SweepCommand: Command {
   /// The grid, the selected combinations, and the others.
   private func read() throws -> (Grid, [Grid.Combination], [Grid.Combination]) {
     try checkingUsage {
-      let path = grid
-      let grid = try Grid(file: path, overriding: fields.assignments, only: restrictions)
+      let (path, assignments) = (grid, fields.assignments + arguments.assignments)
+      let grid = try Grid(file: path, overriding: assignments, only: restrictions)
       if let name = grid.axes.map(\.name).first(where: Sweep.columnNames.contains) {
         throw UsageFailure(
           description: "\(path): axes.\(name): results.csv already has a column of this name; rename the axis")
@@ -96,7 +98,7 @@ struct SweepCommand: Command {
       try requireFiles(of: topologies, from: path)
       if restrictions.isEmpty { return (grid, combinations, []) }
       // Errors in combinations that were not selected do not matter now.
-      let whole = try? Grid(file: path, overriding: fields.assignments)
+      let whole = try? Grid(file: path, overriding: assignments)
       let all = (try? whole?.combinations(runningBy: consent, skippingErrors: true)) ?? []
       let wanted = Set(combinations.map(\.labels))
       return (grid, combinations, all.filter { !wanted.contains($0.labels) })
@@ -105,8 +107,9 @@ struct SweepCommand: Command {
 }
 
 /// - Throws: `UsageFailure` unless the data and the code of all `topologies` exist. `path` is the file that they are
-///   from.
+///   from. Also announces the arguments of their programs.
 func requireFiles(of topologies: [Topology], from path: String) throws {
+  announceArguments(of: topologies, at: \.quorums.nodeIDs)
   let missing = Set(
     topologies.flatMap { $0.missingData(for: $0.quorums.nodeIDs) + $0.problemsOfCode(for: $0.quorums.nodeIDs) }
   ).sorted()

@@ -13,11 +13,12 @@ struct TryCommand: Command {
     commandName: "try", abstract: "Train a Python model in one process, to test its program.",
     discussion: """
       Simulates one worker and one server, so that you can test the program before a distributed run. Set fields of \
-      the topology with --set, as in training.steps=2000.
+      the topology with --set, as in training.steps=2000. Without that, a script that calls byzsgd.join runs as \
+      long as it does alone. Exit status: 1 if the run failed, or if its loss ended far above the initial one.
       """)
 
   @Argument(
-    help: "A Python program that calls byzsgd.train.", completion: .file(extensions: ["py"]), transform: pathOrExample)
+    help: "A Python program that calls byzsgd.train or byzsgd.join.", completion: .file(extensions: ["py"]), transform: pathOrExample)
   var program: String
 
   @Option(
@@ -25,11 +26,39 @@ struct TryCommand: Command {
     completion: .directory, transform: pathOrExample)
   var data: String?
 
+  @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
   @OptionGroup var destination: RunDirectoryOption
   @OptionGroup var terminal: TerminalOptions
 
   func perform() throws -> Int32 {
+    let display = Display(isQuiet: terminal.quiet)
+    let (topology, length) = try prepare()
+    let directory = try destination.directory(for: topology)
+    display.show("\(program) trains \(topology.model.trainedText)")
+    if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
+    let start = ContinuousClock.now
+    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
+    let seconds = start.duration(to: .now) / .seconds(1)
+    let rise = RunHistory(of: topology, in: directory).updated().lossAboveInitial
+    if terminal.json {
+      let status = try terminal.report(summary, directory)
+      return status == ExitStatus.completed && rise != nil ? ExitStatus.failed : status
+    }
+    guard summary.outcome == .completed else {
+      note("\(program) \(summary.outcome.rawValue): \(summary.reasons.joined(separator: "; "))")
+      return summary.outcome.exitStatus
+    }
+    if let rise { throw Failure(description: "\(program): \(rise)") }
+    let lines =
+      ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(summary.metricTexts.joined(separator: ", "))"]
+      + summary.fallbackLines + [length?.sentence].compactMap(\.self)
+      + ["To save the model: byzsgd export \(RunDirectory.shown(directory.path)) model.safetensors"]
+    return try finish(printing: lines.map { "\($0)\n" }.joined())
+  }
+
+  /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
+  private func prepare() throws -> (Topology, ScriptLength?) {
     let path = RunDirectory.absolute(program)
     let programDirectory = URL(filePath: path).deletingLastPathComponent().path
     let name = URL(filePath: path).deletingPathExtension().lastPathComponent
@@ -37,29 +66,19 @@ struct TryCommand: Command {
       name: \(RunName.isGood(name) ? name : "try")
       model: {python: \(path.yamlScalar)}
       data: {path: \((data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
-      training: {steps: 500, evaluate_every: 100}
+      training: {evaluate_every: 100}
       servers: {count: 1, byzantine: 0}
       workers: {count: 1, byzantine: 0}
       """
-    let topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
-      try Topology(yaml: text, file: program, overriding: fields.assignments)
+    let given = try checkingUsage {
+      try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
     }
-    let directory = try destination.directory(for: topology)
-    let display = Display(isQuiet: terminal.quiet)
-    display.show("\(program) trains \(topology.model.trainedText)")
-    let start = ContinuousClock.now
-    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
-    if terminal.json { return try terminal.report(summary, directory) }
-    guard summary.outcome == .completed else {
-      note("\(program) \(summary.outcome.rawValue): \(summary.reasons.joined(separator: "; "))")
-      return summary.outcome.exitStatus
+    var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
+      given.with { $0.statesSteps = true }
     }
-    let seconds = start.duration(to: .now) / .seconds(1)
-    return try finish(
-      printing: """
-        \(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(summary.metricTexts.joined(separator: ", "))
-        To save the model: byzsgd export \(RunDirectory.shown(directory.path)) model.safetensors
-
-        """)
+    let length = ScriptLength(in: topology)
+    if !given.statesSteps, case .known(_, let steps) = length { topology.training.steps = steps }
+    try requireSimulable(topology.training.steps, of: "training.steps")
+    return (topology, length)
   }
 }

@@ -71,7 +71,7 @@ extension RunLaunch {
       }
     }
     arguments += options.noRestart ? ["--no-restart"] : []
-    for assignment in options.overrides.fields.assignments { arguments += ["--set", assignment] }
+    for assignment in options.assignments { arguments += ["--set", assignment] }
     for fault in options.overrides.faults { arguments += ["--fault", fault] }
     for file in options.code.files { arguments += ["--code", RunDirectory.absolute(file)] }
     let (reach, port) = (options.hosts.reach, options.hosts.port.map(String.init))

@@ -42,7 +42,12 @@ struct RunLaunch {
   }
 
   func run() throws -> Int32 {
-    switch shell {
+    // srun passes all variables on, and ssh may be configured to.
+    if shell != nil, case let name = LaunchSettings.reproducibleVariable, getenv(name) != nil {
+      unsetenv(name)
+      note("warning: \(name) is not passed to hosts: each site decides whether others can derive its random numbers")
+    }
+    return switch shell {
     case nil: try runHere()
     case .ssh: try runOverSSH()
     case .slurm: try runOverSlurm()
@@ -55,7 +60,7 @@ struct RunLaunch {
     // Files beside the topology of a resumed run must not run: it may come from another user. With Slurm, all nodes get
     // keys, so they can sign.
     let topology = try options.code.prepare(
-      topologyPath, overriding: overrides.fields.assignments, faults: overrides.faults,
+      topologyPath, overriding: options.assignments, faults: overrides.faults,
       running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isTopologyOfRun,
       assuming: shell == .slurm ? ["quorum.signatures=true"] : []
     ).withNewRunName()

@@ -6,6 +6,8 @@ import ByzWeb
 struct LaunchOptions: ParsableArguments {
   @OptionGroup var overrides: TopologyOverrides
 
+  @OptionGroup var arguments: ProgramArguments
+
   @OptionGroup var code: CodeOption
 
   @Flag(help: "Do not restart nodes that were killed.")
@@ -22,6 +24,9 @@ struct LaunchOptions: ParsableArguments {
   @OptionGroup var views: ViewOptions
 
   @OptionGroup var hosts: HostOptions
+
+  /// The values of `--set`, and what follows `--`.
+  var assignments: [String] { overrides.fields.assignments + arguments.assignments }
 
   func validate() throws {
     guard hosts.detach else { return }

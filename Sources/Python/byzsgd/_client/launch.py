@@ -56,7 +56,7 @@ def launch(
             "mnist"}`.
         faults: Faults by node, as in `{"worker-3": "reversed"}`.
         **options: Those of `byzsgd launch`, with underscores: `run_directory="runs/first"`, `no_restart=True`. A list
-            repeats an option.
+            repeats an option. `arguments=["--epochs", 5]` is what follows `--`: the arguments of the Python program.
 
     Returns:
         The `Run`, also if its model diverged, since that can be the result of an experiment; see

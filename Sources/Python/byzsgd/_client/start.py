@@ -62,6 +62,10 @@ def start(command, source, steps, fields, faults, options):
     """Calls the program's `command` for the file, text or dictionary `source`."""
     arguments, kind = Arguments(), "grid" if command == "sweep" else "topology"
     fields = {**({} if steps is None else {"training.steps": steps}), **(fields or {})}
+    if words := options.pop("arguments", None):
+        if isinstance(words, str):
+            raise ValueError(f"arguments must be a list, such as {shlex.split(words)}")
+        fields["model.last_arguments"] = [str(word) for word in words]
     arguments.add("set", {name: arguments.text(value, f".{name}") for name, value in fields.items()})
     arguments.add("fault", {node: arguments.plain(fault) for node, fault in (faults or {}).items()})
     for name, value in options.items():

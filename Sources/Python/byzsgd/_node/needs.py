@@ -168,7 +168,7 @@ class Needs:
                 is_run = os.path.isdir(f"{path}/nodes") and os.path.exists(f"{path}/topology.yaml")
                 is_environment = os.path.exists(f"{path}/pyvenv.cfg") or os.path.isdir(f"{path}/conda-meta")
                 if (
-                    os.path.basename(path).startswith((".", "__pycache__"))
+                    os.path.basename(path).startswith((".", "__pycache__", "program-state"))
                     or path in self.excluded
                     or is_run
                     or is_environment

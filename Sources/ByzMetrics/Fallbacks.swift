@@ -1,0 +1,16 @@
+/// How often a worker has continued in another way than it should, in all of its processes.
+public struct Fallbacks: Equatable, Sendable {
+  /// Steps with a non-finite loss or gradient.
+  public var nonfinite: Int
+  /// Examples that cannot be used. A restarted program finds the same ones, so this is the largest count of a process.
+  public var unusableExamples: Int
+  /// Resets of the program's optimizer.
+  public var resets: Int
+
+  /// None by default.
+  public init(nonfinite: Int = 0, unusableExamples: Int = 0, resets: Int = 0) {
+    (self.nonfinite, self.unusableExamples, self.resets) = (nonfinite, unusableExamples, resets)
+  }
+
+  var arePlausible: Bool { [nonfinite, unusableExamples, resets].allSatisfy(Plausible.isCount) }
+}

@@ -1,0 +1,57 @@
+import ByzProtocol
+import ByzText
+import ByzWorkload
+
+/// How the nodes start a Python program.
+extension Topology {
+  /// The arguments and the number of processes of the program of `node`.
+  ///
+  /// - Parameter node: nil for a process that belongs to no node, such as the one that describes the model.
+  package func programOptions(of node: NodeID?) -> ProgramOptions {
+    guard let model = model as? PythonModel else { return ProgramOptions() }
+    let own = node.flatMap { nodes[$0]?.program } ?? ProgramOptions()
+    let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
+    // A script for torchrun needs a process group even if it is the only rank.
+    return ProgramOptions(
+      arguments: model.options.arguments + own.arguments + model.lastArguments,
+      processes: stated ?? (fieldOfProcesses == nil ? nil : 1))
+  }
+
+  /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
+  package func model(of node: NodeID?) -> any Workload {
+    (model as? PythonModel)?.started(with: programOptions(of: node)) ?? model
+  }
+
+  /// A field that states a number of processes; nil if none does.
+  private var fieldOfProcesses: String? {
+    if (model as? PythonModel)?.options.processes != nil { return "model.processes" }
+    return nodes.filter { $0.value.program.processes != nil }.keys.min().map { "the field processes of \($0)" }
+  }
+
+  /// Why the described program cannot run with this topology, as a sentence; nil if it can.
+  package var programProblem: String? {
+    guard isDescribed else { return nil }
+    guard model.hasOwnLoop else {
+      return fieldOfProcesses.map { "\($0): only a program that calls byzsgd.join can have several; leave it out" }
+    }
+    if statesSteps { return nil }
+    return "training.steps: missing; a program that calls byzsgd.join runs as long as the topology says. byzsgd try "
+      + "PROGRAM and byzsgd describe TOPOLOGY print the value that equals the script alone"
+  }
+
+  /// The arguments that the program gets at `nodes`, a line for each different list; empty if there are none.
+  ///
+  /// Arguments steer code that the user trusts, so they are shown wherever that code is.
+  ///
+  /// - Parameter nodes: empty for a process that belongs to no node.
+  package func argumentLines(of nodes: [NodeID]) -> [String] {
+    let common = programOptions(of: nil).arguments
+    let own = nodes.filter { self.nodes[$0]?.program.arguments.isEmpty == false }
+    func text(_ arguments: [String]) -> String {
+      arguments.map { $0.shellQuoted.harmless(atMost: .max) }.joined(separator: " ")
+    }
+    let isCommonUsed = !common.isEmpty && (nodes.isEmpty || own.count < nodes.count)
+    return (isCommonUsed ? ["the program gets the arguments \(text(common))"] : [])
+      + own.map { "the program of \($0) gets the arguments \(text(programOptions(of: $0).arguments))" }
+  }
+}
