@@ -7,7 +7,8 @@ import ByzTopology
 package struct ProgramArguments: ParsableArguments {
   @Argument(
     parsing: .postTerminator,
-    help: ArgumentHelp("After --: arguments of the Python program, which follow those of the topology.", valueName: "argument"))
+    help: ArgumentHelp(
+      "After --: arguments of the Python program, which follow those of the topology.", valueName: "argument"))
   private var values: [String] = []
 
   package init() {}

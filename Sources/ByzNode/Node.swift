@@ -106,8 +106,6 @@ public final class Node {
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
       logger.notice("starts without its earlier checkpoints, which are now in \(previous); to use them, pass --resume")
     }
-    // A resumed server may lack the file of the initial model.
-    if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
     let left = resumption == .none ? nil : try directory.checkpoints(of: id, in: topology)
     for problem in left?.problems ?? [] { logger.warning("\(problem); ignored") }
     if let found = left?.found {
@@ -122,6 +120,8 @@ public final class Node {
     machine = try topology.machine(
       of: id, resuming: left?.found, in: configuration, faultPlan: topology.faultPlan, signing: signing)
     checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger)
+    // A resumed server may lack the file of the initial model.
+    if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
   }
 
   /// Runs the node to its end, and writes its summary.

@@ -21,7 +21,8 @@ extension Topology {
       seed: seed, workers: quorums.workers.count, batch: training.batch, dataPath: nodes[node]?.dataPath,
       localSteps: work.gradientsPerCall, steps: work.calls * training.steps,
       threads: max(1, ProcessInfo.processInfo.activeProcessorCount / max(1, neighbours)),
-      state: state.map { WorkloadRun.StateDirectory(path: $0, every: work.calls * settings.checkpointEvery) }, common: common
+      state: state.map { WorkloadRun.StateDirectory(path: $0, every: work.calls * settings.checkpointEvery) },
+      common: common
     )
     run.validation = ValidationSchedule(
       every: training.evaluateEvery, steps: training.steps, gradientsPerStep: work.calls)

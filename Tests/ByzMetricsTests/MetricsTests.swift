@@ -122,6 +122,7 @@ import Testing
         .rejected(step: step, server: .server(step % 9), reason: "absent", value: nil, bound: nil),
         .forged(step: step, samples: step % 7, areOverheard: step % 2 == 0), .nonFinite(step: step), .ready,
         .evaluated(step: step, accuracy: some, loss: number()), .continued(at: number()), .resumed(step: step),
+        .fellBack(Fallbacks(nonfinite: step, unusableExamples: 2, resets: 3)),
         .sent(["model": .init(messages: step, bytes: step * 64)]),
         .sent(["model": .init(messages: 0, bytes: 1), "modelRequest": .init(messages: 2, bytes: step)]), .sent([:]),
         .omitted(

@@ -342,6 +342,24 @@ import Testing
     #expect(lines.contains("\"nonfinite\":1}") && lines.contains("\"step\":1,\"loss\":null"))
   }
 
+  /// The first process is killed, and the second one belongs to a resumed run.
+  @Test func fallbacksAreOfAllProcesses() throws {
+    defer { try? FileManager.default.removeItem(atPath: rootPath) }
+    let topology = try Topology(yaml: shortRun().yaml, file: "test.yaml")
+    let directory = RunDirectory(path: rootPath)
+    for step in 0..<2 {
+      let record = try NodeRecord(of: .worker(1), in: topology, directory: directory, isContinued: step > 0)
+      record.note(unusableExamples: 5 - step, resets: 2)
+      record.note(.nonFinite(step: step))
+      record.note(.estimated(step: step, loss: .nan, contributors: []))
+      if step > 0 { _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters()) }
+      let worker = try directory.summarize(topology).workers[1]
+      #expect(worker.unusableExamples == 5 && worker.resets == 2 * (step + 1) && worker.nonfinite == step + 1)
+    }
+    #expect(
+      try directory.summarize(topology).text(directory: directory).contains("worker-1: its optimizer was reset 4"))
+  }
+
   /// JSON has no infinity, which would make writing the summary fail.
   @Test(arguments: [(0.0, 1e-308), (5.0, 5.0)]) func ratesAreFinite(first: Double, last: Double) throws {
     defer { try? FileManager.default.removeItem(atPath: rootPath) }

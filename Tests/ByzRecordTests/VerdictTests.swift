@@ -132,6 +132,16 @@ import Testing
     #expect(Verdict(nodeOutcomes, in: topology).outcome == .completed)
   }
 
+  /// A Byzantine server cannot make a run fail by this claim.
+  @Test(arguments: [(1, Outcome.completed), (2, .failed)]) func anUnmovedModel(servers: Int, outcome: Outcome) throws {
+    let topology = try Self.topology(faults: "{}")
+    var nodeOutcomes = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, NodeOutcome(.completed)) })
+    for index in 0..<servers { nodeOutcomes[.server(index)]?.isUnmoved = true }
+    let verdict = Verdict(nodeOutcomes, in: topology)
+    #expect(verdict.outcome == outcome && verdict.lost.isEmpty)
+    #expect(verdict.reasons.contains { $0.hasPrefix("the model never moved") } == (outcome == .failed))
+  }
+
   @Test func nodesWithoutFilesAreLost() throws {
     let topology = try Self.topology(faults: "{}")
     let verdict = Verdict([:], in: topology)

@@ -21,7 +21,7 @@ import Testing
     return PythonModel(program: PythonProgram(path), dataPath: directory, description: nil)
   }
 
-  private let run = WorkloadRun(seed: 5, workers: 7, batch: 4)
+  private let run = WorkloadRun(seed: 5, workers: 7, batch: 4).reproducible
 
   /// Returns the fields of each request in the gradient.
   private static let reporting = """
@@ -124,7 +124,8 @@ import Testing
       """
     ).described(seed: 5)
     #expect(model.hasOwnOptimizer && model.agreement.contains("optimizer own"))
-    let source = try model.gradientSource(of: 1, in: WorkloadRun(seed: 5, workers: 7, batch: 4, localSteps: 6))
+    let source = try model.gradientSource(
+      of: 1, in: WorkloadRun(seed: 5, workers: 7, batch: 4, localSteps: 6).reproducible)
     let sample = try source.gradient(at: Vector([0, 0, 0]), step: 9, draw: 0)
     #expect(sample.gradient == Vector([6, 9, 4]) && sample.loss == 6)
   }
@@ -139,7 +140,7 @@ import Testing
           task.answer(loss=1)
       """
     ).described(seed: 5)
-    let state = WorkloadRun.StateFile(path: "\(directory)/state", every: 6)
+    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 6)
     let run = WorkloadRun(seed: 5, workers: 1, batch: 1, steps: 15, state: state)
     let source = try model.gradientSource(of: 0, in: run)
     let facts = try (0..<15).map { try source.gradient(at: Vector([0, 0, 0]), step: $0, draw: 0).gradient }
@@ -162,7 +163,7 @@ import Testing
           task.answer(loss=1)
       """
     ).described(seed: 5)
-    let state = WorkloadRun.StateFile(path: "\(directory)/state", every: 2)
+    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 2)
     let run = WorkloadRun(seed: 5, workers: 1, batch: 1, state: state)
     func counts(_ steps: Range<Int>) throws -> [Float] {
       let source = try model.gradientSource(of: 0, in: run)
@@ -177,7 +178,7 @@ import Testing
     // The third count was not saved.
     #expect(try counts(3..<5) == [3, 4])
     // Without checkpoints, no state is written.
-    let unsaved = WorkloadRun.StateFile(path: "\(directory)/unsaved", every: 0)
+    let unsaved = WorkloadRun.StateDirectory(path: "\(directory)/unsaved", every: 0)
     let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: unsaved))
     _ = try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0)
     #expect(!FileManager.default.fileExists(atPath: unsaved.path))
@@ -293,5 +294,14 @@ import Testing
       dataPath: directory, description: expected.description)
     let error = #expect(throws: PythonError.self) { try other.initialParameters(seed: 1) }
     #expect(error?.problem == "its tensor w [3] must be w [2], as in the topology")
+  }
+}
+
+extension WorkloadRun {
+  /// The same run with random numbers from its seed.
+  fileprivate var reproducible: WorkloadRun {
+    var run = self
+    run.isReproducible = true
+    return run
   }
 }

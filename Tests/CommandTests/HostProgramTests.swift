@@ -115,6 +115,7 @@ import Testing
       ("launch.files=[absent]", "'absent' matches no file"),
       ("launch.files=[../x]", "must be a path inside"),
       ("launch.environment=[NOT_SET_HERE]", "NOT_SET_HERE is not set here"),
+      ("launch.environment=[BYZSGD_REPRODUCIBLE]", "each host has its own BYZSGD_REPRODUCIBLE"),
       ("launch.environment=[A=b]", "without a value"), ("launch.python=/bin/sh", "must be the path of Python"),
       ("launch.python={delta: python3}", "'delta' is not alpha, beta or gamma"),
     ] {

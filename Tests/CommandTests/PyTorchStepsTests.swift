@@ -57,7 +57,8 @@ import Testing
         workers: {count: 1}
         """, file: "steps.yaml")
     let topology = try read.described(by: read.model.described(seed: read.seed))
-    let own = try #require(try topology.gradientSource(of: .worker(0)) as? LocalSteps)
+    // As in a simulation, so that both draw the same batches.
+    let own = try #require(try topology.gradientSource(of: .worker(0), sharing: CommonExamples()) as? LocalSteps)
     let node = LocalSteps(source: OneByOne(source: own.source), training: own.training, statistics: own.statistics)
     let start = try topology.initialParameters()
     var (skipped, huge, rounded) = (0, 0, 0)

@@ -10,7 +10,9 @@ extension RunHistory {
     // The last few, since one mini-batch may have an outlier.
     let recent = workers.compactMap { median(of: $0.losses.sorted.suffix(5).map(\.value.value)) }
     let evaluated = evaluations(\.loss).map(\.value)
-    let pairs = [(median(of: workers.compactMap(\.initialLoss)), median(of: recent)), (evaluated.first, evaluated.last)]
+    let pairs = [
+      (median(of: workers.compactMap(\.initialLoss)), median(of: recent)), (evaluated.first, evaluated.last),
+    ]
     // The noise of a loss that begins near 0 is many times that loss.
     for case (let first?, let last?) in pairs where last - first > 10 * max(abs(first), 0.1) {
       return String(format: "the loss rose from %.4g to %.4g, so the model is worse than at the start; ", first, last)
@@ -22,6 +24,7 @@ extension RunHistory {
   private var rateAdvice: String {
     if topology.model.hasOwnOptimizer { return "the learning rate of the program's optimizer may be too high" }
     let rate = topology.training.learningRate.initial
-    return String(format: "the learning rate of %g may be too high: try --set training.learning_rate=%g", rate, rate / 10)
+    return String(
+      format: "the learning rate of %g may be too high: try --set training.learning_rate=%g", rate, rate / 10)
   }
 }

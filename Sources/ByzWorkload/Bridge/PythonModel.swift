@@ -143,10 +143,10 @@ extension PythonModel: Workload {
 
   /// The source of the gradients that the program computes.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
-    // Starts the program now, and not with the first gradient.
-    _ = try program.describe(seed: run.seed)
     // A program with its own loop serves one worker.
     let model = hasOwnLoop && run.common != nil ? running(program.path) : self
+    // Starts the program now, and not with the first gradient.
+    _ = try model.program.describe(seed: run.seed)
     return PythonGradientSource(model: model, worker: worker, run: run)
   }
 
@@ -187,7 +187,10 @@ extension PythonModel: Workload {
 }
 
 extension PythonModel: WorkloadKind {
-  package static let keys = ["python", "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments"]
+  package static let keys = [
+    "python", "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments",
+    "last_arguments",
+  ]
   package static let hasData = true
 
   package static var schema: JSONValue {

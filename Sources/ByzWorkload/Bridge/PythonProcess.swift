@@ -34,7 +34,9 @@ final class PythonProcess {
   }
 
   /// Starts the program at `path` with `options`, and waits for its description, which takes some seconds.
-  static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (PythonProcess, PythonDescription) {
+  static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (
+    PythonProcess, PythonDescription
+  ) {
     let process = try PythonProcess(path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
@@ -62,7 +64,9 @@ final class PythonProcess {
     socket = ends[0]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)",
-      Self.withoutOwnLibraries + Self.setting(processes: options.processes) + [Self.interpreter, try Self.package(), path] + options.arguments, input: ends[1],
+      Self.withoutOwnLibraries + Self.setting(processes: options.processes) + [
+        Self.interpreter, try Self.package(), path,
+      ] + options.arguments, input: ends[1],
       output: memory, errorOutput: STDERR_FILENO)
   }
 

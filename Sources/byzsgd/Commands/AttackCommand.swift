@@ -101,7 +101,8 @@ struct AttackCommand: Command {
     let consent = rules.reduce(try code.consent(beside: topology, assignments: fields.assignments)) {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
-    let source = AttackPlan.Source(path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
+    let source = AttackPlan.Source(
+      path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
     let all = try rules.isEmpty ? [source.honestTopology(with: nil)] : rules.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
     let (first, quorums) = (all[0], all[0].quorums)

@@ -97,7 +97,8 @@ struct NodeCommand: Command {
     if node.role == .worker, (topology.model as? PythonModel)?.isShared == true {
       // Programs that start from now on share a process with those that have the same value.
       topology.model.release()
-      let key = [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
+      let key =
+        [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
       // A variable has a limited length.
       setenv("BYZSGD_SHARED_PROCESS", sha256(of: key.joined(separator: "\0")).hexadecimal, 1)
     }

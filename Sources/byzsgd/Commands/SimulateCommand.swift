@@ -67,7 +67,8 @@ struct SimulateCommand: Command {
       try require(!isGiven, "\(option) needs --swarm; to set fields of a topology, use --set")
     }
     try require(!trace || !terminal.json, "--trace cannot be combined with --json")
-    let topology = try code.prepare(path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
+    let topology = try code.prepare(
+      path, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
     try requireSimulable(topology.training.steps, of: "\(path): training.steps")
     let directory = try destination.directory(for: topology)
     let display = terminal.display(for: topology, isQuiet: trace)

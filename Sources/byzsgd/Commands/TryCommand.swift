@@ -18,7 +18,8 @@ struct TryCommand: Command {
       """)
 
   @Argument(
-    help: "A Python program that calls byzsgd.train or byzsgd.join.", completion: .file(extensions: ["py"]), transform: pathOrExample)
+    help: "A Python program that calls byzsgd.train or byzsgd.join.", completion: .file(extensions: ["py"]),
+    transform: pathOrExample)
   var program: String
 
   @Option(
