@@ -82,6 +82,22 @@ import Testing
     #expect(summary.lost.isEmpty && summary.loss ?? 1 < 0.1, "\(result.errors)")
   }
 
+  /// The stand-in for ssh passes all variables on, as srun does.
+  @Test func hostsDoNotGetTheSwitchForReproducibleRuns() throws {
+    let hosts = try Hosts()
+    defer { hosts.cleanUp() }
+    let launch = try Running(
+      ["BYZSGD_REPRODUCIBLE=1", Program.path] + hosts.launchArguments + ["--set", "training.steps=1000000"],
+      program: "/usr/bin/env")
+    try #require(launch.waits(for: "steps/s"))
+    for process in try hosts.processes() {
+      let environment = try #require(FileManager.default.contents(atPath: "/proc/\(process)/environ"))
+      #expect(!String(decoding: environment, as: UTF8.self).contains("BYZSGD_REPRODUCIBLE"))
+    }
+    launch.process.interrupt()
+    #expect(try launch.wait().errors.contains("BYZSGD_REPRODUCIBLE is not passed to hosts"))
+  }
+
   /// The other hosts continue.
   @Test(arguments: [
     (#"exec cat /dev/urandom"#, "it sent too much text before 'byzsgd host 1'"),
