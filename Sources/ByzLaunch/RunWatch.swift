@@ -126,6 +126,9 @@ struct RunWatch {
 }
 
 extension Topology {
-  /// How long fetching all servers' checkpoints may take at 10 Mbit/s, in milliseconds.
-  var fetchMilliseconds: Int { quorums.servers.count * (NodeFile.checkpoint.limit(in: self) / 1_250) }
+  /// How long fetching all servers' last checkpoints and best models may take at 10 Mbit/s, in milliseconds.
+  var fetchMilliseconds: Int {
+    let bytes = NodeFile.checkpoint.limit(in: self) + settings.keptBestModels * NodeFile.best.limit(in: self)
+    return quorums.servers.count * (bytes / 1_250)
+  }
 }

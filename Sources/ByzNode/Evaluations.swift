@@ -1,23 +1,36 @@
 import ByzNumerics
 import ByzProtocol
+import ByzRecord
 import ByzTopology
 import ByzWorkload
+import Logging
 
 /// A server's evaluations: one at a time, on a thread of low priority. Of the requests that arrive meanwhile, only the
 /// newest is kept.
 final class Evaluations {
   let thread: WorkThread<any Evaluator>
+  let best: BestModelWriter
   private let mailbox: Mailbox
   private var isBusy = false
   private var waiting: (step: Int, parameters: Vector)?
 
-  init(in topology: Topology, node: NodeID, mailbox: Mailbox, failed: @escaping @Sendable (any Error) -> Void) {
+  init(
+    in topology: Topology, node: NodeID, directory: RunDirectory, logger: Logger, mailbox: Mailbox,
+    failed: @escaping @Sendable (any Error) -> Void
+  ) {
     self.mailbox = mailbox
+    best = BestModelWriter(BestModels(of: node, in: topology, directory: directory), logger: logger)
     thread = WorkThread(
       name: "evaluations", niceness: 10, prepare: { try topology.evaluator(of: node) }, failed: failed)
   }
 
   var isIdle: Bool { !isBusy && waiting == nil }
+
+  /// Waits until the threads have ended.
+  func end() {
+    thread.end()
+    best.end()
+  }
 
   func request(step: Int, _ parameters: Vector) {
     waiting = (step, parameters)
@@ -33,9 +46,11 @@ final class Evaluations {
     guard let (step, parameters) = waiting else { return }
     waiting = nil
     isBusy = true
-    thread.perform { [mailbox] evaluator in
+    thread.perform { [mailbox, best] evaluator in
       do {
-        mailbox.post(.evaluated(step: step, try evaluator.evaluate(parameters)))
+        let result = try evaluator.evaluate(parameters)
+        best.note(result, of: parameters, step: step)
+        mailbox.post(.evaluated(step: step, result))
       } catch {
         mailbox.post(.failed("the evaluation of step \(step) failed: \(error)"))
       }

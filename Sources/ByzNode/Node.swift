@@ -134,7 +134,7 @@ public final class Node {
     startWork()
     defer {
       gradients?.end()
-      evaluations?.thread.end()
+      evaluations?.end()
       metricsPage?.stop()
     }
     if topology.endpoints[id]?.isTCP == true { nextReachCheck = .now + StallWatch.timeout }
@@ -148,6 +148,7 @@ public final class Node {
       traffic: links.report(silentFor: .zero).counters)
     if hasCompleted { awaitProgram() }
     while hasCompleted, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }
+    evaluations?.best.write()
     let conclusion = conclusion ?? Conclusion(outcome: .failed, reason: "the node stopped without a reason")
     directory.trimLog(of: id)
     if let text = influence.conclusion { logger.notice("\(text)") }
@@ -182,7 +183,8 @@ public final class Node {
           return source
         }, failed: failed)
     case .server:
-      evaluations = Evaluations(in: topology, node: id, mailbox: mailbox, failed: failed)
+      evaluations = Evaluations(
+        in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox, failed: failed)
       record.noteReadiness()
     }
   }
@@ -440,6 +442,7 @@ extension Node {
       evaluate(parameters, step: step)
     case .resumed(let step, let parameters):
       logger.info("resumed from its checkpoint of step \(step)")
+      evaluations?.best.forget(after: step)
       evaluate(parameters, step: step)
     case .adopted(let step, let parameters, let servers):
       // A server that too few workers reach does nothing else.
@@ -451,6 +454,7 @@ extension Node {
           """
         )
       }
+      evaluations?.best.forget(after: step)
       evaluate(parameters, step: step)
     case .skipped(let last, _, let step):
       logger.notice(

@@ -10,7 +10,8 @@ package struct NodeFile: Sendable {
   package private(set) var grows = false
   /// Whether the node removes the oldest lines of the growing file when it exceeds `trimmedSize`.
   package private(set) var isTrimmed = false
-  package private(set) var maxCount = 1
+  /// Whether there is a file for each of several steps, as large as a model or larger.
+  package private(set) var isLarge = false
   /// Whether the file never leaves the node's host.
   package private(set) var isPrivate = false
   private let maxBytes: @Sendable (Topology) -> Int
@@ -35,10 +36,11 @@ package struct NodeFile: Sendable {
     Thinning.count(upTo: topology.training.steps / topology.training.evaluateEvery) * 8192 + 1 << 20
   }
   /// The node's state at a step, with a server's model.
-  package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", maxCount: Checkpoint.maxCount) {
-    topology in
-    3 * (4 * topology.model.dimension + 512 * topology.model.tensors.count) + 1 << 16
+  package static let checkpoint = NodeFile(name: "checkpoint-*.safetensors", isLarge: true) {
+    3 * $0.modelBytes + 1 << 16
   }
+  /// One of a server's `BestModels`.
+  package static let best = NodeFile(name: "best-*.safetensors", isLarge: true) { $0.modelBytes + 1 << 16 }
   /// The state of the user's program on a worker. Only the program knows its format and size.
   package static let programState = NodeFile(name: "program-state", isPrivate: true) { _ in 0 }
   package static let summary = NodeFile(name: "summary.json") { _ in 1 << 20 }
@@ -50,7 +52,7 @@ package struct NodeFile: Sendable {
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
-    metrics, recent, log, validation, checkpoint, programState, evidence, summary, lock, ending,
+    metrics, recent, log, validation, checkpoint, best, programState, evidence, summary, lock, ending,
   ]
 }
 
@@ -68,16 +70,25 @@ extension NodeFile {
     return (file, step)
   }
 
-  /// Those of the files `names` that belong to a run, without outdated checkpoints, in the order of `all`.
+  /// Those of the files `names` that belong to a run, without outdated checkpoints and surplus best models, in
+  /// the order of `all`.
   package static func kept(of names: [String], in topology: Topology) -> [(name: String, file: NodeFile)] {
     let known = names.compactMap { name in
       called(name, in: topology).map { (name: name, file: $0.file, step: $0.step ?? 0) }
     }
-    let steps = known.filter { $0.file.maxCount > 1 }.map(\.step)
-    let kept = Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery)
+    func steps(of file: NodeFile) -> [Int] { known.filter { $0.file.name == file.name }.map(\.step).sorted() }
+    let kept = [
+      checkpoint.name: Checkpoint.kept(of: steps(of: checkpoint), savedEvery: topology.settings.checkpointEvery),
+      best.name: Set(steps(of: best).suffix(topology.settings.keptBestModels)),
+    ]
     return all.flatMap { file in
-      known.filter { $0.file.name == file.name && (file.maxCount == 1 || kept.contains($0.step)) }
+      known.filter { $0.file.name == file.name && kept[file.name]?.contains($0.step) != false }
         .sorted { $0.step < $1.step }.map { ($0.name, file) }
     }
   }
+}
+
+extension Topology {
+  /// The size of the model's tensors in a file, with their names and shapes.
+  fileprivate var modelBytes: Int { 4 * model.dimension + 512 * model.tensors.count }
 }

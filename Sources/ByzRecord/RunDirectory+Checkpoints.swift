@@ -22,7 +22,10 @@ extension RunDirectory {
         parts, notes: notes(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
     }
-    removeOldFiles(of: node, in: topology)
+    let steps = steps(of: .checkpoint, node, in: topology)
+    removeFiles(
+      of: .checkpoint, node, in: topology,
+      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery))
   }
 
   /// Calls `write`, and while the disk is full, deletes the oldest checkpoint of `node` and tries again.
@@ -35,7 +38,7 @@ extension RunDirectory {
         return try write()
       } catch let failure as WriteFailure where failure.isDiskFull {
         let every = topology.settings.checkpointEvery
-        let steps = checkpointSteps(of: node, in: topology)
+        let steps = steps(of: .checkpoint, node, in: topology)
         let needed = [steps.last, steps.last { every > 0 && $0 % every == 0 }]
         guard let oldest = steps.first(where: { !needed.contains($0) }),
           unlink(checkpoint(of: node, step: oldest)) == 0
@@ -55,16 +58,17 @@ extension RunDirectory {
 
   private static let checkpointRetry = "; the node continues, and tries again at the next checkpoint"
 
-  /// The steps of the saved checkpoints of `node`, in order.
-  func checkpointSteps(of node: NodeID, in topology: Topology) -> [Int] {
-    names(of: node).compactMap { NodeFile.called($0, in: topology)?.step }.sorted()
+  /// The steps of the files of one kind that `node` has saved, in order.
+  func steps(of file: NodeFile, _ node: NodeID, in topology: Topology) -> [Int] {
+    names(of: node).compactMap { NodeFile.called($0, in: topology) }.filter { $0.file.name == file.name }
+      .compactMap(\.step).sorted()
   }
 
   /// The checkpoints of `node`, and what is wrong with unusable ones.
   package func checkpoints(
     of node: NodeID, in topology: Topology
   ) throws -> (found: [Checkpoint], problems: [String]) {
-    let steps = checkpointSteps(of: node, in: topology)
+    let steps = steps(of: .checkpoint, node, in: topology)
     var (found, problems) = ([Checkpoint](), [String]())
     do {
       if let initial = try topology.initialCheckpoint(of: node, besides: steps) { found.append(initial) }
@@ -81,13 +85,13 @@ extension RunDirectory {
     return (found, problems)
   }
 
-  /// Moves the checkpoints of `node` into a new directory, so that a new run does not use them.
+  /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
   ///
   /// - Returns: the directory; nil if there are no checkpoints.
   package func archiveCheckpoints(of node: NodeID) -> String? {
     let directory = nodeDirectory(of: node)
     // Checkpoints of any step, since the new run may be shorter.
-    let checkpoints = names(of: node).filter { $0.hasPrefix("checkpoint-") }
+    let checkpoints = names(of: node).filter { $0.hasPrefix("checkpoint-") || $0.hasPrefix("best-") }
     guard !checkpoints.isEmpty, let number = (1...1000).first(where: { mkdir("\(directory)/former-\($0)", 0o777) == 0 })
     else { return nil }
     for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/former-\(number)/\(name)") }
@@ -110,23 +114,27 @@ extension RunDirectory {
     return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
   }
 
-  func readTensors(of node: NodeID, step: Int, in topology: Topology) throws -> Safetensors.File {
-    let path = checkpoint(of: node, step: step)
-    return try Safetensors.File(contents(of: path, atMost: NodeFile.checkpoint.limit(in: topology)), path: path)
+  func readTensors(of node: NodeID, step: Int, in topology: Topology, from file: NodeFile = .checkpoint) throws
+    -> Safetensors.File
+  {
+    let path = path(of: file, node, step: step)
+    return try Safetensors.File(contents(of: path, atMost: file.limit(in: topology)), path: path)
   }
 
   /// Identifies a checkpoint's node and run.
-  private func notes(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
+  func notes(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
     ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)"]
   }
 
-  private func removeOldFiles(of node: NodeID, in topology: Topology) {
-    let names = names(of: node)
-    let kept = Set(NodeFile.kept(of: names, in: topology).map(\.name))
-    for name in names where !kept.contains(name) {
+  /// Deletes the files of one kind, except those of `steps`. No other thread may be writing that kind.
+  func removeFiles(of file: NodeFile, _ node: NodeID, in topology: Topology, keeping steps: Set<Int>) {
+    for name in names(of: node) {
       // A killed process may leave unfinished files, whose names are never used again.
-      let isUnfinished = name.hasSuffix(".new") && NodeFile.called(String(name.dropLast(4)), in: topology)?.step != nil
-      if isUnfinished || NodeFile.called(name, in: topology) != nil { unlink("\(nodeDirectory(of: node))/\(name)") }
+      let isUnfinished = name.hasSuffix(".new")
+      guard let (kind, step) = NodeFile.called(isUnfinished ? String(name.dropLast(4)) : name, in: topology),
+        kind.name == file.name, let step, isUnfinished || !steps.contains(step)
+      else { continue }
+      unlink("\(nodeDirectory(of: node))/\(name)")
     }
   }
 }

@@ -4,36 +4,68 @@ import ByzProtocol
 import ByzTopology
 import Foundation
 
+/// The coordinate-wise median of servers' models of one step, since no single server is trusted.
+public struct MedianModel {
+  public let parameters: Vector
+  public let step: Int
+  /// The servers whose models were used.
+  public let servers: [NodeID]
+}
+
+extension Topology {
+  /// 2 f + 1: the fewest servers that can outvote the Byzantine ones.
+  var modelsNeeded: Int { 2 * quorums.servers.byzantine + 1 }
+}
+
 extension RunDirectory {
-  /// The result of a run: the coordinate-wise median of its servers' models, since no single server is trusted.
+  /// By step: the servers that have a model, and the kind of its file.
+  typealias ModelFiles = [Int: [(server: NodeID, file: NodeFile)]]
+
+  /// The result of a run: the median model of the last step that has enough checkpoints.
   ///
-  /// - Returns: the parameters, their step, and the servers whose models were used.
   /// - Throws: if no step has enough models to outvote the Byzantine servers.
-  public func medianModel(in topology: Topology) throws -> (parameters: Vector, step: Int, servers: [NodeID]) {
-    var steps: [Int: [NodeID]] = [:]
-    for server in topology.quorums.serverIDs {
-      for step in checkpointSteps(of: server, in: topology) { steps[step, default: []].append(server) }
-    }
-    let needed = 2 * topology.quorums.servers.byzantine + 1
+  public func medianModel(in topology: Topology) throws -> MedianModel {
+    let files = modelFiles([.checkpoint], in: topology)
     var problems = [
-      "\(path): no step has models of \(needed) servers, the fewest that can outvote "
+      "\(path): no step has models of \(topology.modelsNeeded) servers, the fewest that can outvote "
         + "\(topology.quorums.servers.byzantine) Byzantine"
     ]
-    for (step, servers) in steps.sorted(by: { $0.key > $1.key }) where servers.count >= needed {
-      var models: [(server: NodeID, parameters: Vector)] = []
-      for server in servers {
-        do {
-          let parameters = try readTensors(of: server, step: step, in: topology).model(topology.model.tensors)
-          if parameters.isFinite { models.append((server, parameters)) }
-        } catch {
-          problems.append("\(error)")
-        }
-      }
-      if models.count >= needed {
-        return (coordinatewiseMedian(of: models.map(\.parameters)), step, models.map(\.server))
-      }
+    for step in files.keys.sorted(by: >) {
+      if let model = medianModel(of: step, files, in: topology, problems: &problems) { return model }
     }
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
+  }
+
+  /// A server counts once for a step, even if it has files of several `kinds`.
+  func modelFiles(_ kinds: [NodeFile], in topology: Topology) -> ModelFiles {
+    var files: ModelFiles = [:]
+    for server in topology.quorums.serverIDs {
+      for file in kinds {
+        for step in steps(of: file, server, in: topology) where files[step]?.last?.server != server {
+          files[step, default: []].append((server, file))
+        }
+      }
+    }
+    return files
+  }
+
+  /// The median model of `step`; nil if too few of its files are usable.
+  ///
+  /// - Parameter problems: gets what is wrong with files.
+  func medianModel(of step: Int, _ files: ModelFiles, in topology: Topology, problems: inout [String]) -> MedianModel? {
+    guard let files = files[step], files.count >= topology.modelsNeeded else { return nil }
+    var models: [(server: NodeID, parameters: Vector)] = []
+    for (server, file) in files {
+      do {
+        let parameters = try readTensors(of: server, step: step, in: topology, from: file).model(topology.model.tensors)
+        if parameters.isFinite { models.append((server, parameters)) }
+      } catch {
+        problems.append("\(error)")
+      }
+    }
+    guard models.count >= topology.modelsNeeded else { return nil }
+    return MedianModel(
+      parameters: coordinatewiseMedian(of: models.map(\.parameters)), step: step, servers: models.map(\.server))
   }
 
   /// The largest distance between two of the servers' final models, divided by their mean norm; nil with fewer than two

@@ -30,8 +30,10 @@ public struct RunDirectory: Sendable {
   package func ending(of node: NodeID) -> String { path(of: .ending, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
-  public func checkpoint(of node: NodeID, step: Int) -> String {
-    path(of: .checkpoint, node).replacing("*", with: "\(step)")
+  public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
+
+  func path(of file: NodeFile, _ node: NodeID, step: Int) -> String {
+    "\(nodeDirectory(of: node))/\(file.name.replacing("*", with: "\(step)"))"
   }
 
   /// The file in which `node` has the proof that `author` equivocated.

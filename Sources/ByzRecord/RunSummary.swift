@@ -84,6 +84,8 @@ public struct RunSummary: Codable, Sendable {
   public var loss: Double?
   /// The medians of the user's metrics, by name.
   public var metrics: [String: Double]?
+  /// The step whose model `byzsgd export --best` writes; nil if no evaluated step has enough models.
+  public var best: RankedStep? = nil
   /// The largest Euclidean distance between two honest servers' final models, divided by their mean norm.
   public var modelSpread: Double?
   public var servers: [Node]
@@ -146,6 +148,7 @@ extension RunDirectory {
     var summary = SummaryBuilder(topology: topology, directory: self, launchedAt: launchedAt, verdict: verdict).build()
     summary.outages = outages.isEmpty ? nil : outages
     summary.traceDigest = traceDigest
+    addBestStep(to: &summary, in: topology)
     summary.realSeconds = realSeconds
     if topology.settings.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }
     try makingRoom(for: topology.quorums.serverIDs[0], in: topology) { try JSON.write(summary, to: self.summary) }

@@ -17,6 +17,10 @@ extension RunSummary {
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
     lines += workers.compactMap(\.nonfiniteText) + workers.compactMap(\.unusableExamplesText)
+    if let best, best.step != steps {
+      lines.append(
+        "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
+    }
     lines += warnings.map { "warning: \($0)" }
     if !lost.isEmpty { lines.append("lost: \(lost.joined(separator: ", "))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }

@@ -29,6 +29,8 @@ public final class SimulatedRun {
   private var evaluators: [String?: any Evaluator] = [:]
   /// The last evaluation on each data set. Honest servers often have equal models.
   private var lastEvaluated: [String?: (parameters: Vector, result: Evaluation)] = [:]
+  /// Written at the end, since a simulation cannot be resumed after a crash.
+  private var best: [NodeID: BestModels] = [:]
   private var noise: HonestNoise
   private var proofs: [NodeID: [(holder: NodeID, evidence: Evidence)]] = [:]
   /// The workers whose programs have not reduced their work.
@@ -50,6 +52,7 @@ public final class SimulatedRun {
     for node in topology.quorums.nodeIDs {
       let clock = NodeClock.virtual { [unowned self] in now.seconds }
       records[node] = try NodeRecord(of: node, in: topology, directory: directory, clock: clock)
+      if node.role == .server { best[node] = BestModels(of: node, in: topology, directory: directory) }
     }
     try topology.yaml.write(toFile: directory.topology, atomically: true, encoding: .utf8)
   }
@@ -92,6 +95,9 @@ public final class SimulatedRun {
     for (node, record) in records {
       try finish(
         record, of: node, hasFinished: simulation.hasFinished(node), checkpoint: simulation.checkpoint(of: node))
+    }
+    for models in best.values {
+      do { try models.write() } catch { display.show("warning: \(error)") }
     }
     return try directory.summarize(
       topology, launchedAt: 0, violations: violations, traceDigest: simulation.traceDigest,
@@ -205,8 +211,11 @@ extension SimulatedRun {
     switch report {
     case .updated(let step, let parameters, _, _, _), .adopted(let step, let parameters, _),
       .resumed(let step, let parameters):
+      best[server]?.forget(after: step)
       guard topology.training.evaluates(after: step) else { return }
-      records[server]?.note(try evaluation(of: parameters, by: server), step: step)
+      let result = try evaluation(of: parameters, by: server)
+      records[server]?.note(result, step: step)
+      best[server]?.note(result, of: parameters, step: step)
     case .skipped, .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
       break
     }

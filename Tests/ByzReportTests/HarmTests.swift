@@ -49,6 +49,7 @@ import Testing
     let (summary, page) = try run(evaluations: [0.6, 0.9, 0.8, last].map { Evaluation(accuracy: $0, loss: 1) })
     let text = "far worse than the best: its accuracy is 0.5000, and was 0.9000 at step 20"
     #expect(summary.warnings.contains { $0.contains(text) } == warns)
+    #expect(summary.warnings.contains { $0.contains("byzsgd export --best") } == warns)
     #expect(page.contains("far worse than the best") == warns)
   }
 

@@ -91,6 +91,8 @@ import Testing
     "data.path": "needs data",
     "data.partition": "needs data",
     "training.evaluate_every": "says when servers measure their models, beside the run",
+    "training.best_by": "says which models servers keep, beside the run",
+    "checkpoint.keep_best": "says how many models servers keep, beside the run",
     "security": "protects the links of real nodes",
     "launch.python": "is for other hosts",
     "launch.environment": "is for other hosts",

@@ -35,19 +35,22 @@ struct DirectoryStream {
       let exitFile = try? directory.open(directory.ending(of: node))
       let names = directory.names(of: node)
       var kept = NodeFile.kept(of: names, in: topology)
-      // Checkpoints stay on their host, except the last one of a server that has ended.
-      let checkpoints = kept.filter { $0.file.maxCount > 1 }.map(\.name)
-      let finalCheckpoint = node.role == .server && names.contains(NodeFile.summary.name) ? checkpoints.last : nil
-      kept.removeAll { $0.file.maxCount > 1 && $0.name != finalCheckpoint || $0.file.isPrivate }
+      // Models stay on their host, except the last checkpoint and the best models of a server that has ended.
+      let lastCheckpoint = kept.last { $0.file.name == NodeFile.checkpoint.name }?.name
+      let isEndedServer = node.role == .server && names.contains(NodeFile.summary.name)
+      kept.removeAll { name, file in
+        let isResult = isEndedServer && (name == lastCheckpoint || file.name == NodeFile.best.name)
+        return file.isLarge && !isResult || file.isPrivate
+      }
       for (name, file) in kept {
         let isExitFile = file.name == NodeFile.ending.name
         guard let source = isExitFile ? exitFile : (try? directory.open("\(directory.nodeDirectory(of: node))/\(name)"))
         else {
           continue
         }
-        var pieces = file.maxCount > 1 ? checkpointPieces : .max
+        var pieces = file.isLarge ? checkpointPieces : .max
         let isComplete = try sendChanges(of: name, file, node, in: source, atMost: &pieces, send)
-        if file.maxCount > 1 { checkpointPieces = pieces }
+        if file.isLarge { checkpointPieces = pieces }
         guard isComplete else {
           isAll = false
           break
@@ -84,6 +87,9 @@ struct DirectoryStream {
       offset += data.count
       lengths[key] = offset
       lengths[FileHead.key(of: key)] = head?.hash(upTo: offset)
+      for outdated in NodeFile.outdated(by: file, of: node, among: lengths.keys, in: topology) {
+        (lengths[outdated], versions[outdated]) = (nil, nil)
+      }
     }
     return true
   }

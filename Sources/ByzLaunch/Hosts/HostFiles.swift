@@ -101,7 +101,8 @@ struct HostFiles {
       }
     }
     received[key] = offset + bytes.count
-    if kind.maxCount > 1 {
+    for outdated in NodeFile.outdated(by: kind, of: node, among: received.keys, in: topology) { remove(outdated) }
+    if kind.isLarge {
       checkpointPieceAt = .now
       removeOldFiles(of: node)
     }
@@ -110,11 +111,13 @@ struct HostFiles {
   private mutating func removeOldFiles(of node: NodeID) {
     let names = received.keys.filter { $0.hasPrefix("\(node)/") }.map { String($0.dropFirst("\(node)/".count)) }
     let kept = Set(NodeFile.kept(of: names, in: topology).map(\.name))
-    for name in names where !kept.contains(name) {
-      unlink("\(directory.nodeDirectory(of: node))/\(name)")
-      (received["\(node)/\(name)"], buffered["\(node)/\(name)"]) = (nil, nil)
-      abandoned.remove("\(node)/\(name)")
-    }
+    for name in names where !kept.contains(name) { remove("\(node)/\(name)") }
+  }
+
+  private mutating func remove(_ key: String) {
+    unlink("\(directory.path)/nodes/\(key)")
+    (received[key], buffered[key]) = (nil, nil)
+    abandoned.remove(key)
   }
 
   /// Appends as many `bytes` as the disk has room for. Returns their number; nil if another program has changed the
@@ -129,5 +132,22 @@ struct HostFiles {
       return nil
     }
     return bytes.withUnsafeBytes { writePrefix(of: $0, to: descriptor) }
+  }
+}
+
+extension NodeFile {
+  /// The copies that both ends of a connection drop after a piece of `file`.
+  ///
+  /// Best models are sent after a server has ended. New metrics show that it has run again, and may have replaced them.
+  ///
+  /// - Parameter keys: files by node and name, such as `server-0/log.txt`.
+  static func outdated(by file: NodeFile, of node: NodeID, among keys: some Sequence<String>, in topology: Topology)
+    -> [String]
+  {
+    guard file.name == metrics.name else { return [] }
+    let prefix = "\(node)/"
+    return keys.filter {
+      $0.hasPrefix(prefix) && called(String($0.dropFirst(prefix.count)), in: topology)?.file.name == best.name
+    }
   }
 }

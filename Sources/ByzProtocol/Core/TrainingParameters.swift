@@ -90,6 +90,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var gatherEvery = 10
   /// The number of steps between evaluations of a server's model.
   public var evaluateEvery = 50
+  /// The metric that decides which evaluated model is the best.
+  public var bestBy = BestMetric.loss
 
   /// The default values.
   public init() {}
@@ -163,6 +165,7 @@ extension TrainingParameters {
       "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.largest,
       "The number of steps between evaluations of a server's model on the whole test set. They run beside "
         + "training. While one runs, only the newest of the others waits."),
+    .bestBy,
   ]
 }
 
@@ -258,6 +261,8 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var signatures: String?
   /// The number of steps between checkpoints; 0 for none.
   public var checkpointEvery: Int
+  /// The number of its best evaluated models that a server keeps.
+  public var keptBestModels = 3
 
   public init(
     graceMilliseconds: Int = 10_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
@@ -345,6 +350,10 @@ extension ProtocolSettings {
   package static let checkpointFields: [FieldDeclaration<Self>] = [
     .integer(
       "every", \.checkpointEvery, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
-      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too.")
+      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too."),
+    .integer(
+      "keep_best", \.keptBestModels, in: 0...100, agreed: .neededUnlessDefault,
+      "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "
+        + "for none."),
   ]
 }

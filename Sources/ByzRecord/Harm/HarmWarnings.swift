@@ -18,9 +18,10 @@ struct HarmWarnings {
   var sentences: [String] { [decline, lateAttackers, suppression].compactMap(\.self) }
 
   private var decline: String? {
-    (fallenAccuracy ?? risenLoss).map {
+    let remedy = "; byzsgd export --best writes the model with the best \(run.topology.training.bestBy.name.harmless)"
+    return (fallenAccuracy ?? risenLoss).map {
       "the last model is far worse than the best: \($0); an attack, too high a learning rate and overfitting can each "
-        + "cause this"
+        + "cause this" + (run.topology.settings.keptBestModels > 0 ? remedy : "")
     }
   }
 

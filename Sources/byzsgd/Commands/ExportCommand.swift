@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzRecord
+import ByzText
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -23,6 +24,8 @@ struct ExportCommand: Command {
       Writes the coordinate-wise median of the servers' models, since no single server is trusted. The file has the \
       safetensors format and the tensor names of the model. In Python, byzsgd.load(model, path) loads it.
 
+      With --best, it takes the best evaluated step instead of the last one, by the metric training.best_by.
+
       If you also name the program of a Python model, the model is saved to a directory by its method save_pretrained, \
       which models of Hugging Face transformers and peft have. A program that only the run directory names is never \
       executed.
@@ -36,9 +39,15 @@ struct ExportCommand: Command {
   @Argument(help: "The program of a Python model with save_pretrained.", completion: .file(extensions: ["py"]))
   var program: String?
 
+  @Flag(help: "Export the best model that enough servers have kept, instead of the last.")
+  var best = false
+
   func perform() throws -> Int32 {
     let (directory, topology) = try run.read()
-    let model = try checkingUsage { try directory.medianModel(in: topology) }
+    let found = try checkingUsage { best ? try directory.bestModel(in: topology) : nil }
+    let model = try checkingUsage { try found?.model ?? directory.medianModel(in: topology) }
+    for warning in found?.warnings ?? [] { note("warning: \(warning.harmless(atMost: 4_000))") }
+    let measured = found?.ranked.map { ", where they measured \($0.valueText.harmless)" } ?? ""
     if let program {
       let own = try unwrap(
         topology.model as? PythonModel, "\(program): the model of this run is not a Python model")
@@ -47,9 +56,8 @@ struct ExportCommand: Command {
     } else {
       try checkingUsage { try directory.export(model.parameters, of: topology, to: file) }
     }
-    return try finish(
-      printing: "\(file): the median of \(model.servers.count) servers' models after \(topology.name(of: model.step))\n"
-    )
+    let source = "the median of \(model.servers.count) servers' models after \(topology.name(of: model.step))"
+    return try finish(printing: "\(file): \(source)\(measured)\n")
   }
 }
 

@@ -279,6 +279,35 @@ import Testing
     #expect(files.lengths.count == 5)
   }
 
+  /// The second execution writes a model of the same step and size, keeps another, and deletes the third.
+  @Test(arguments: [false, true]) func bestModelsAreThoseOfTheLastEnd(reconnects: Bool) throws {
+    var files = HostFiles(of: nodes, in: directory, topology)
+    var stream = DirectoryStream(of: nodes, in: remote, topology)
+    for step in 2...4 { try write([1], to: "best-\(step).safetensors") }
+    try write([1], to: "metrics.jsonl")
+    try pass(&stream, to: &files)
+    #expect(try contents(directory).count == 1)
+    try write([1], to: "summary.json")
+    #expect(try (0..<3).contains { _ in try pass(&stream, to: &files) })
+    #expect(try contents(directory) == contents(remote))
+
+    try write([1, 2], to: "metrics.jsonl")
+    for step in [1, 3] { try write([2], to: "best-\(step).safetensors") }
+    unlink("\(remote.nodeDirectory(of: .server(0)))/best-4.safetensors")
+    if reconnects {
+      files = HostFiles(of: nodes, in: directory, topology)
+      stream = DirectoryStream(of: nodes, in: remote, topology, lengths: files.lengths)
+    }
+    #expect(try (0..<3).contains { _ in try pass(&stream, to: &files) })
+    #expect(try contents(directory) == contents(remote))
+  }
+
+  @Test func aHostCannotFillTheDiskWithBestModels() throws {
+    var files = HostFiles(of: nodes, in: directory, topology)
+    for step in 0...5 { try files.write([1], node: "server-0", file: "best-\(step).safetensors", offset: 0) }
+    #expect(try contents(directory).count == topology.settings.keptBestModels)
+  }
+
   /// A restarted node ends again, and its new files replace the old ones.
   @Test func replacedFilesAreReplacedHere() throws {
     var files = HostFiles(of: nodes, in: directory, topology)

@@ -125,6 +125,7 @@ extension FuzzTarget {
     let summary = try RunCollection(SampleRun.small, from: [host], into: result, display: display).run()
     try demand(!summary.text(directory: result).isEmpty, "the text is empty")
     _ = try? result.medianModel(in: SampleRun.small)
+    _ = try? result.bestModel(in: SampleRun.small)
   }
 
   private static func writeFiles(in input: UnsafeRawBufferPointer, to rootPath: String) {

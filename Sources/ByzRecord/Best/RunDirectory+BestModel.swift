@@ -1,0 +1,63 @@
+import ByzMetrics
+import ByzProtocol
+import ByzText
+import ByzTopology
+
+/// What `byzsgd export --best` has found.
+public struct BestModel {
+  public let model: MedianModel
+  /// Nil if no measured step has enough models. Then `model` is the last one.
+  public let ranked: RankedStep?
+  /// Why this may not be the best model of the run, in sentences.
+  public let warnings: [String]
+}
+
+extension RunDirectory {
+  /// The median model of the best step for which 2 f + 1 servers have a model, or else the last model.
+  ///
+  /// Byzantine servers can withhold their models, but not those of steps that 2 f + 1 honest servers have.
+  ///
+  /// - Throws: as `medianModel`.
+  public func bestModel(in topology: Topology) throws -> BestModel {
+    let (ranked, needed) = (ranking(in: topology).steps, topology.modelsNeeded)
+    let files = modelFiles([.checkpoint, .best], in: topology)
+    var (warnings, problems) = ([topology.skippedEvaluations(among: ranked)].compactMap(\.self), [String]())
+    for candidate in ranked {
+      guard let model = medianModel(of: candidate.step, files, in: topology, problems: &problems) else { continue }
+      if candidate != ranked[0] {
+        warnings.append(
+          "step \(ranked[0].step) was better, with \(ranked[0].valueText), but fewer than \(needed) servers have its "
+            + "model; with a higher checkpoint.keep_best, they keep more models")
+      }
+      return BestModel(model: model, ranked: candidate, warnings: warnings + problems)
+    }
+    let metric = topology.training.bestBy.name
+    warnings.append(
+      "this is the last model, not the best: at no step have \(needed) servers measured '\(metric)' (training.best_by)"
+        + (ranked.isEmpty ? "" : " and kept a model"))
+    return BestModel(model: try medianModel(in: topology), ranked: nil, warnings: warnings + problems)
+  }
+
+  /// Adds the step that `bestModel` takes if all files are intact, or a warning if the metric is missing.
+  func addBestStep(to summary: inout RunSummary, in topology: Topology) {
+    let (ranked, files) = (ranking(in: topology).steps, modelFiles([.checkpoint, .best], in: topology))
+    summary.best = ranked.first { files[$0.step, default: []].count >= topology.modelsNeeded }
+    let metric = topology.training.bestBy
+    guard ranked.isEmpty, metric != .loss, summary.loss != nil else { return }
+    let known = ["loss"] + (summary.accuracy == nil ? [] : ["accuracy"]) + (summary.metrics ?? [:]).keys.sorted()
+    guard !known.contains(metric.name) else { return }
+    summary.warnings.append(
+      "training.best_by: the servers have not measured '\(metric.name.harmless)', so they have kept no best model; "
+        + "they measure \(known.map(\.harmless).joined(separator: ", "))")
+  }
+}
+
+extension Topology {
+  /// A warning if most of the steps that were due are not in `ranked`.
+  fileprivate func skippedEvaluations(among ranked: [RankedStep]) -> String? {
+    let due = Thinning.count(upTo: (ranked.map(\.step).max() ?? 0) / training.evaluateEvery)
+    guard 2 * ranked.count < due else { return nil }
+    return "only \(ranked.count) of \(due) steps were compared, since busy servers skip evaluations; with a higher "
+      + "training.evaluate_every, they evaluate the same steps"
+  }
+}
