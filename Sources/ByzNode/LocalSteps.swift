@@ -29,7 +29,14 @@ struct LocalSteps: GradientSource {
     let count = work?.localSteps ?? training.localSteps
     let rate = Float(descent.rate)
     var (position, sum, loss, skippedExamples) = (parameters, nil as Vector?, 0.0, 0)
-    var (validation, ignoresWork) = (nil as Evaluation?, false)
+    var (validation, ignoresWork, warnings) = (nil as Evaluation?, false, [String]())
+    func result(_ gradient: Vector) -> GradientSample {
+      var result = GradientSample(
+        gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
+        ignoresWork: ignoresWork)
+      result.warnings = warnings
+      return result
+    }
     for local in 0..<count {
       // Reduced work omits the first gradients of a step, because programs save their state with the last one.
       let sample = try source.gradient(
@@ -37,6 +44,7 @@ struct LocalSteps: GradientSource {
         poison: poison, work: work.map { WorkSize(batch: $0.batch) })
       validation = validation ?? sample.validation
       ignoresWork = ignoresWork || sample.ignoresWork
+      warnings += sample.warnings
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)
@@ -44,20 +52,13 @@ struct LocalSteps: GradientSource {
       // either.
       guard gradient.isFinite else {
         loss = .nan
-        if local == count - 1, sum == nil {
-          return GradientSample(
-            gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
-            ignoresWork: ignoresWork)
-        }
+        if local == count - 1, sum == nil { return result(gradient) }
         continue
       }
       let own = gradient.dropLast(statistics)
       sum = sum?.adding(1 / Float(count), times: own) ?? own.scaled(by: 1 / Float(count))
       position = position.dropLast(statistics).adding(-rate, times: own).joined(withLast: statistics, of: gradient)
     }
-    return GradientSample(
-      gradient: sum?.joined(withLast: statistics, of: position) ?? parameters, loss: loss,
-      skippedExamples: skippedExamples, validation: validation, ignoresWork: ignoresWork
-    )
+    return result(sum?.joined(withLast: statistics, of: position) ?? parameters)
   }
 }

@@ -325,8 +325,8 @@ extension Node {
       end(.failed, reason)
     case .ready:
       record.noteReadiness()
-    case .fellBack(let unusableExamples, let resets):
-      record.note(unusableExamples: unusableExamples, resets: resets)
+    case .fellBack(let sample):
+      record.note(fallbacksOf: sample)
     case .interrupted:
       isInterrupted = true
       conclusion = conclusion ?? departure
@@ -420,8 +420,8 @@ extension Node {
       do {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
-        if sample.skippedExamples > 0 || sample.resets > 0 {
-          mailbox.post(.fellBack(unusableExamples: sample.skippedExamples, resets: sample.resets))
+        if sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
+          mailbox.post(.fellBack(sample))
         }
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.ignoresWork { mailbox.post(.ignoresWork) }

@@ -84,8 +84,8 @@ private final class WorkQueue<Tool>: @unchecked Sendable {  // Safe: everything 
 /// Events that other threads pass to a node's main thread.
 enum NodeEvent: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double)
-  /// The number of the worker's examples that cannot be used, and of new resets of its optimizer.
-  case fellBack(unusableExamples: Int, resets: Int)
+  /// A gradient comes with skipped examples, resets or warnings.
+  case fellBack(GradientSample)
   /// The worker's own training loop has ended instead of computing this step.
   case left(step: Int)
   /// The worker's program has not reduced its work, as it was asked to.

@@ -79,10 +79,11 @@ package final class NodeRecord {
 
   package func noteReadiness() { metrics.write(.ready) }
 
-  /// Records that `unusableExamples` of a worker cannot be used, and that its optimizer had `resets` more.
-  package func note(unusableExamples: Int, resets: Int) {
-    fallbacks.unusableExamples = max(fallbacks.unusableExamples, unusableExamples)
-    fallbacks.resets += resets
+  /// Records the skipped examples, the resets and the warnings that have come with a gradient.
+  package func note(fallbacksOf sample: GradientSample) {
+    fallbacks.unusableExamples = max(fallbacks.unusableExamples, sample.skippedExamples)
+    fallbacks.resets += sample.resets
+    known.addWarnings(sample.warnings)
   }
 
   private func writeFallbacks() {
@@ -193,6 +194,7 @@ package final class NodeRecord {
   }
 
   package func note(_ result: Evaluation, step: Int) {
+    known.addWarnings(result.warnings)
     let isKept = topology.training.keepsEvaluation(of: step)
     known.take(result, step: step)
     metrics.write(

@@ -54,6 +54,7 @@ extension NodeSummary {
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
       ("its examples", Plausible.isCount(unusableExamples ?? 0)),
+      ("its warnings", hasPlausibleWarnings),
       ("its resets", Plausible.isCount(resets ?? 0)),
       (
         "its pulls",

@@ -109,6 +109,8 @@ public struct NodeSummary: Codable, Sendable {
   public var unusableExamples: Int?
   /// Workers only: how often the program has reset its optimizer; nil for never.
   public var resets: Int?
+  /// What the node's program has warned of; nil for nothing.
+  public var warnings: [String]?
   /// Servers only: true if the trained part of its model has always been that of step 0.
   public var unmoved: Bool?
   /// Workers of synchronous runs only: the number of steps by source of the model (`ModelSource`).

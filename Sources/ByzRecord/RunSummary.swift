@@ -254,7 +254,8 @@ struct SummaryBuilder {
     let harm = HarmWarnings(run: history, servers: servers, lost: verdict.lost)
     return RunSummary(
       name: topology.name, outcome: verdict.outcome, reasons: verdict.reasons,
-      warnings: topology.warnings + harm.sentences + underused(in: history), steps: steps, seconds: seconds,
+      warnings: topology.warnings + harm.sentences + underused(in: history) + (servers + workers).programWarnings,
+      steps: steps, seconds: seconds,
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),

@@ -76,7 +76,7 @@ public final class SimulatedRun {
         let source = try topology.gradientSource(of: node, sharing: common)
         sources.append((node, source))
         return ObservedSource(source: source) { step, sample in
-          self.records[node]?.note(unusableExamples: sample.skippedExamples, resets: sample.resets)
+          self.records[node]?.note(fallbacksOf: sample)
           if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
             self.display.show(
               "warning: \(node): \(GradientSample.ignoredWorkText); the simulation treats it as reduced")

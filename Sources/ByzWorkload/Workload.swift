@@ -246,6 +246,8 @@ public struct GradientSample: Sendable {
   public var ignoresWork = false
   /// How often the user's program has reset its optimizer since the previous sample.
   public var resets = 0
+  /// What the user's program has newly warned of.
+  public var warnings: [String] = []
 
   package static let ignoredWorkText =
     "the program does not read task.batch and task.local_steps in each task, so its work cannot be reduced"
@@ -335,6 +337,8 @@ public struct Evaluation: Equatable, Sendable {
   public let loss: Double
   /// Further metrics by name: those of the user's program, the recall of each class, and `attack_success`.
   public let metrics: [String: Double]
+  /// What the user's program has newly warned of, such as a metric that it has omitted.
+  public var warnings: [String] = []
 
   /// The name of the metric for a targeted `Poison`: the share of the attacked test examples that get the target.
   /// A backdoor attacks those of all other classes, with the trigger.

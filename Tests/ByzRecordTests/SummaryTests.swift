@@ -349,7 +349,9 @@ import Testing
     let directory = RunDirectory(path: rootPath)
     for step in 0..<2 {
       let record = try NodeRecord(of: .worker(1), in: topology, directory: directory, isContinued: step > 0)
-      record.note(unusableExamples: 5 - step, resets: 2)
+      var sample = GradientSample(gradient: Vector([0]), loss: 0, skippedExamples: 5 - step)
+      (sample.resets, sample.warnings) = (2, ["a\u{1B}[2J", "a\u{1B}[2J"])
+      record.note(fallbacksOf: sample)
       record.note(.nonFinite(step: step))
       record.note(.estimated(step: step, loss: .nan, contributors: []))
       if step > 0 { _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters()) }
@@ -358,6 +360,8 @@ import Testing
     }
     #expect(
       try directory.summarize(topology).text(directory: directory).contains("worker-1: its optimizer was reset 4"))
+    let warnings = try directory.summarize(topology).warnings.filter { $0.hasPrefix("the program of worker-1: a") }
+    #expect(warnings.count == 1 && !warnings[0].contains("\u{1B}"))
   }
 
   /// JSON has no infinity, which would make writing the summary fail.

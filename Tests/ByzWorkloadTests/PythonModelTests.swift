@@ -155,7 +155,7 @@ import Testing
       count = None
       for task in byzsgd.tasks({"w": np.zeros(3)}, moves=True):
           if count is None:
-              count = int(open(task.state).read()) if os.path.exists(task.state) else 0
+              count = int(open(task.state).read()) if task.state else 0
           count += 1
           task.gradient["w"][...] = count
           if task.saves_state:
@@ -171,7 +171,8 @@ import Testing
     }
     // The run directory may come from another person, and have a link here.
     let victim = "\(directory)/victim"
-    try #require(symlink(victim, "\(state.path).new") == 0)
+    try #require(mkdir(state.path, 0o700) == 0)
+    try #require(symlink(victim, "\(state.path)/new") == 0)
     #expect(try counts(0..<3) == [1, 2, 3])
     #expect(!FileManager.default.fileExists(atPath: victim))
     model.release()
@@ -179,9 +180,10 @@ import Testing
     #expect(try counts(3..<5) == [3, 4])
     // Without checkpoints, no state is written.
     let unsaved = WorkloadRun.StateDirectory(path: "\(directory)/unsaved", every: 0)
+    try #require(mkdir(unsaved.path, 0o700) == 0)
     let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: unsaved))
     _ = try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0)
-    #expect(!FileManager.default.fileExists(atPath: unsaved.path))
+    #expect(try FileManager.default.contentsOfDirectory(atPath: unsaved.path).isEmpty)
   }
 
   /// A killed program is restarted, even if it has not completed a task yet.

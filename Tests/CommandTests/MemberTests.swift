@@ -197,7 +197,7 @@ import Testing
               if task.step == 7 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not \
       os.path.exists(__file__ + ".pid"):
                   open(__file__ + ".pid", "w").write(str(os.getpid()))
-                  log = open(os.path.dirname(task.state) + "/log.txt").read()
+                  log = open(os.path.dirname(task.directory) + "/log.txt").read()
                   os.kill(int(log.partition(" as process ")[2].split()[0]), 9)
               if task.validates and task.worker.index < 2:
                   task.validated(loss=x, accuracy=task.worker.index, process=os.getpid())

@@ -1,6 +1,6 @@
 """Ordinary scripts end in a run as they do alone: simulated, launched, and killed and resumed.
 
-With BYZSGD_ALL_SCRIPTS=1 or `scripts/test scripts`, all of them are tested; otherwise one of each framework.
+With ALL_SCRIPTS=1, all of them are tested; otherwise one of each framework.
 """
 
 import contextlib
@@ -141,7 +141,7 @@ def check(tmp_path, command, steps, starter=(), model=""):
     compare(directory, alone, tolerance if is_exact else np.inf)
 
 
-@pytest.mark.parametrize("command", SCRIPTS if os.environ.get("BYZSGD_ALL_SCRIPTS") else sorted(ALWAYS))
+@pytest.mark.parametrize("command", SCRIPTS if os.environ.get("ALL_SCRIPTS") else sorted(ALWAYS))
 def test_a_script(tmp_path, command):
     check(tmp_path, command, SCRIPTS[command])
 

@@ -1,5 +1,7 @@
 """State that a module or an optimizer keeps between steps: with one process, several processes, and after a restart."""
 
+import itertools
+import math
 import os
 import shutil
 import tempfile
@@ -362,6 +364,18 @@ class Optimizers(unittest.TestCase):
             first = node.gradient(start, 0)[0]
             self.assertTrue(np.isnan(node.gradient(start, 1)[0]).all())
             np.testing.assert_allclose(node.gradient(start, 2)[0], first / 4, rtol=1e-4)
+
+    def test_skipped_local_steps_have_a_limit(self):
+        losses = itertools.cycle([1, math.nan, math.nan])
+
+        def loss(output, _):
+            return output.mean() * (next(losses) if output.requires_grad else 1)
+
+        def program():
+            byzsgd.train(lambda: nn.Linear(4, 1), loss, lambda _: rows(), optimizer=lambda all: torch.optim.SGD(all, 1))
+
+        with Node(program, local_steps=9) as node, self.assertRaisesRegex(Failed, "half of the last 100 local steps"):
+            node.train(10)
 
     def test_a_new_setting_wins(self):
         whole, continued, printed = self.continued(

@@ -333,16 +333,19 @@ private final class PythonGradientSource: DescendingSource {
     let validation: PythonEvaluator.Answer?
     /// Those of `batch` and `local_steps` that were reduced, and that the program has not read.
     let unread: [String]?
+    let warnings: [String]?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, unread, resets
+      case loss, examples, validation, unread, resets, warnings
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
     }
 
     func sample(of gradient: Vector, by program: String) throws -> GradientSample {
-      GradientSample(
+      var sample = GradientSample(
         gradient: gradient, loss: loss ?? .nan, skippedExamples: max(0, skippedExamples ?? 0),
         validation: try validation?.evaluation(by: program), ignoresWork: unread?.isEmpty == false)
+      sample.warnings = warnings ?? []
+      return sample
     }
   }
 
@@ -450,13 +453,16 @@ struct PythonEvaluator: Evaluator {
   struct Answer: Decodable {
     let loss, accuracy: Double?
     let metrics: [String: Double?]
+    var warnings: [String]?
 
     /// The evaluation in this answer.
     ///
     /// - Throws: an error for a value that no evaluation gives, which would invalidate the node's summary.
     func evaluation(by program: String) throws(PythonError) -> Evaluation {
       if let problem { throw PythonError(program: program, problem: problem) }
-      return Evaluation(accuracy: accuracy, loss: loss ?? .nan, metrics: metrics.compactMapValues(\.self))
+      var evaluation = Evaluation(accuracy: accuracy, loss: loss ?? .nan, metrics: metrics.compactMapValues(\.self))
+      evaluation.warnings = warnings ?? []
+      return evaluation
     }
 
     private var problem: String? {

@@ -53,7 +53,7 @@ struct TryCommand: Command {
     if let rise { throw Failure(description: "\(program): \(rise)") }
     let lines =
       ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(summary.metricTexts.joined(separator: ", "))"]
-      + summary.fallbackLines + [length?.sentence].compactMap(\.self)
+      + summary.fallbackLines + summary.warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
       + ["To save the model: byzsgd export \(RunDirectory.shown(directory.path)) model.safetensors"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }

@@ -3,6 +3,7 @@
 import inspect
 import math
 import warnings
+from collections import deque
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,6 +19,9 @@ from .generators import seeded
 from .network import Network
 from .optimizer import Optimizer, is_finite
 from .runtime import Runtime, save_pretrained, use_threads
+
+# The number of recent local steps of which at most half may be skipped.
+WINDOW = 100
 
 FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
 
@@ -72,7 +76,7 @@ class Training:
         warnings.filterwarnings("error", message="Using a target size")
         self.networks, self.examples = {}, {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
-        self.runtimes, self.optimizers = {}, {}
+        self.runtimes, self.optimizers, self.skipped = {}, {}, {}
         self.networks[""] = self.make_network()
         trained = [name for name, tensor in self.networks[""].local.items() if tensor.requires_grad]
         if trained and not program.optimizer:
@@ -117,10 +121,22 @@ class Training:
         compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
         losses = compute(runtime, batches, task)
         runtime.network.forget_gradients()
+        self.check_skipped(runtime, losses)
         if (self.program.optimizer or runtime.network.local) and runtime.wants_save(task.saves_state):
             runtime.save(task.step + 1, task.saves_state, {"epochs": None, "moment": None})
         task.left_out = len(own.skipped)
         runtime.answer(task, losses)
+
+    def check_skipped(self, runtime, losses):
+        """Limits the local steps that are skipped. The node itself notices steps of which all are."""
+        recent = self.skipped.setdefault(runtime, deque(maxlen=WINDOW))
+        if any(map(math.isfinite, losses)):
+            recent.extend(not math.isfinite(loss) for loss in losses)
+        if sum(recent) > WINDOW // 2:
+            raise ProgramError(
+                f"the loss or the gradient was infinite or NaN in more than half of the last {WINDOW} local steps: "
+                "check the data and the learning rate"
+            )
 
     def validate(self, network, task):
         # Loaded with the first gradient, so that errors appear at once.
@@ -136,9 +152,7 @@ class Training:
             self.optimizers[runtime] = Optimizer(self.program.optimizer, schedule, runtime)
         losses = [batch.drawing(self.optimizers[runtime].step, batch.differentiate, batch.number) for batch in batches]
         runtime.write_change(task)
-        # The optimizer has skipped steps with another loss.
-        losses = [each for each in losses if math.isfinite(each)]
-        if not losses:
+        if not any(map(math.isfinite, losses)):
             task.result.flat[:] = math.nan
         return losses
 

@@ -1,0 +1,37 @@
+import ByzText
+
+extension NodeSummary {
+  private static let maxWarnings = 20
+  private static let maxWarningLength = 400
+
+  /// Whether `addWarnings` can have made `warnings`.
+  var hasPlausibleWarnings: Bool {
+    let all = warnings ?? []
+    return all.count <= Self.maxWarnings && all.allSatisfy { $0.unicodeScalars.count <= Self.maxWarningLength }
+  }
+
+  /// Adds those warnings of the node's program that are new, up to a limit.
+  mutating func addWarnings(_ texts: [String]) {
+    for text in texts.map({ String($0.unicodeScalars.prefix(Self.maxWarningLength)) }) {
+      let known = warnings ?? []
+      if known.count < Self.maxWarnings, !known.contains(text) { warnings = known + [text] }
+    }
+  }
+}
+
+extension [NodeSummary] {
+  /// Each warning of the nodes' programs once, after the nodes that have it. The texts are untrusted.
+  var programWarnings: [String] {
+    var (texts, nodes) = ([String](), [String: [String]]())
+    for summary in self {
+      for text in summary.warnings ?? [] {
+        if nodes[text] == nil { texts.append(text) }
+        nodes[text, default: []].append(summary.id)
+      }
+    }
+    return texts.map { text in
+      let ids = nodes[text, default: []]
+      return "the program of \(ids[0])\(ids.count > 1 ? " and \(ids.count - 1) more" : ""): \(text.harmless)"
+    }
+  }
+}
