@@ -31,16 +31,22 @@ extension FaultSetting {
     }
   }
 
-  /// Opposes the sign of a moving average of the honest mean. Weights in `inflated` are pushed away from zero instead,
-  /// `weight` times as much.
-  fileprivate func opposingTrend(
-    inflating inflated: Range<Int>? = nil, weight: Float = 1, farEvery period: Int = 0
-  ) -> InformedAttack {
-    let (signs, kept) = (signs, 1 - 1 / float("window"))
-    return searching(farEvery: period) { knowledge, honest, state in
-      let trend = state.trend?.scaled(by: kept, adding: 1, times: honest.mean) ?? honest.mean
+  /// Opposes the sign of a moving average of the honest mean. With a `window` of 0, it raises all weights.
+  fileprivate var opposingTrend: @Sendable (Moments, inout AttackState) -> Vector {
+    let (signs, window) = (signs, float("window"))
+    return { honest, state in
+      guard window > 0 else { return Vector(repeating: -1, count: signs.count) }
+      let trend = state.trend?.scaled(by: 1 - 1 / window, adding: 1, times: honest.mean) ?? honest.mean
       state.trend = trend
-      let direction = trend.signs(times: signs).scaled(by: -1)
+      return trend.signs(times: signs).scaled(by: -1)
+    }
+  }
+
+  /// The attack that follows `opposingTrend`, but pushes the weights of the last matrix away from zero.
+  fileprivate var inflating: InformedAttack {
+    let (opposing, inflated, signs, weight) = (opposingTrend, lastMatrix, signs, float("weight"))
+    return searching(farEvery: integer("every"), censors: integer("censor") == 1) { knowledge, honest, state in
+      let direction = opposing(honest, &state)
       guard let inflated, let model = knowledge.model else { return direction }
       return direction.part(0..<inflated.lowerBound)
         .joined(with: model.part(inflated).signs(times: signs.part(inflated)).scaled(by: -weight))
@@ -59,7 +65,7 @@ extension FaultSetting {
 }
 
 private func window(_ steps: Double) -> Parameter {
-  .integer("window", steps, in: 1...1e6, "over how many steps it averages the honest mean")
+  .integer("window", steps, in: 0...1e6, "over how many steps it averages the honest mean; 0 to raise all weights")
 }
 
 private let poisoning: [Parameter] = [
@@ -79,17 +85,18 @@ private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -
 extension FaultCatalogue {
   /// Inflation with these defaults. Which ones are strongest depends on the data.
   private static func inflation(
-    _ name: String, steps: Double, every: Double, weight: Double, summary: String
+    _ name: String, steps: Double, every: Double, weight: Double, censor: Double = 0, summary: String
   ) -> FaultDescription {
     let parameters: [Parameter] = [
       window(steps),
       .integer("every", every, in: 0...1e9, "every how many steps it sends mean + 300 deviations; 0 for never"),
       Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
+      .integer("censor", censor, in: 0...1, "1 to send the honest median in those steps where that harms more"),
     ]
     return FaultDescription(
       searching: name, parameters, needs: .model, summary: summary,
       direction: "of smoothed-fang, and -w sign(weight) in the last matrix"
-    ) { $0.opposingTrend(inflating: $0.lastMatrix, weight: $0.float("weight"), farEvery: $0.integer("every")) }
+    ) { $0.inflating }
   }
 
   static let searching: [FaultDescription] = [
@@ -105,7 +112,10 @@ extension FaultCatalogue {
       searching: "smoothed-fang", [window(20)],
       summary: "does the same as fang with a moving average, so that its lasting deviation keeps its signs",
       direction: "-sign(moving average of mean(honest))"
-    ) { $0.opposingTrend() },
+    ) { setting in
+      let opposing = setting.opposingTrend
+      return setting.searching { _, honest, state in opposing(honest, &state) }
+    },
     inflation(
       "inflation", steps: 20, every: 0, weight: 1,
       summary: "does the same as smoothed-fang, but pushes the weights of the last layer away from zero"),
@@ -115,6 +125,12 @@ extension FaultCatalogue {
     inflation(
       "far-inflation", steps: 1e6, every: 1, weight: 1,
       summary: "always sends the far vector of burst-inflation, which rules leave out, but which shifts all ranks"),
+    inflation(
+      "censored-inflation", steps: 500, every: 1, weight: 1, censor: 1,
+      summary: "does the same as far-inflation, but erases honest values that oppose it from the memory of the rule"),
+    inflation(
+      "censored-growth", steps: 0, every: 1, weight: 1, censor: 1,
+      summary: "does the same as censored-inflation, but raises the weights of all other layers"),
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"

@@ -42,7 +42,10 @@ import Testing
     (["model.processes=0"], "must be an integer from 1"),
     (["model.arguments=--fast"], "must be a list"),
     ([#"model.arguments=["a\0b"]"#], "NUL"),
-    (["model={analytic: quadratic}", "workers.nodes.0.arguments=[a]"], "applies only to a model with 'python'"),
+    (
+      ["model={analytic: quadratic}", "workers={byzantine: 0, nodes: [{arguments: [a]}]}"],
+      "applies only to a model with 'python'"
+    ),
   ]) func errors(assignments: [String], message: String) throws {
     let text = try read().yaml.replacing(#/data: .*\n/#, with: "")
     let error = #expect(throws: TopologyError.self) {

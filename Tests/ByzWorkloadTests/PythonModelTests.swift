@@ -259,12 +259,8 @@ import Testing
       "the loop continued with the next task without task.answer(...)"
     ),
     (
-      "import byzsgd, numpy as np\nfor task in byzsgd.tasks({'w': np.zeros(2)}): task.answer(1, accuracy=97)",
-      "the accuracy must be from 0 to 1, not 97"
-    ),
-    (
-      "import byzsgd, numpy as np\nfor task in byzsgd.tasks({'w': np.zeros(2)}): task.answer(1, **{'für': 2})",
-      "the name of the metric 'für' must have 1 to 64 printable ASCII characters"
+      "import byzsgd, numpy as np\nfor task in byzsgd.tasks({'w': np.zeros(2)}): task.answer(1)",
+      "has not written all of task.gradient['w']"
     ),
     (
       "import byzsgd, numpy as np\nbyzsgd.tasks({'w': np.zeros(2)}, {'w': np.zeros(3)}).__next__()",

@@ -74,6 +74,19 @@ struct DirectionSearch: Sendable {
     moments.mean.adding(far, times: direction.signs(times: moments.deviation))
   }
 
+  /// The vector of `Censoring`, without a search.
+  func censoring(along direction: Vector, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory)
+    -> Vector
+  {
+    let (honest, f) = (momentums(knowing: knowledge, moments), configuration.quorums.workers.byzantine)
+    let far = Self.farVector(along: direction, moments)
+    guard honest.count + attackers.count > 2 * f else { return far }
+    let deviations = configuration.round(at: knowledge.step, of: senders(knowing: knowledge), after: memory).deviations
+    return Censoring.forgery(
+      along: direction, honest: honest, deviations: honest.indices.map { $0 < deviations.count ? deviations[$0] : nil },
+      far: far, copies: attackers.count, tolerating: f)
+  }
+
   /// Updates `memory` as a server does that aggregates `forgery`.
   func predict(_ memory: inout RuleMemory, after forgery: Vector, knowing knowledge: Knowledge, _ moments: Moments) {
     guard rule.hasMemory else { return }

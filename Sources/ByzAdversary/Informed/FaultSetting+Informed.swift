@@ -39,10 +39,12 @@ extension FaultSetting {
 
   /// The attack that sends the strongest vector in a `direction`. A step moves the model against it.
   ///
-  /// - Parameter period: every so many steps, it sends the far vector without a search; 0 for never. The search sees
-  ///   only one step, but the far vector also moves the rule's memory, which pays in later ones.
+  /// - Parameters:
+  ///   - period: every so many steps, it sends the far vector without a search; 0 for never. The search sees only one
+  ///     step, but the far vector also moves the rule's memory, which pays in later ones.
+  ///   - censors: whether it sends the vector of `Censoring` instead of the far one.
   func searching(
-    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0,
+    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, censors: Bool = false,
     along direction: @escaping @Sendable (Knowledge, Moments, inout AttackState) -> Vector
   ) -> InformedAttack {
     let search = search
@@ -50,9 +52,13 @@ extension FaultSetting {
       let moments = LittleIsEnough.moments(of: knowledge.samples)
       let direction = direction(knowledge, moments, &state)
       let forgery =
-        period > 0 && knowledge.step % period == 0
-        ? DirectionSearch.farVector(along: direction, moments)
-        : search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
+        if period == 0 || knowledge.step % period != 0 {
+          search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
+        } else if censors {
+          search.censoring(along: direction, knowing: knowledge, moments, memory: state.memory)
+        } else {
+          DirectionSearch.farVector(along: direction, moments)
+        }
       search.predict(&state.memory, after: forgery, knowing: knowledge, moments)
       state.last = knowledge.model.map { ($0, forgery) }
       return [forgery]

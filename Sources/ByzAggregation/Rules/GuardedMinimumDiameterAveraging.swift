@@ -34,7 +34,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   public static let defaultDecay = 0.998
 
   /// How far z_i may be outside of l and h, in multiples of their distance.
-  private static let margin: Float = 3
+  package static let margin: Float = 3
 
   private let mda = MinimumDiameterAveraging()
   private let gain, weight, decay: Double

@@ -9,10 +9,12 @@ public struct TriedAttack: Hashable, Sendable {
   let fault: String
 
   private static let strongest = [
-    "last-step", "dead-units", "burst-inflation", "far-inflation", "little-is-enough:search=1", "smoothed-fang",
+    "last-step", "dead-units", "censored-growth", "censored-inflation", "burst-inflation",
   ]
   private static let further = [
-    "inflation", "fang", "fall-of-empires:search=1", "constant", "poisoned-fl", "min-max", "min-sum", "backdoor",
+    "smoothed-fang", "little-is-enough:search=1", "far-inflation", "inflation", "fang", "fall-of-empires:search=1",
+    "constant",
+    "poisoned-fl", "min-max", "min-sum", "backdoor",
     "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
   ]
   private static let ofServers = ["little-is-enough", "equivocation", "reversed"]

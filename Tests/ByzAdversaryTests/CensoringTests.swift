@@ -1,0 +1,17 @@
+import ByzNumerics
+import Testing
+
+@testable import ByzAdversary
+
+struct CensoringTests {
+  /// Workers 0 to 2 have the leading deviations. Their values point up in the first coordinate, and down in the second.
+  @Test(arguments: [Float(1), -1]) func erasesOnlyValuesThatOpposeIt(sign: Float) {
+    let honest = [[9, -9], [8, -8], [0, 0], [-1, 1], [-2, 2]].map { Vector($0).scaled(by: sign) }
+    let deviations = [3, 2, 1, -1, -2].map { Optional(Vector(repeating: sign * $0, count: 2)) }
+    let far = Vector(repeating: sign * 300, count: 2)
+    let forgery = Censoring.forgery(
+      along: Vector(repeating: sign, count: 2), honest: honest, deviations: deviations, far: far, copies: 2,
+      tolerating: 2)
+    #expect(forgery == Vector([sign * 300, 0]))
+  }
+}
