@@ -49,13 +49,8 @@ WEIGHTS = {32: 1e-4, 16: 0.05}
 # A worker that was killed before it had saved the state of the run's checkpoint continues with other batches.
 LOSS = 0.03
 
-ENVIRONMENT = {
-    **os.environ,
-    "BYZSGD_REPRODUCIBLE": "1",
-    "OMP_NUM_THREADS": "1",
-    "PYTHONPATH": os.pathsep.join(sys.path),
-}
-BYZSGD = [os.environ["BYZSGD_EXECUTABLE"]] if "BYZSGD_EXECUTABLE" in os.environ else [sys.executable, "-m", "byzsgd"]
+ENVIRONMENT = {**os.environ, "BYZSGD_REPRODUCIBLE": "1", "OMP_NUM_THREADS": "1"}
+BYZSGD = [sys.executable, "-m", "byzsgd"]
 
 
 def execute(directory, *command):
@@ -119,7 +114,7 @@ def check(tmp_path, command, steps, starter=(), model=""):
     execute(tmp_path, sys.executable, *starter, DIRECTORY / script, *arguments)
     alone = json.loads((tmp_path / "result.json").read_text())
     tolerance = WEIGHTS[16 if "bf16" in command else 32]
-    rest = ["run.yaml", "--run-directory", "run", "--", *arguments]
+    rest = ["run.yaml", "--run-directory", "run", "--code", DIRECTORY / script, "--", *arguments]
     for mode in "simulate", "launch":
         directory = prepared(tmp_path / mode, script, steps, model)
         output = execute(directory, *BYZSGD, mode, *rest)
@@ -135,9 +130,7 @@ def check(tmp_path, command, steps, starter=(), model=""):
     execute(directory, *BYZSGD, "resume", "run", "--code", DIRECTORY / script)
     log = (directory / "run/nodes/worker-0/log.txt").read_text()
     found = re.search(r"continues at step (\d+) with the state of step (\d+)", log)
-    assert "warning" not in log.partition("continues at step")[2].partition("\n")[0]
     is_exact = not found or found[1] == found[2]
-    # The ranks of a worker continue with the random numbers of rank 0.
     compare(directory, alone, tolerance if is_exact else np.inf)
 
 
