@@ -32,6 +32,10 @@ extension NodeSummary {
         "it completed before the last step",
         outcome != .completed || step == topology.training.steps
       ),
+      (
+        "it left or stopped in a run without scripts",
+        topology.simulatesOwnLoops || ![.left, .stopped].contains(outcome)
+      ),
       ("it left, but is no worker", outcome != .left || node.role == .worker),
       ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Plausible.isTime)),
       ("its last step before its first", lastStepAt.map { $0 >= firstStepAt ?? $0 } ?? true),

@@ -368,7 +368,7 @@ extension RunDirectory {
     return Int(1000 * min(median(of: times) ?? 0, 3600))
   }
 
-  func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
+  package func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
     let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology))
     return data.flatMap { try? NodeSummary($0, of: node, in: topology) }
   }

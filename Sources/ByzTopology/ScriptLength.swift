@@ -25,7 +25,7 @@ package enum ScriptLength {
     switch self {
     case .known(let optimizerSteps, let steps):
       "training.steps: \(steps) equals the script alone, which takes \(optimizerSteps) steps of its optimizer with the "
-        + "data of worker-0"
+        + "data of worker-0; training.steps is that number divided by local_steps"
     case .unknown(let reason): "the value of training.steps that equals the script alone is unknown: \(reason)"
     }
   }

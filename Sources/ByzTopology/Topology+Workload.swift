@@ -57,6 +57,11 @@ extension Topology {
     if !unfit.isEmpty { throw TopologyError(problems: unfit) }
     if let problem = computing(with: model).programProblem { throw TopologyError(problems: [problem]) }
     if model.hasOwnLoop { try checkOwnLoop() }
+    if computing(with: model).simulatesOwnLoops, let violation = quorums.violationAfterLeaving(under: rule) {
+      throw TopologyError(problems: [
+        "training.aggregation: workers may leave this run, and \(violation); add workers, or choose another rule"
+      ])
+    }
     return computing(with: model)
   }
 

@@ -22,7 +22,7 @@ import Testing
 
   deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
-  private func topology(byzantine: Int = 1, faults: String = "{}") throws -> Topology {
+  private func topology(byzantine: Int = 1, faults: String = "{}", leaves: String = "{}") throws -> Topology {
     try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 2}
@@ -31,6 +31,7 @@ import Testing
         workers: {count: 4, byzantine: \(byzantine)}
         quorum: {linger_ms: 300}
         faults: \(faults)
+        simulation: {leaves: \(leaves)}
         """, file: "test.yaml")
   }
 
@@ -75,9 +76,18 @@ import Testing
     #expect(watch.verdict?.outcome == .completed && watch.verdict?.lost == [.server(2), .worker(1)])
   }
 
+  /// Otherwise one host could end a run that tolerates its silence.
+  @Test func noWorkerLeavesARunWithoutScripts() throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    let exits = try end([.worker(0)], .left, in: topology)
+    #expect(!watch.note(exits, at: 1, now: start).contains { $0.hasPrefix("worker-0 left") })
+    #expect(directory.readSummary(of: .worker(0), in: topology) == nil)
+  }
+
   /// The servers only know of one worker that left, and would serve forever.
   @Test func aRunThatStallsAfterAWorkerLeftIsEnded() throws {
-    let topology = try topology()
+    let topology = try topology(leaves: "{worker-0: 1}")
     var watch = RunWatch(of: topology, in: directory)
     let exits = try end([.worker(0)], .left, in: topology).merging(end([.worker(1)], .failed, in: topology)) { $1 }
     _ = watch.note(exits, at: 1, now: start)

@@ -262,6 +262,24 @@ class TestMissedSteps:
             seen = [each[:3] for each in said(node, "batch")]
         assert seen[-3:] == [(3, 3, 31), (3, 3, 35), (3, 3, 36)]
 
+    def test_only_schedules_by_step_are_advanced(self):
+        def body(run, step, model):
+            optimizer, loader = torch.optim.SGD(model.parameters(), 1), run.loader(range(3))
+            rare = lr_scheduler.StepLR(torch.optim.SGD(model.parameters(), 1), 1)
+            plateau = lr_scheduler.ReduceLROnPlateau(optimizer, patience=2)
+            for epoch in run.epochs(8, optimizer, rare, plateau):
+                say("missed", epoch) if run.is_catching_up else None
+                for number, _ in enumerate(loader):
+                    rare.step() if number == 0 else None
+                    step()
+                plateau.step(1)
+            say("counts", rare.last_epoch, optimizer.param_groups[0]["lr"])
+
+        with Node(counting(body)) as node:
+            complete(node, [*range(5), *range(35, 40)])
+            assert said(node, "missed") == [(epoch,) for epoch in range(1, 7)]
+            assert said(node, "counts") == [(8, 1)]
+
     def test_epochs_of_one_step_are_skipped(self):
         def body(run, step, model):
             schedule = lr_scheduler.OneCycleLR(torch.optim.SGD(model.parameters(), 1), 1, total_steps=40)
@@ -365,9 +383,11 @@ class TestRestarts:
             parameters = interrupted(node, 10)
         with Node(program, state=str(tmp_path)) as node:
             node.gradient_facts["validates"] = True
-            node.begin_gradient(parameters, 10)
-            assert node.answer()["validation"]["loss"] == 10
-            assert said(node, "epoch") == [(10, True, 10)]
+            for step in 10, 11:
+                node.begin_gradient(parameters, step)
+                # The first task arrives before the script has loaded its data.
+                assert node.answer().get("validation", {}).get("loss") == {10: None, 11: 11}[step]
+            assert said(node, "epoch")[0] == (10, True, 10)
 
     def test_a_second_phase(self, tmp_path):
         def body(run, step, model):
@@ -387,6 +407,33 @@ class TestRestarts:
             with Node(counting(body, epochs=4), state=str(tmp_path / str(killed))) as node:
                 complete(node, range(killed, 40))
                 assert said(node, "row") == [(at // 20, at // 10 % 2, at % 20, at % 3) for at in range(killed, 40)]
+
+    @pytest.mark.parametrize("killed", [20, 23, 30, 33])
+    def test_what_the_script_repeats_is_undone(self, tmp_path, killed):
+        def body(run, step, model):
+            loader, optimizer = run.loader(range(3)), torch.optim.SGD(model.parameters(), 1)
+            for _ in range(2):
+                model.weight.data[0, 0] = 100
+                for _ in run.epochs(2, optimizer):
+                    optimizer.param_groups[0]["lr"] /= 2
+                    for _ in loader:
+                        step()
+            say("rate", optimizer.param_groups[0]["lr"])
+
+        with Node(counting(body, epochs=4), state=str(tmp_path)) as node:
+            parameters = interrupted(node, killed)
+        with Node(counting(body, epochs=4), state=str(tmp_path)) as node:
+            complete(node, range(killed, 40), parameters)
+            assert said(node, "rate") == [(1 / 16,)] and said(node, "weight") == [(pytest.approx(120),)]
+
+    def test_a_longer_run_repeats_no_early_epoch(self, tmp_path):
+        """These would all have the same model, which a script can take for a reason to stop."""
+        with Node(script(), state=str(tmp_path)) as node:
+            complete(node)
+        with Node(script(), state=str(tmp_path), steps=80) as node:
+            complete(node, range(40, 80))
+            seen = [each[:3] for each in said(node, "batch")]
+            assert seen == [(step // 20, step // 20, step) for step in range(39, 80)]
 
     def test_a_damaged_state(self, tmp_path):
         with Node(script(), state=str(tmp_path)) as node:

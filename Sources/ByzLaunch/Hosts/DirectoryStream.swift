@@ -35,11 +35,14 @@ struct DirectoryStream {
       let exitFile = try? directory.open(directory.ending(of: node))
       let names = directory.names(of: node)
       var kept = NodeFile.kept(of: names, in: topology)
-      // Models stay on their host, except the last checkpoint and the best models of a server that has ended.
-      let lastCheckpoint = kept.last { $0.file.name == NodeFile.checkpoint.name }?.name
+      // Models stay on their host, except the last checkpoints and the best models of a server that has ended. Servers
+      // that have not completed end at different steps, and an export needs one that enough of them have.
       let isEndedServer = node.role == .server && names.contains(NodeFile.summary.name)
+      let outcome = isEndedServer ? directory.readSummary(of: node, in: topology)?.outcome : nil
+      let lastCheckpoints = kept.filter { $0.file.name == NodeFile.checkpoint.name }.map(\.name)
+        .suffix(outcome ?? .completed == .completed ? 1 : topology.settings.retainedSteps)
       kept.removeAll { name, file in
-        let isResult = isEndedServer && (name == lastCheckpoint || file.name == NodeFile.best.name)
+        let isResult = isEndedServer && (lastCheckpoints.contains(name) || file.name == NodeFile.best.name)
         return file.isLarge && !isResult || file.isPrivate
       }
       for (name, file) in kept {

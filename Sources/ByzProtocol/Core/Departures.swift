@@ -1,3 +1,5 @@
+import ByzAggregation
+
 /// The peers that have said that they left the run, each with the first step in which it takes no part.
 ///
 /// A worker leaves when its own training loop ends early. A server leaves when too many workers have, and the remaining
@@ -57,4 +59,11 @@ extension Quorums {
 
   /// How many workers may leave, or be silent after others have left, while the run continues.
   public var spareWorkers: Int { workers.count - momentumQuorum(besides: 0, left: workers.count) }
+
+  /// Why `rule` cannot aggregate the momentums that remain after workers have left; nil if it can.
+  public func violationAfterLeaving(under rule: some AggregationRule) -> String? {
+    (workers.count - spareWorkers...workers.count).lazy.compactMap { count in
+      rule.violation(inputs: count, tolerating: tolerance(of: count)).map { "with \(count) momentums, \($0)" }
+    }.first
+  }
 }

@@ -29,6 +29,12 @@ extension RunDirectory {
           "step \(ranked[0].step) was better, with \(ranked[0].valueText), but fewer than \(needed) servers have its "
             + "model; with a higher checkpoint.keep_best, they keep more models")
       }
+      if candidate.step == ranked.map(\.step).max(), let last = lastStep(of: files, in: topology), last > candidate.step
+      {
+        warnings.append(
+          "the model of step \(last) was not measured, and is probably better than that of the last measured step; "
+            + "export writes it without --best")
+      }
       return BestModel(model: model, ranked: candidate, warnings: warnings + problems)
     }
     let metric = topology.training.bestBy.name
@@ -38,10 +44,19 @@ extension RunDirectory {
     return BestModel(model: try medianModel(in: topology), ranked: nil, warnings: warnings + problems)
   }
 
+  /// The newest step of which enough servers have a model.
+  private func lastStep(of files: [Int: some Collection], in topology: Topology) -> Int? {
+    files.filter { $0.value.count >= topology.modelsNeeded }.keys.max()
+  }
+
   /// Adds the step that `bestModel` takes if all files are intact, or a warning if the metric is missing.
   func addBestStep(to summary: inout RunSummary, in topology: Topology) {
     let (ranked, files) = (ranking(in: topology).steps, modelFiles([.checkpoint, .best], in: topology))
     summary.best = ranked.first { files[$0.step, default: []].count >= topology.modelsNeeded }
+    // A run that stops between two evaluations has a newer model than the last measured one.
+    if let step = summary.best?.step, step == ranked.map(\.step).max(), step != lastStep(of: files, in: topology) {
+      summary.best = nil
+    }
     let metric = topology.training.bestBy
     guard ranked.isEmpty, metric != .loss, summary.loss != nil else { return }
     let known = ["loss"] + (summary.accuracy == nil ? [] : ["accuracy"]) + (summary.metrics ?? [:]).keys.sorted()

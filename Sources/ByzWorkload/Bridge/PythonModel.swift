@@ -53,8 +53,10 @@ public struct PythonModel: Hashable, Sendable {
   ///
   /// - Throws: an error in the program, such as missing data.
   package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> Int? {
+    // Enough steps for any number of epochs, but few enough for a schedule that is computed in advance. The second
+    // local step shows whether an epoch has several.
     let probe = WorkloadRun(
-      seed: run.seed, workers: run.workers, batch: run.batch, dataPath: run.dataPath, steps: NumberBounds.largest,
+      seed: run.seed, workers: run.workers, batch: run.batch, dataPath: run.dataPath, localSteps: 2, steps: 500_000,
       threads: run.threads)
     let model = running(program.path)
     defer { model.release() }

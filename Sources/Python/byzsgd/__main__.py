@@ -131,7 +131,7 @@ if __name__ == "__main__":
             if end.code or not bridge.joined:
                 raise
         if not bridge.joined:
-            fail("it did not call byzsgd.train, byzsgd.join or byzsgd.tasks")
+            fail("it did not call byzsgd.train, byzsgd.join or byzsgd.tasks, and has no trainer with a JoinCallback")
         bridge.joined.leave()
     except _bridge.NodeGone:
         pass
@@ -158,4 +158,7 @@ if __name__ == "__main__":
             # The second name is that of functions from a notebook.
             own = [frame for frame in frames if frame.filename in (program, "<dynamic-code>")]
             location = f" (line {own[-1].lineno})" if own else ""
-        fail(f"{lines[-1].strip()}{location}")
+        # The status with which argparse rejects a command line.
+        is_usage = isinstance(error, SystemExit) and error.code == 2
+        hint = "; give the program its arguments in model.arguments, or after --" * is_usage
+        fail(f"{lines[-1].strip()}{location}{hint}")

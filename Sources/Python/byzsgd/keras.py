@@ -81,10 +81,11 @@ class _Batches(IterableDataset):
 
 
 class _Variables:
-    """The variables of a Keras optimizer, as a part that is kept."""
+    """The variables of a Keras optimizer without its `count` of steps, as a part that is kept."""
 
-    def __init__(self, optimizer: Any) -> None:
-        self._variables, self._rate = optimizer.variables, float(optimizer.learning_rate)
+    def __init__(self, optimizer: Any, count: Any) -> None:
+        self._variables = [variable for variable in optimizer.variables if variable is not count]
+        self._rate = float(optimizer.learning_rate)
 
     def state_dict(self) -> dict[str, Any]:
         return {"rate": self._rate, "values": [variable.value.detach() for variable in self._variables]}
@@ -109,7 +110,7 @@ class _Joining(keras.callbacks.Callback):
             optimizer.build(self.model.trainable_variables)
         count = next(each for each in optimizer.variables if each.name.startswith("iteration"))
         progress = [Attributes(each, ["best", "best_epoch", "wait", "cooldown_counter"]) for each in self._others]
-        self._fit.begin([_Variables(optimizer), StepCount(lambda: int(count.value), count.assign), *progress])
+        self._fit.begin([_Variables(optimizer, count), StepCount(lambda: int(count.value), count.assign)], progress)
         # As Keras's own BackupAndRestore does.
         done = self._fit.epochs if self._fit.epoch is None else self._fit.epoch
         self.model._initial_epoch = self._first_epoch + done

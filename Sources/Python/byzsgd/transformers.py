@@ -85,7 +85,7 @@ class JoinCallback(transformers.TrainerCallback):
             for each in self._trainer.callback_handler.callbacks
             if isinstance(each, transformers.EarlyStoppingCallback)
         ]
-        self._fit.begin([optimizer, lr_scheduler, self._trainer.accelerator.scaler, steps, best, *patience])
+        self._fit.begin([optimizer, lr_scheduler, self._trainer.accelerator.scaler, steps, best], patience)
 
     def on_epoch_begin(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **_: Any) -> None:
         """Begins the run's next epoch."""

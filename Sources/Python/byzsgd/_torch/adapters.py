@@ -68,8 +68,12 @@ class Fit:
         self.loader.ends_with_pass = True
         self.epoch: int | None = None
 
-    def begin(self, parts: Iterable[Any]) -> None:
-        """Keeps these parts, and begins the first epoch, or after a restart the one that was interrupted."""
+    def begin(self, parts: Iterable[Any], watchers: list[Any]) -> None:
+        """Begins the first epoch, or after a restart the one that was interrupted.
+
+        Both `parts` and `watchers` are kept. The latter count the epochs in which a metric has not improved.
+        """
+        self.loop.watchers, parts = watchers, [*parts, *watchers]
         self._indices = self.loop.epochs(self.epochs, [part for part in parts if part is not None])
         self.epoch = next(self._indices, None)
 

@@ -45,6 +45,11 @@ class JoinedRun:
         return self.loop is not None and self.loop.has_ended
 
     @property
+    def is_catching_up(self) -> bool:
+        """Whether the worker has missed the current epoch. Its model is then unchanged, so do not stop early."""
+        return self.loop is not None and self.loop.is_catching_up
+
+    @property
     def steps(self) -> int | None:
         """The steps of the optimizer in the run, `training.steps` x `training.local_steps`; None outside of a run."""
         return self.loop.clock.steps if self.loop else None

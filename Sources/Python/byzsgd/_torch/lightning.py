@@ -65,7 +65,13 @@ class Joining:
         if loop is None:
             return
         self._first_epoch = trainer.current_epoch
-        count = trainer.max_epochs - self._first_epoch if (trainer.max_epochs or -1) > 0 else None
+        count = (
+            trainer.max_epochs - self._first_epoch
+            if (trainer.max_epochs or -1) > 0 and trainer.max_steps <= 0
+            else None
+        )
+        # With a limit of steps, the number of epochs would depend on the size of the site.
+        self._has_epochs = count is not None or "epochs" in self._options
         self._fit = Fit(loop, count, trainer.accumulate_grad_batches)
         if trainer.max_steps > 0:
             loop.steps_alone = trainer.max_steps
@@ -84,9 +90,15 @@ class Joining:
         for saver in trainer.checkpoint_callbacks:
             if getattr(saver, "dirpath", None):
                 saver.dirpath = self.run.file(saver.dirpath)
+        if not self._has_epochs and any(each.interval == "epoch" for each in trainer.lr_scheduler_configs):
+            raise ProgramError(
+                "with max_steps, the run has a single epoch, but a scheduler counts epochs: pass their number, as in "
+                "JoinCallback(epochs=10)"
+            )
         schedulers = [each.scheduler for each in trainer.lr_scheduler_configs]
         scaler = getattr(trainer.precision_plugin, "scaler", None)
-        self._fit.begin([*trainer.optimizers, *schedulers, scaler, step_count(trainer), *stateful(trainer)])
+        parts = [*trainer.optimizers, *schedulers, scaler, step_count(trainer), *stateful(trainer)]
+        self._fit.begin(parts, trainer.early_stopping_callbacks)
         epochs = trainer.fit_loop.epoch_progress.current
         done = self._fit.epochs if self._fit.epoch is None else self._fit.epoch
         epochs.processed = epochs.completed = self._first_epoch + done

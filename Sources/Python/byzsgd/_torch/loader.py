@@ -54,7 +54,8 @@ class Loader:
         loop.begin_batches(self.steps_alone)
         first, count, idle = loop.steps_taken, 0, 0
         # A script that takes no steps only looks at its examples.
-        while loop.remaining_steps and idle < max(loop.clock.epoch_steps, 2) * self.accumulate:
+        max_idle = max(2, self.steps_alone or loop.clock.epoch_steps) * self.accumulate
+        while loop.remaining_steps and idle < max_idle:
             steps = loop.steps_taken
             loop.begin_batch()
             yield self._next()

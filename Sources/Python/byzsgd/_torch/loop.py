@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import copy
 import enum
 from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import Any
@@ -55,16 +57,20 @@ class Loop:
         self.steps_alone: int | None = None
         self._tasks, self._validate = tasks, validate
         self._loaders: list[Loader] = []
-        # The first epoch of the next loop; the current epoch, and the position at which it ends.
-        self._next_epoch = 0
+        # The first epoch of the next loop, and the position of the current loop. The current epoch, and where it ends.
+        self._next_epoch = self._loop_start = 0
         self._epoch: int | None = None
         self._end = first.steps
         self._is_loop_complete, self._has_loader, self._first_step = True, False, 0
-        # The counts of the schedulers at the last step, by index. Schedules by epoch never move between two steps.
-        self._counts: dict[int, int] = {}
+        # Objects that count the epochs in which a metric has not improved. Missed epochs all have the same model.
+        self.watchers: list[Any] = []
+        self._is_epoch_missed = False
+        self._is_restarting = first.step > 0
         # Whether a state is to be saved, and whether it belongs to a checkpoint.
         self._is_save_due = self._is_checkpoint = False
         self.runtime.generators.join()
+        # The script may load its validation data after `join`.
+        first.validates = False
         self._take(first)
         # A script without `epochs` and `loader` does not say when its first step begins.
         trained = [tensor for tensor in network.trained.values() if tensor.requires_grad]
@@ -74,6 +80,11 @@ class Loop:
     def has_ended(self) -> bool:
         """Whether the run has ended, or this worker has left it."""
         return self.stage is not Stage.TRAINING
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether the script passes through an epoch that it has missed altogether."""
+        return self._is_epoch_missed and self._epoch is not None
 
     @property
     def remaining_steps(self) -> int:
@@ -117,9 +128,10 @@ class Loop:
             problem = "after run.leave()" if self.stage is Stage.LEFT else "inside of another loop over run.epochs"
             raise ProgramError(f"run.epochs cannot be called {problem}")
         epochs, _ = self.plan(count)
-        if self.runtime.progress and self.runtime.progress["epochs"] != self.clock.epochs:
-            self.runtime.replay("the script has another number of epochs than before")
+        if self.runtime.progress and self.runtime.progress.get("epochs") != self.clock.epochs:
+            self.runtime.reschedule("the script has another number of epochs than before")
         self.keep(parts)
+        self._loop_start = self.clock.start(epochs.start)
         self._next_epoch, self._is_loop_complete = epochs.stop, False
         try:
             for epoch in range(self._restore(epochs), epochs.stop):
@@ -136,14 +148,15 @@ class Loop:
             return
         # Epochs of one step are steps. Passing through those that it has missed, a worker would never catch up.
         is_one_step = self.steps_taken > 0 and not self._has_loader
-        if is_one_step and self._end <= self._task_start:
+        self._is_epoch_missed = self._end <= self._task_start
+        if is_one_step and self._is_epoch_missed:
             return
         self._catch_up()
         while self.remaining_steps > 0:
-            self._counts = self._counts if is_one_step else {}
             self._has_loader, self._first_step = False, self.steps_taken
             self._between_steps("epoch")
-            yield index
+            with self._without_patience() if self._is_epoch_missed else contextlib.nullcontext():
+                yield index
             if self.steps_taken == self._first_step:
                 raise ProgramError(
                     "the script has not called run.step() in a whole epoch: call it after each step of the optimizer, "
@@ -152,10 +165,22 @@ class Loop:
             if self.remaining_steps > 0 and self._has_loader:
                 warn("the script leaves its loader before the epoch's last step, so it repeats the epoch for the rest")
 
+    @contextlib.contextmanager
+    def _without_patience(self) -> Iterator[None]:
+        """Keeps an epoch from counting as one without improvement."""
+        plateaus = [schedule.scheduler for schedule in self.runtime.schedules if schedule.follows_metric]
+        states = [(part, copy.copy(part.state_dict())) for part in (*plateaus, *self.watchers)]
+        for scheduler in plateaus:
+            scheduler.cooldown_counter = 1
+        yield
+        for part, state in states:
+            part.load_state_dict(state)
+
     def begin_batches(self, steps_of_pass: int | None) -> None:
         """A loader begins to yield the batches of the epoch. Without a run, it would have so many steps."""
         self._has_loader = True
-        self._counts = {index: schedule.count for index, schedule in enumerate(self.runtime.schedules)}
+        for schedule in self.runtime.schedules:
+            schedule.forget_moves()
         if self.steps_alone is None and steps_of_pass and self.clock.epochs:
             self.steps_alone = self.clock.epochs * steps_of_pass
 
@@ -168,23 +193,21 @@ class Loop:
     def step(self, loss: Any) -> None:
         """Counts a step of the optimizer, and exchanges the model if it is time."""
         self._check_step()
+        if self._is_restarting:
+            self._is_restarting = False
+            self.runtime.end_restart(restores_again=False)
         if self._epoch is None:
             self._catch_up()
-        paces = self._paces()
         is_missed = self.position < self._task_start
         self.position, self.steps_taken = self.position + 1, self.steps_taken + 1
-        for schedule in self.runtime.schedules:
-            schedule.position += 1
         if is_missed:
             self.runtime.network.load(self._task.vector)
         else:
             self._losses.append(loss.detach() if isinstance(loss, torch.Tensor) else loss)
             if len(self._losses) >= self._task.local_steps:
                 self._exchange()
-        for index, schedule in enumerate(self.runtime.schedules):
-            if index in paces:
-                schedule.advance(self.position, paces[index])
-            self._counts[index] = schedule.count
+        for schedule in self.runtime.schedules:
+            schedule.follow(self.position)
         if self._epoch is None:
             self._between_steps("step")
 
@@ -223,11 +246,6 @@ class Loop:
                 "run.step() was called after the epoch's last batch: take all steps in one loop over run.loader(...)"
             )
 
-    def _paces(self) -> dict[int, int]:
-        """By how much the schedulers have moved since the last step, by index; without those that have not."""
-        moved = {index: self.runtime.schedules[index].count - count for index, count in self._counts.items()}
-        return {index: pace for index, pace in moved.items() if pace > 0}
-
     def _exchange(self) -> None:
         task = self._task
         self.runtime.write_change(task)
@@ -262,14 +280,14 @@ class Loop:
 
     def _between_steps(self, moment: str) -> None:
         """Saves the state if it is time. A restarted script continues at this `moment`: all work of a step is done."""
-        random, progress = self.runtime.generators, self.runtime.progress
+        random = self.runtime.generators
         random.begin_training()
-        if progress and progress["moment"] == moment and progress["random"] and random.is_reproducible:
-            generators.restore(progress["random"])
-            progress["random"] = None
+        if self._is_restarting:
+            self._continue_at(moment)
         if self._is_save_due and self.stage is Stage.TRAINING and self.runtime.wants_save(self._is_checkpoint):
             progress = {
                 "moment": moment,
+                "position": self.position,
                 "epoch": self._epoch,
                 "epochs": self.clock.epochs,
                 "origin": self.clock.origin,
@@ -279,17 +297,36 @@ class Loop:
             self.runtime.save(self._task.step, self._is_checkpoint, progress)
         self._is_save_due = self._is_checkpoint = False
 
+    def _continue_at(self, moment: str) -> None:
+        """Undoes what a restarted script has done a second time, such as loading a model or lowering the rate."""
+        progress = self.runtime.progress
+        if self._task_start > self._loop_start:
+            self.runtime.network.load(self._task.vector)
+        if progress and progress.get("moment") == moment:
+            self.runtime.restore_local()
+            if progress["random"] and self.runtime.generators.is_reproducible:
+                generators.restore(progress["random"])
+            self.runtime.end_restart(restores_again=True)
+            self._is_restarting = False
+
     def _restore(self, epochs: range) -> int:
         """The first epoch of a loop that the script has not completed before a restart."""
         progress = self.runtime.progress
-        if not progress or progress["epoch"] < epochs.start:
+        if not progress or progress.get("epoch") is None:
             return epochs.start
-        if progress["epoch"] in epochs:
-            self.clock.origin = progress["origin"]
+        epoch, position = int(progress["epoch"]), min(progress["position"], self._task_start)
+        while self.runtime.is_rescheduled and epoch > 0 and self.clock.start(epoch) > position:
+            epoch -= 1
+        if epoch in epochs and self._is_restarting:
+            if not self.runtime.is_rescheduled:
+                self.clock.origin = progress["origin"]
             self.runtime.restore_unfrozen()
-            for loader, position in zip(self._loaders, progress["loaders"]):
-                loader.seek(position)
-        return int(progress["epoch"])
+            for loader, saved in zip(self._loaders, progress["loaders"]):
+                loader.seek(saved)
+            share = (epoch - epochs.start) / max(1, progress["epoch"] - epochs.start)
+            for schedule in self.runtime.schedules:
+                schedule.replay(min(position, self.clock.start(epoch + 1) - 1), share)
+        return max(epoch, epochs.start)
 
 
 def measure(network: Network, test: Callable[[], Any] | None, seed: int) -> dict[str, Any]:
@@ -300,6 +337,8 @@ def measure(network: Network, test: Callable[[], Any] | None, seed: int) -> dict
     modes = [(part, part.training) for part in network.module.modules()]
     with generators.preserved():
         result = generators.seeded(seed, test) if test else None
+    if test and result is None:
+        warn("the function that evaluates the model returns None: return the loss, (loss, accuracy) or a dictionary")
     for part, mode in modes:
         part.training = mode
     return by_name(result)

@@ -5,7 +5,7 @@ import math
 
 from .._errors import ProgramError
 from .examples import all_finite
-from .runtime import Schedule
+from .schedule import Schedule
 
 
 class Optimizer:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import math
 from collections.abc import Iterable
 from typing import Any
@@ -14,30 +13,11 @@ from .._errors import ProgramError, warn
 from .._node.bridge import Task, Vector
 from .generators import Generators
 from .network import Network
-from .state import Part, StateFiles, counters
+from .schedule import Schedule
+from .state import Part, StateFiles
 
 # How often a process may reset the optimizer before it ends.
 MAX_RESETS = 20
-
-
-class Schedule:
-    """A scheduler, and the position in the run that it has reached, in steps of the optimizer."""
-
-    def __init__(self, scheduler: Any, position: int) -> None:
-        self.scheduler, self.position = scheduler, position
-
-    @property
-    def count(self) -> int:
-        """The scheduler's own count of its steps."""
-        return int(counters(self.scheduler)[0].last_epoch)
-
-    def advance(self, position: int, pace: int = 1) -> None:
-        """Takes the scheduler's steps up to `position`, `pace` for each step of the optimizer."""
-        # A scheduler that reacts to a metric has nothing to make up.
-        is_missing = position > self.position and "metrics" not in inspect.signature(self.scheduler.step).parameters
-        for _ in range(pace * (position - self.position) if is_missing else 0):
-            self.scheduler.step()
-        self.position = max(position, self.position)
 
 
 class Runtime:
@@ -46,8 +26,8 @@ class Runtime:
     Attributes:
         generators: The worker's random numbers.
         schedules: The schedulers among the kept parts.
-        progress: What the loop has passed to `save` before the restart. None if there was no restart, or if the loop
-            must replay its schedules, since the saved ones do not fit the program.
+        progress: What the loop has passed to `save` before the restart; None if there is no state that fits.
+        is_rescheduled: Whether the program or the run has changed since, so that schedules are made anew.
     """
 
     def __init__(self, network: Network, task: Task) -> None:
@@ -63,10 +43,13 @@ class Runtime:
         self._saved, is_damaged = self._files.read(task.step)
         self._resets = int(is_damaged and not self._saved)
         self.progress = self._saved and self._saved["progress"]
+        self.is_rescheduled = False
+        # The parts that have got their whole saved state, with that state.
+        self._restored: list[tuple[Part, Any]] = []
         if self._saved:
-            self._restore_tensors()
+            self.restore_local()
             if self._saved.get("length") != self._length:
-                self.replay("the run has another length than before")
+                self.reschedule("the run has another length than before")
 
     def begin(self, task: Task) -> None:
         """Gives the module the task's model."""
@@ -80,15 +63,21 @@ class Runtime:
             values: Objects with `state_dict` and `load_state_dict`. Those that are kept already are ignored.
             position: The step of the optimizer in the run at which new schedulers begin.
         """
-        parts = [Part(value) for value in values if not any(value is part.value for part in self._parts)]
-        positions = self._restore(parts) if self._saved else {}
+        kept = {id(part.value) for part in self._parts}
+        parts = [
+            Part(value) for identity, value in {id(value): value for value in values}.items() if identity not in kept
+        ]
+        schedules = {part: Schedule(part.scheduler, position) for part in parts if part.scheduler}
+        # The program may not have come to these parts before the restart.
+        if self._saved and len(self._groups) < len(self._saved["parts"]):
+            self._restore(parts, schedules, self._saved["parts"][len(self._groups)])
         self._groups.append(parts)
-        self.schedules += [Schedule(part.scheduler, positions.get(part, position)) for part in parts if part.scheduler]
+        self.schedules += schedules.values()
 
-    def replay(self, reason: str) -> None:
-        """Discards the saved schedules, which the loop then advances from their beginning."""
+    def reschedule(self, reason: str) -> None:
+        """Prefers the program's schedules to the saved ones, in the parts that are kept from now on."""
         warn(f"{reason}, so the program's present schedules are advanced to the run's step")
-        self.progress = None
+        self.is_rescheduled = True
 
     def write_change(self, task: Task) -> None:
         """Writes how far the optimizer has moved the model. If that is not finite, the optimizer is reset."""
@@ -115,10 +104,10 @@ class Runtime:
 
     def save(self, step: int, is_checkpoint: bool, progress: dict[str, Any]) -> None:
         """Saves the state with which `step` of the run begins. A restarted loop finds `progress` again."""
-        positions = {id(schedule.scheduler): schedule.position for schedule in self.schedules}
+        schedules = {id(schedule.scheduler): schedule.saved() for schedule in self.schedules}
         state = {
             "parts": [
-                [{**part.saved(), "position": positions.get(id(part.scheduler))} for part in group]
+                [{**part.saved(), "schedule": schedules.get(id(part.scheduler))} for part in group]
                 for group in self._groups
             ],
             "local": {name: tensor.detach() for name, tensor in self.network.local.items()},
@@ -138,7 +127,8 @@ class Runtime:
     def _parts(self) -> list[Part]:
         return [part for group in self._groups for part in group]
 
-    def _restore_tensors(self) -> None:
+    def restore_local(self) -> None:
+        """Gives the local tensors their saved values."""
         for name, tensor in self.network.local.items():
             saved = self._saved["local"].get(name)
             if isinstance(saved, torch.Tensor) and saved.shape == tensor.shape:
@@ -146,29 +136,33 @@ class Runtime:
             else:
                 warn(f"the saved state lacks the local tensor {name} or has another shape, so it starts anew")
 
-    def _restore(self, parts: list[Part]) -> dict[Part, int]:
-        """Loads the saved states, and returns the positions of the schedulers."""
-        if len(self._groups) >= len(self._saved["parts"]):
-            # The program had not come to these parts.
-            return {}
-        saved = self._saved["parts"][len(self._groups)]
+    def end_restart(self, restores_again: bool) -> None:
+        """Frees the saved state. With `restores_again`, it first undoes what the program has done to the parts."""
+        for part, state in self._restored if restores_again else ():
+            part.restore(state, keeps_settings=False)
+        self._saved, self._restored = None, []
+
+    def _restore(self, parts: list[Part], schedules: dict[Part, Schedule], saved: Any) -> None:
         # All parts or none: a scheduler's state has the rates of its optimizer, and the reverse.
         try:
             if [each["kind"] for each in saved] != [part.kind for part in parts]:
                 raise ValueError("it is that of other types of objects, or of other parameters")
             if change := next(filter(None, map(Part.change_since, parts, saved)), None):
-                self.replay(change)
+                self.reschedule(change)
+            # What a metric has decided cannot be computed again.
+            follows_metric = any(schedule.follows_metric for schedule in schedules.values())
+            is_anew = bool(change) or self.is_rescheduled and not follows_metric
             for part, state in zip(parts, saved):
-                part.restore(state, keeps_settings=self.progress is None)
-                # It can be large.
-                del state["states"]
+                part.restore(state, keeps_settings=is_anew)
+                if part in schedules:
+                    position, pace, moves = state["schedule"]
+                    schedules[part].restore(position, pace, moves, is_anew)
+            self._restored += [] if is_anew else zip(parts, saved)
         except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
             self._saved = self.progress = None
             for part in parts:
                 part.reset()
             self._note_reset(f"the saved state does not fit the program ({error})")
-            return {}
-        return {} if self.progress is None else {part: state["position"] for part, state in zip(parts, saved)}
 
     def _note_reset(self, reason: str) -> None:
         self._resets += 1

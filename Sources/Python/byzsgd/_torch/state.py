@@ -13,6 +13,7 @@ from .._files import open_within
 from .._node.states import save_state, saved_states
 from . import safetensors
 from .examples import describe, log
+from .schedule import counters
 
 # The share of the time that a worker may spend on saving its state between checkpoints.
 SAVING_SHARE = 0.02
@@ -123,12 +124,6 @@ class Part:
             return [self.value]
         inner = [each for each in vars(self.value).values() if isinstance(each, torch.optim.Optimizer)]
         return [each for each in inner if each.state is not self.value.state] + [self.value]
-
-
-def counters(scheduler: Any) -> list[Any]:
-    """The scheduler and those that it combines, as far as they count their steps; empty for other objects."""
-    combined = [each for part in getattr(scheduler, "_schedulers", ()) for each in counters(part)]
-    return [scheduler] * (hasattr(scheduler, "last_epoch") and hasattr(scheduler, "step")) + combined
 
 
 def numbers_in(group: Mapping[str, Any]) -> dict[str, Any]:

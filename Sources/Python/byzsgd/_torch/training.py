@@ -121,9 +121,10 @@ class Training:
         compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
         losses = compute(runtime, batches, task)
         runtime.network.forget_gradients()
+        runtime.end_restart(restores_again=False)
         self.check_skipped(runtime, losses)
         if (self.program.optimizer or runtime.network.local) and runtime.wants_save(task.saves_state):
-            runtime.save(task.step + 1, task.saves_state, {"epochs": None, "moment": None})
+            runtime.save(task.step + 1, task.saves_state, {})
         task.left_out = len(own.skipped)
         runtime.answer(task, losses)
 
