@@ -72,6 +72,7 @@ class Batches(unittest.TestCase):
         def reading(name):
             def program():
                 for task in byzsgd.tasks({"weight": np.zeros(9)}):
+                    task.gradient["weight"] = 0
                     task.answer(loss=bool(getattr(task, name)))
 
             return Node(program)
