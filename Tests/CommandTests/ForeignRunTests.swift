@@ -130,63 +130,12 @@ import Testing
         """, "\(result.errors)")
   }
 
-  /// Training that continues from the saved state of an optimizer ends with the same bits as training without a stop.
-  @Test func optimizersContinueFromTheirState() throws {
-    let result = try python(
-      """
-      import torch
-      from types import SimpleNamespace
-      from torch.optim import SGD, Adagrad, Adam, AdamW, LBFGS, RMSprop
-      from byzsgd._torch.optimizer import Optimizer
-
-      def train(model, optimizer, steps):
-          for step in steps:
-              torch.manual_seed(step)
-              x = torch.randn(8, 6)
-              def closure():
-                  model.zero_grad()
-                  loss = ((model(x) - x.sum(1, keepdim=True)) ** 2).mean()
-                  loss.backward()
-                  return float(loss)
-              optimizer.step(closure, step)
-
-      def model():
-          torch.manual_seed(1)
-          return torch.nn.Sequential(torch.nn.Linear(6, 5), torch.nn.Tanh(), torch.nn.Linear(5, 1))
-
-      def save(write):
-          with open("\(temporary.path)/state", "wb") as file:
-              write(file)
-
-      task = SimpleNamespace(save=save)
-      for make in [
-              lambda own: SGD(own, 0.01, momentum=0.9), lambda own: Adam(own, 0.01), lambda own: AdamW(own, 0.01, \
-      amsgrad=True),
-              lambda own: Adagrad(own, 0.01), lambda own: RMSprop(own, 0.01, momentum=0.5), lambda own: LBFGS(own, \
-      0.1, max_iter=4)]:
-          whole, halved = model(), model()
-          train(whole, Optimizer(make, None, list(whole.parameters()), None), range(10))
-          optimizer = Optimizer(make, None, list(halved.parameters()), None)
-          train(halved, optimizer, range(5))
-          optimizer.save(task)
-          optimizer = Optimizer(make, None, list(halved.parameters()), "\(temporary.path)/state")
-          kept = len(optimizer.optimizer.state)
-          train(halved, optimizer, range(5, 10))
-          same = all(torch.equal(*pair) for pair in zip(whole.parameters(), halved.parameters()))
-          print(type(optimizer.optimizer).__name__, kept, same)
-      """)
-    #expect(
-      result.output == "SGD 4 True\nAdam 4 True\nAdamW 4 True\nAdagrad 4 True\nRMSprop 4 True\nLBFGS 1 True\n"
-        && result.errors.isEmpty, "\(result)")
-  }
-
-  /// Invalid optimizer states are rejected with a message.
+  /// A damaged state is rejected, and so is one that cannot be saved.
   @Test func invalidStates() throws {
     let result = try python(
       """
       import io, json, random, torch
       from byzsgd._torch import safetensors as _safetensors
-      from byzsgd._torch.optimizer import Optimizer
 
       path = "\(temporary.path)/state"
       state = {0: {"a": torch.tensor(3.0), "b": torch.arange(6).reshape(2, 3).t().bfloat16(), "c": [None, (1, "x")],
@@ -217,20 +166,6 @@ import Testing
               _safetensors.write_state(io.BytesIO(), {0: value}, 1 << 20)
           except _safetensors.NotKept as error:
               print(error)
-
-      def resume():
-          parameter = torch.nn.Parameter(torch.ones(2))
-          parameter.grad = torch.ones(2)
-          Optimizer(lambda own: torch.optim.Adam(own), None, [parameter], path).step(lambda: 1.0, 0)
-
-      with open(path, "wb") as file:
-          _safetensors.write_state(file, {"states": [{0: {"momentum_buffer": torch.ones(2)}}], "settings": []}, 1 << 20)
-      resume()
-      for lay in [lambda: os.symlink("/dev/zero", path), lambda: os.mkfifo(path), lambda: os.truncate(os.open(path, \
-      os.O_CREAT | os.O_RDWR), 1 << 40)]:
-          os.unlink(path)
-          lay()
-          resume()
       """)
     #expect(
       result.output == """
@@ -240,7 +175,5 @@ import Testing
         4194304 bytes are more than the maximum of 1048576
 
         """, "\(result.errors)")
-    let lines = result.errors.split(separator: "\n")
-    #expect(lines.count == 4 && lines.allSatisfy { $0.contains("the optimizer is reset") }, "\(result.errors)")
   }
 }

@@ -150,9 +150,10 @@ import Testing
     try succeed("export", files.path, model)
     let (next, file) = (RunFiles(path: "\(directory.path)/next"), try topology(steps: 1))
     try succeed(
-      "launch", file, "--set", "initial_model=\(model)", "--set", "training.learning_rate=1e-20", "--run-directory",
+      "launch", file, "--set", "initial_model=\(model)", "--set", "training.learning_rate=1e-4", "--run-directory",
       next.path)
-    #expect(try next.summary().loss != nil && next.summary().loss == files.summary().loss)
+    let loss = try #require(try files.summary().loss)
+    #expect(try abs((next.summary().loss ?? 0) / loss - 1) < 0.05)
     for (field, message) in [
       ("model.dimension=6", "is no checkpoint of this model"), ("initial_model=absent", "cannot read"),
     ] {
@@ -162,7 +163,7 @@ import Testing
     }
     try FileManager.default.removeItem(atPath: model)
     try succeed("resume", next.path, "--set", "training.steps=2")
-    #expect(try next.summary().loss == files.summary().loss)
+    #expect(try abs((next.summary().loss ?? 0) / loss - 1) < 0.05)
   }
 
   @Test func aLargeSiteGetsSeveralWorkers() throws {

@@ -47,9 +47,10 @@ import Testing
     return """
       name: trap
       initial_model: \(home)/precious
-      model: {python: \(home)/evil.py, loss: \(shell), tensors: {\(shell): [2]}, statistics: {}}
+      model: {python: \(home)/evil.py, arguments: [\(shell)], last_arguments: [\(shell)], loss: \(shell), \
+      tensors: {\(shell): [2]}, statistics: {}}
       data: {path: \(home)/data, partition: equal}
-      training: {steps: 2, aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
+      training: {steps: 2, best_by: "max:$(false)", aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
       servers:
         byzantine: 1
         nodes: [\(nodes("server", 5, sockets))]

@@ -1,5 +1,6 @@
 """State that a module or an optimizer keeps between steps: with one process, several processes, and after a restart."""
 
+import functools
 import itertools
 import math
 import os
@@ -273,6 +274,36 @@ class Optimizers(unittest.TestCase):
                 whole, continued, printed = self.continued(None, **options)
                 np.testing.assert_array_equal(continued, whole)
                 self.assertNotIn("is reset", printed)
+
+    def test_optimizers_continue(self):
+        for kind, options in {
+            "SGD": dict(momentum=0.9),
+            "AdamW": dict(amsgrad=True),
+            "Adagrad": {},
+            "RMSprop": dict(momentum=0.5),
+            "LBFGS": dict(max_iter=4),
+        }.items():
+            with self.subTest(kind):
+                make = functools.partial(getattr(torch.optim, kind), lr=0.01, **options)
+                whole, continued, printed = self.continued(None, optimizer=make)
+                np.testing.assert_array_equal(continued, whole)
+                self.assertEqual(printed, "continues at step 10 with the state of step 10\n")
+
+    def test_hostile_states(self):
+        def huge(path):
+            with open(path, "wb") as file:
+                file.truncate(1 << 40)
+
+        def program():
+            byzsgd.train(lambda: nn.Linear(4, 1), functional.mse_loss, lambda _: rows(), optimizer=torch.optim.Adam)
+
+        for lay in lambda path: os.symlink("/dev/zero", path), os.mkfifo, huge:
+            with tempfile.TemporaryDirectory() as directory, Node(program, state=directory) as node:
+                lay(f"{directory}/state-3")
+                node.begin_gradient(node.start(), 3)
+                answer = node.answer()
+                self.assertIn("cannot use the saved state state-3", answer["warnings"][0])
+                self.assertEqual(answer["resets"], 1)
 
     def test_a_scheduler_in_the_function_of_the_optimizer(self):
         def hidden(parameters):
