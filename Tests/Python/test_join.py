@@ -426,6 +426,15 @@ class TestRestarts:
             complete(node, range(killed, 40), parameters)
             assert said(node, "rate") == [(1 / 16,)] and said(node, "weight") == [(pytest.approx(120),)]
 
+    def test_a_restart_after_the_last_step(self):
+        def body(run, step, model):
+            model.weight.data[0, 0] = 100
+            [step() for _ in run.epochs(40)]
+
+        with Node(counting(body)) as node:
+            node.finish(COMMON + 7)
+            assert said(node, "weight") == [(7,)]
+
     def test_a_longer_run_repeats_no_early_epoch(self, tmp_path):
         """These would all have the same model, which a script can take for a reason to stop."""
         with Node(script(), state=str(tmp_path)) as node:

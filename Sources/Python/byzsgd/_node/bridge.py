@@ -78,6 +78,10 @@ class Vector:
         # Another library's views of this memory, cached by that library's code.
         self.views = None
 
+    def copy(self) -> Vector:
+        """The same values in this process's own memory."""
+        return Vector(bytearray(self.flat), {name: array.shape for name, array in self.tensors.items()})
+
 
 def map_memory(
     file: int, length: int, offset: int, flags: int = mmap.MAP_SHARED, address: int | None = None

@@ -137,6 +137,9 @@ class Loop:
             for epoch in range(self._restore(epochs), epochs.stop):
                 yield from self._passes(epoch, epoch - epochs.start)
             self._is_loop_complete = True
+            if self._is_restarting and self.has_ended:
+                # The script has taken no step, but may have loaded another model before this loop.
+                self.runtime.network.load(self._task.vector)
         finally:
             self._epoch = None
 
@@ -269,6 +272,9 @@ class Loop:
             task.validated(**measure(self.runtime.network, self._validate, task.seed))
         if task.is_final:
             self.stage = Stage.ENDED
+            if self._is_restarting:
+                # The node may reuse its memory after the answer.
+                task.vector = task.vector.copy()
             task.finish()
 
     def _catch_up(self) -> None:
