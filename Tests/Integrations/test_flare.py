@@ -5,6 +5,7 @@ Only the network is missing.
 
 import json
 import logging
+import os
 import tempfile
 import unittest
 from argparse import Namespace
@@ -86,6 +87,7 @@ def run(job=JOB, arguments=(), attack=lambda result: result, difference=False):
     with tempfile.TemporaryDirectory() as directory:
         with mock.patch.object(SimEnv, "deploy", lambda _, job: job.export_job(directory) or job.name):
             exec(job, {})
+        assert not os.path.exists(f"{directory}/linear/app/custom/torch"), "an import has led FLARE into PyTorch"
         path = f"{directory}/linear/app/config/config_fed_server.json"
         with open(path) as file:
             configuration = json.load(file)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import importlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -53,9 +54,9 @@ def listed(roles: Roles | None) -> dict[str, str] | list[str] | None:
     if roles is None:
         return None
     if hasattr(roles, "named_modules"):
-        from ._torch.layout import Layout
-
-        return Layout(roles).roles()
+        # FLARE copies every file that an import statement leads to into a job, which would be much of PyTorch.
+        layout = importlib.import_module("._torch.layout", __package__)
+        return layout.Layout(roles).roles()
     if isinstance(roles, str) or not isinstance(roles, (Mapping, Sequence)):
         raise ValueError(f"roles must be a PyTorch module, or a dictionary or list of roles, not {roles!r}")
     for role in roles.values() if isinstance(roles, Mapping) else roles:
