@@ -12,6 +12,6 @@ struct CensoringTests {
     let forgery = Censoring.forgery(
       along: Vector(repeating: sign, count: 2), honest: honest, deviations: deviations, far: far, copies: 2,
       tolerating: 2)
-    #expect(forgery == Vector([sign * 300, 0]))
+    #expect(forgery == Vector([300, 0]).scaled(by: sign))
   }
 }

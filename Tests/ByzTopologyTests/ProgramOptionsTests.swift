@@ -43,7 +43,7 @@ import Testing
     (["model.arguments=--fast"], "must be a list"),
     ([#"model.arguments=["a\0b"]"#], "NUL"),
     (
-      ["model={analytic: quadratic}", "workers={byzantine: 0, nodes: [{arguments: [a]}]}"],
+      ["model={analytic: quadratic}", "workers={byzantine: 0, nodes: [{id: worker-0, arguments: [a]}]}"],
       "applies only to a model with 'python'"
     ),
   ]) func errors(assignments: [String], message: String) throws {
