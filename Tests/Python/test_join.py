@@ -199,6 +199,16 @@ class TestSteps:
         with Node(program) as node:
             assert node.description["tensors"] == [["generator.weight", [1, 1]], ["critic.weight", [1, 2]]]
 
+    def test_a_model_is_exported_by_its_library(self):
+        class Model(nn.Linear):
+            def save_pretrained(self, path):
+                say("saved", path, self.bias.item())
+
+        with Node(lambda: byzsgd.join(Model(4, 1))) as node:
+            node.vectors[0][:] = COMMON
+            node.ask(task="save", parameters=0, path="model")
+            assert said(node, "saved") == [("model", 4)]
+
     def test_servers_evaluate_and_never_train(self):
         with Node(script()) as node:
             assert node.evaluate(np.array([0, 0, 0, 0, 3])) == {"loss": 3, "accuracy": 0.5}
@@ -515,6 +525,7 @@ def thawing(run, step, model):
     "program, message",
     [
         (lambda: byzsgd.join(lambda: nn.Linear(1, 1)), "not an object of type function: call the function"),
+        (lambda: byzsgd.join(type("Trainer", (), {"__module__": "transformers.trainer"})()), "JoinCallback"),
         (lambda: byzsgd.join(np.zeros(1)), "byzsgd.tasks"),
         (lambda: byzsgd.join(nn.Linear(1, 1), epochs=0), "epochs= of byzsgd.join must be a whole number from 1"),
         (counting(lambda *_: byzsgd.join(nn.Linear(1, 1))), "called twice"),
