@@ -43,7 +43,7 @@ def seeded(seed: int, function: Callable[..., Any], *arguments: Any) -> Any:
 
 
 def fill_all(key: object) -> None:
-    """Fills the whole state of all generators, so that nobody can repeat their numbers without `key`."""
+    """Fills the whole state of all generators, so that their numbers cannot be repeated without `key`."""
     # The generators of GPUs have no more state than these 64 bits.
     seed = int(expanded((key, "seed"), 2).view(np.uint64)[0])
     seed_all(seed)
