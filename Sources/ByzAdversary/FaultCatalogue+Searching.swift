@@ -95,7 +95,11 @@ extension FaultCatalogue {
     ]
     return FaultDescription(
       searching: name, parameters, needs: .model, summary: summary,
-      direction: "of smoothed-fang, and -w sign(weight) in the last matrix"
+      direction: "of smoothed-fang, and -w sign(weight) in the last matrix",
+      conflict: { _, values in
+        values["censor"] == 1 && (values["every"] ?? every) == 0
+          ? "'censor' of '\(name)' has no effect with every=0; add every=1" : nil
+      }
     ) { $0.inflating }
   }
 
