@@ -42,15 +42,39 @@ extension FaultSetting {
     }
   }
 
-  /// The attack that follows `opposingTrend`, but pushes the weights of the last matrix away from zero.
-  fileprivate var inflating: InformedAttack {
+  /// Follows `opposingTrend`, but pushes the weights of the last matrix away from zero.
+  fileprivate var inflation: Direction {
     let (opposing, inflated, signs, weight) = (opposingTrend, lastMatrix, signs, float("weight"))
-    return searching(farEvery: integer("every"), censors: integer("censor") == 1) { knowledge, honest, state in
+    return { knowledge, honest, state in
       let direction = opposing(honest, &state)
       guard let inflated, let model = knowledge.model else { return direction }
       return direction.part(0..<inflated.lowerBound)
         .joined(with: model.part(inflated).signs(times: signs.part(inflated)).scaled(by: -weight))
         .joined(with: direction.part(inflated.upperBound..<direction.count))
+    }
+  }
+
+  /// Follows `inflation`, but lowers the first hidden layer's weights of dark inputs.
+  fileprivate var darkInflation: Direction {
+    let (inflation, layer, share) = (inflation, layers.first, float("dark"))
+    return { knowledge, honest, state in
+      let direction = inflation(knowledge, honest, &state)
+      return layer?.loweringDarkWeights(in: direction, below: share, knowing: knowledge, honest, input: &state.input)
+        ?? direction
+    }
+  }
+
+  /// Follows `darkInflation`. After the turn, the last layer opposes a moving average of the node's own momentum.
+  fileprivate var darkGrowth: Direction {
+    let (darkInflation, last, signs) = (darkInflation, lastMatrix?.lowerBound, signs)
+    let turn = number("turn") * Double(configuration.training.steps)
+    return { knowledge, honest, state in
+      let direction = darkInflation(knowledge, honest, &state)
+      guard let last, let own = knowledge.own, own.isFinite else { return direction }
+      let trend = state.ownTrend?.scaled(by: 0.98, adding: 1, times: own) ?? own
+      state.ownTrend = trend
+      guard Double(knowledge.step) >= turn else { return direction }
+      return direction.part(0..<last).joined(with: trend.signs(times: signs).scaled(by: -1).part(last..<trend.count))
     }
   }
 
@@ -66,6 +90,12 @@ extension FaultSetting {
 
 private func window(_ steps: Double) -> Parameter {
   .integer("window", steps, in: 0...1e6, "over how many steps it averages the honest mean; 0 to raise all weights")
+}
+
+private func dark(_ share: Double) -> Parameter {
+  Parameter(
+    name: "dark", defaultValue: share,
+    explanation: "an input is dark if its mean is negative, and below this share of the lowest mean", range: 0...1)
 }
 
 private let poisoning: [Parameter] = [
@@ -85,7 +115,10 @@ private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -
 extension FaultCatalogue {
   /// Inflation with these defaults. Which ones are strongest depends on the data.
   private static func inflation(
-    _ name: String, steps: Double, every: Double, weight: Double, censor: Double = 0, summary: String
+    _ name: String, steps: Double, every: Double, weight: Double, censor: Double = 0, more: [Parameter] = [],
+    needs: FaultDescription.Need = .model, summary: String,
+    formula: String = "of smoothed-fang, and -w sign(weight) in the last matrix",
+    direction: @escaping @Sendable (FaultSetting) -> FaultSetting.Direction = { $0.inflation }
   ) -> FaultDescription {
     let parameters: [Parameter] = [
       window(steps),
@@ -94,13 +127,19 @@ extension FaultCatalogue {
       .integer("censor", censor, in: 0...1, "1 to send the honest median in those steps where that harms more"),
     ]
     return FaultDescription(
-      searching: name, parameters, needs: .model, summary: summary,
-      direction: "of smoothed-fang, and -w sign(weight) in the last matrix",
+      searching: name, parameters + more, needs: needs, summary: summary, direction: formula,
       conflict: { _, values in
-        values["censor"] == 1 && (values["every"] ?? every) == 0
+        let isCensoring = (values["censor"] ?? censor) == 1 && (values["every"] ?? every) != 0
+        if values["lead"] != nil, !isCensoring { return "'lead' of '\(name)' has no effect with censor=0 or every=0" }
+        return values["censor"] == 1 && !isCensoring
           ? "'censor' of '\(name)' has no effect with every=0; add every=1" : nil
       }
-    ) { $0.inflating }
+    ) { setting in
+      setting.searching(
+        usingOwnData: setting.specification.poison != nil, farEvery: setting.integer("every"),
+        censors: setting.integer("censor") == 1, lead: setting.optional("lead").map(Float.init),
+        along: direction(setting))
+    }
   }
 
   static let searching: [FaultDescription] = [
@@ -135,6 +174,27 @@ extension FaultCatalogue {
     inflation(
       "censored-growth", steps: 0, every: 1, weight: 1, censor: 1,
       summary: "does the same as censored-inflation, but raises the weights of all other layers"),
+    inflation(
+      "dark-inflation", steps: 500, every: 1, weight: 1, censor: 1, more: [dark(0.95)], needs: .hiddenLayer,
+      summary:
+        "does the same as censored-inflation, but lowers the first hidden layer's weights of dark inputs, such as the "
+        + "background of images",
+      formula: "of inflation, and 1 for the weights of dark inputs", direction: { $0.darkInflation }),
+    inflation(
+      "dark-growth", steps: 0, every: 1, weight: 1, censor: 1,
+      more: [
+        dark(0), .turn,
+        Parameter(
+          name: "lead", defaultValue: 2,
+          explanation: "by how many honest deviations it keeps its lasting deviation ahead of the others",
+          range: 0...1e6),
+      ], needs: .hiddenLayer,
+      summary:
+        "does the same as censored-growth, but lowers the weights of dark inputs; later it turns the last layer "
+        + "against those of its own examples that the model gets right",
+      formula:
+        "of dark-inflation; after the turn, in the last layer, the sign of the gradient of its labels' probability",
+      direction: { $0.darkGrowth }),
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"

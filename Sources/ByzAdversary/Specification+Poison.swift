@@ -5,6 +5,10 @@ extension Parameter {
   static let backdoorTarget = integer("target", 0, in: 0...1e9, "the class that examples with the trigger should get")
   static let relabelSource = integer("source", 1, in: 0...1e9, "the class whose examples get another label")
   static let relabelTarget = integer("target", 7, in: 0...1e9, "the label that they get")
+  static let turn = Parameter(
+    name: "turn", defaultValue: 0.4,
+    explanation: "the share of the steps after which it uses its own examples, which must have classes; 1 for never",
+    range: 0...1)
 }
 
 extension Specification {
@@ -17,6 +21,7 @@ extension Specification {
     case "label-flip": .flippedLabels
     case "backdoor": .backdoor(target: value(.backdoorTarget))
     case "relabel": .relabel(source: value(.relabelSource), target: value(.relabelTarget))
+    case "dark-growth" where parameters[Parameter.turn.name] != 1: .weightedByConfidence
     default: nil
     }
   }

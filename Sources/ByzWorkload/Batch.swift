@@ -31,12 +31,14 @@ struct Batch: Sendable {
   /// The normalised inputs, row-major: `count` rows of `width`.
   private(set) var inputs: [Float] = []
   private(set) var labels: [Int] = []
+  /// Whether the model must apply `Poison.weightedByConfidence`.
+  private(set) var isWeightedByConfidence = false
 
   var count: Int { labels.count }
 
   /// Replaces the batch by the examples of `dataset` at `indices`, in that order. Indices can be repeated.
   mutating func fill(from dataset: Dataset, at indices: some Collection<Int>) {
-    width = dataset.pixelsPerImage
+    (width, isWeightedByConfidence) = (dataset.pixelsPerImage, false)
     if labels.count != indices.count { labels = [Int](repeating: 0, count: indices.count) }
     if inputs.count != count * width { inputs = [Float](repeating: 0, count: count * width) }
     // Images are far apart in memory, so the next ones are prefetched.
@@ -59,6 +61,8 @@ struct Batch: Sendable {
       for row in half { labels[row] = target }
     case .relabel(let source, let target):
       for row in labels.indices where labels[row] == source { labels[row] = target }
+    case .weightedByConfidence:
+      isWeightedByConfidence = true
     }
   }
 

@@ -122,7 +122,7 @@ extension Workload {
 
   /// By default, labels can only be flipped.
   public func violation(of poison: Poison) -> String? {
-    poison.isTargeted ? "needs a classifier with examples: use model.architecture or model.python" : nil
+    poison != .flippedLabels ? "needs a classifier with examples: use model.architecture or model.python" : nil
   }
 
   /// By default, uniform in ±1 / sqrt(fan-in), with the same bits on every platform.

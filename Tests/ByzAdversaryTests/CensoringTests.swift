@@ -14,4 +14,13 @@ struct CensoringTests {
       tolerating: 2)
     #expect(forgery == Vector([300, 0]).scaled(by: sign))
   }
+
+  /// The largest honest value is 9, and the largest honest deviation 3.
+  @Test(arguments: [(Float(0), Float(14)), (4, 10), (50, 9)]) func sendsOnlyWhatItsLeadNeeds(own: Float, sent: Float) {
+    let forgery = Censoring.forgery(
+      along: Vector([1]), honest: [9, 8, 0, -1, -2].map { Vector([$0]) },
+      deviations: [3, 2, 1, -1, -2].map { Vector([$0]) }, far: Vector([300]), lead: (Vector([own]), Vector([2])),
+      copies: 2, tolerating: 2)
+    #expect(forgery == Vector([sent]))
+  }
 }

@@ -8,7 +8,7 @@ import Testing
 
   @Test(
     arguments: [
-      ("label-flip", nil), ("backdoor", .backdoor(target: 0)),
+      ("label-flip", nil), ("dark-growth", nil), ("backdoor", .backdoor(target: 0)),
       ("label-flip + relabel:target=2", .relabel(source: 1, target: 2)),
     ] as [(String, Poison?)])
   func serversMeasureTheTargetedAttack(fault: String, poison: Poison?) throws {

@@ -45,6 +45,16 @@ import Testing
     #expect(poisoned.labels == [0, 0, 0, 0, 2, 2] && poisoned.inputs == batch(nil).inputs)
   }
 
+  /// With zeros as parameters, each label has the probability 1/3.
+  @Test func confidenceWeightsTheGradientOfOneBatch() {
+    let (model, zeros) = (Perceptron(layerWidths: [16, 3]), Vector(repeating: 0, count: 3 * 17))
+    var batch = batch(.weightedByConfidence)
+    let weighted = model.gradient(at: zeros, on: batch).gradient
+    batch.fill(from: dataset, at: 0..<6)
+    let plain = model.gradient(at: zeros, on: batch).gradient
+    #expect(plain.norm > 0 && weighted.scaled(by: 3).distance(to: plain) < 1e-5 * plain.norm)
+  }
+
   @Test func anEvaluationHasTheRecallOfEachClass() {
     let evaluation = evaluation(nil)
     #expect(evaluation.metrics == ["recall_of_class_0": 1, "recall_of_class_1": 1.0 / 3, "recall_of_class_2": 0.5])

@@ -106,6 +106,11 @@ import Testing
     #expect(missed.errors.contains("byzsgd: average under reversed: loss"), "\(missed.errors)")
   }
 
+  @Test func aQuickSearchReplacesAttacksThatDoNotApply() throws {
+    let cases = try decode(Cases.self, attack(["--quick", "--json"]))
+    #expect(cases.rules[0].attacks.count == 5 + 2)
+  }
+
   @Test func whatTheTopologyDoesNotPermitIsListed() throws {
     let result = try attack([
       "--attacks", "reversed,server-reversed", "--seeds", "1", "--set", "servers={count: 1, byzantine: 0}",

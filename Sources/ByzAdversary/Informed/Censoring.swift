@@ -16,9 +16,13 @@ enum Censoring {
   ///   - honest: the other inputs, at least one.
   ///   - deviations: their lasting deviations; nil for zeros.
   ///   - far: the far value of each coordinate.
+  ///   - lead: the attackers' own lasting deviation, and by how much it should exceed the honest ones. Their value is
+  ///     then only as far as that needs, so that they can soon lead on the other side. Nil for no limit.
   ///   - f: the rule's f.
   static func forgery(
-    along direction: Vector, honest: [Vector], deviations: [Vector?], far: Vector, copies: Int, tolerating f: Int
+    along direction: Vector, honest: [Vector], deviations: [Vector?], far: Vector,
+    lead: (own: Vector?, wanted: Vector)? = nil,
+    copies: Int, tolerating f: Int
   ) -> Vector {
     let (count, inputs) = (honest.count, honest.map { $0.withUnsafeBufferPointer(Array.init) })
     let lasting = deviations.map { $0?.withUnsafeBufferPointer(Array.init) }
@@ -47,10 +51,15 @@ enum Censoring {
           }
           return sum
         }
+        var farthest = sign * far[index]
+        if let lead {
+          let missing = lead.wanted[index] - (sign * (lead.own?[index] ?? 0) - sortedLeads[count - 1])
+          farthest = min(farthest, sorted[count - 1] + max(0, missing))
+        }
         var best = (forged: median, worth: worth(of: median))
         for candidate in 0..<3 {
           let above = sorted[candidate == 1 ? count - 1 : min(count / 2 + 1, count - 1)]
-          let forged = candidate == 0 ? sign * far[index] : median + (above - median) / 4
+          let forged = candidate == 0 ? farthest : median + (above - median) / 4
           if case let worth = worth(of: forged), worth > best.worth { best = (forged, worth) }
         }
         return sign * best.forged

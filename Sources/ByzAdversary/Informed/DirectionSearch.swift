@@ -75,16 +75,20 @@ struct DirectionSearch: Sendable {
   }
 
   /// The vector of `Censoring`, without a search.
-  func censoring(along direction: Vector, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory)
-    -> Vector
-  {
+  ///
+  /// - Parameter lead: the wanted lead of `Censoring`, in honest deviations; nil for no limit.
+  func censoring(
+    along direction: Vector, lead: Float?, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory
+  ) -> Vector {
     let (honest, f) = (momentums(knowing: knowledge, moments), configuration.quorums.workers.byzantine)
     let far = Self.farVector(along: direction, moments)
     guard honest.count + attackers.count > 2 * f else { return far }
     let deviations = configuration.round(at: knowledge.step, of: senders(knowing: knowledge), after: memory).deviations
+    func deviation(of row: Int) -> Vector? { row < deviations.count ? deviations[row] : nil }
     return Censoring.forgery(
-      along: direction, honest: honest, deviations: honest.indices.map { $0 < deviations.count ? deviations[$0] : nil },
-      far: far, copies: attackers.count, tolerating: f)
+      along: direction, honest: honest, deviations: honest.indices.map(deviation), far: far,
+      lead: lead.map { (deviation(of: honest.count), moments.deviation.scaled(by: $0)) }, copies: attackers.count,
+      tolerating: f)
   }
 
   /// Updates `memory` as a server does that aggregates `forgery`.

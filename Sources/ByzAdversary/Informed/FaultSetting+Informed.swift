@@ -1,6 +1,9 @@
 import ByzNumerics
 
 extension FaultSetting {
+  /// Computes the direction of a step's attack from the honest momentums.
+  typealias Direction = @Sendable (Knowledge, Moments, inout AttackState) -> Vector
+
   /// The attack that sends the result of `forge`, which sees only the trained part of each vector.
   ///
   /// - Parameter usesOwnData: whether `forge` reads `Knowledge.own`.
@@ -43,9 +46,10 @@ extension FaultSetting {
   ///   - period: every so many steps, it sends the far vector without a search; 0 for never. The search sees only one
   ///     step, but the far vector also moves the rule's memory, which pays in later ones.
   ///   - censors: whether it sends the vector of `Censoring` instead of the far one.
+  ///   - lead: that of `DirectionSearch.censoring`.
   func searching(
-    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, censors: Bool = false,
-    along direction: @escaping @Sendable (Knowledge, Moments, inout AttackState) -> Vector
+    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, censors: Bool = false, lead: Float? = nil,
+    along direction: @escaping Direction
   ) -> InformedAttack {
     let search = search
     return informed(usingOwnData: usesOwnData) { knowledge, state in
@@ -55,7 +59,7 @@ extension FaultSetting {
         if period == 0 || knowledge.step % period != 0 {
           search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
         } else if censors {
-          search.censoring(along: direction, knowing: knowledge, moments, memory: state.memory)
+          search.censoring(along: direction, lead: lead, knowing: knowledge, moments, memory: state.memory)
         } else {
           DirectionSearch.farVector(along: direction, moments)
         }

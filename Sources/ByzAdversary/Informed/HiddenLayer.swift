@@ -59,9 +59,36 @@ struct HiddenLayer: Equatable, Sendable {
     return direction(count: moments.mean.count) { write(input.map(-), bias: -1, of: 0, to: $0) }
   }
 
-  /// The layer's mean input, without any data: the gradient of a unit's weights is that of its bias times the input, so
-  /// a regression of the one on the other gives it.
+  /// `direction`, changed so that it lowers the weights of dark inputs, such as the background of images. That raises
+  /// the input of all units alike, for all examples.
+  ///
+  /// - Parameters:
+  ///   - share: an input is dark if its mean is negative, and below this share of the lowest mean.
+  ///   - input: `AttackState.input`, to which this step is added.
+  func loweringDarkWeights(
+    in direction: Vector, below share: Float, knowing knowledge: Knowledge, _ moments: Moments, input: inout Vector?
+  ) -> Vector {
+    let products = Vector(regression(in: knowledge.samples, moments).products)
+    let sum = input?.adding(1, times: products) ?? products
+    input = sum
+    let limit = share * (0..<inputs).reduce(0) { min($0, sum[$1]) }
+    let dark = (0..<inputs).filter { sum[$0] < limit }
+    return Vector(uninitialized: direction.count) { result in
+      direction.withUnsafeBufferPointer { _ = result.initialize(fromContentsOf: $0) }
+      for unit in 0..<units {
+        for index in dark { result[start + unit * inputs + index] = 1 }
+      }
+    }
+  }
+
   private func meanInput(in samples: [Vector], _ moments: Moments) -> [Float] {
+    let (products, squares) = regression(in: samples, moments)
+    return squares > 0 ? products.map { $0 / squares } : products
+  }
+
+  /// The layer's mean input as a quotient, without any data: the gradient of a unit's weights is that of its bias times
+  /// the input, so a regression of the one on the other gives it.
+  private func regression(in samples: [Vector], _ moments: Moments) -> (products: [Float], squares: Float) {
     var (products, squares) = ([Float](repeating: 0, count: inputs), Float(0))
     products.withUnsafeMutableBufferPointer { products in
       for sample in samples {
@@ -76,7 +103,7 @@ struct HiddenLayer: Equatable, Sendable {
         }
       }
     }
-    return squares > 0 ? products.map { $0 / squares } : products
+    return (products, squares)
   }
 
   private func write(_ weights: [Float], bias: Float, of unit: Int, to result: UnsafeMutableBufferPointer<Float>) {

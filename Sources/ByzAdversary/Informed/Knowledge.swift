@@ -27,6 +27,10 @@ struct AttackState: Sendable {
   var memory = RuleMemory()
   /// The sum of the honest means, in which older ones decay.
   var trend: Vector?
+  /// The same for the node's own momentums.
+  var ownTrend: Vector?
+  /// A multiple of the mean input of a hidden layer, estimated from all steps so far.
+  var input: Vector?
   /// The model that the attacker knew in its last step, and the vector that it forged then.
   var last: (model: Vector, forgery: Vector)?
 }

@@ -6,7 +6,9 @@ public enum Poison: Hashable, Sendable {
   case backdoor(target: Int)
   /// Examples of the class `source` get the label `target`.
   case relabel(source: Int, target: Int)
+  /// The gradient of each example is multiplied by the probability that the model gives to its label.
+  case weightedByConfidence
 
   /// Whether the attacker wants certain answers of the model, so that its success can be measured.
-  public var isTargeted: Bool { self != .flippedLabels }
+  public var isTargeted: Bool { self != .flippedLabels && self != .weightedByConfidence }
 }

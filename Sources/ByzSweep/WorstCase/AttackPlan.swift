@@ -61,7 +61,7 @@ public struct AttackPlan {
   let seeds: [UInt64]
   /// Nil if there is no case with delays.
   let delay: WorkerDelay?
-  /// The settings that are possible, in the order of rules and attacks.
+  /// The settings that are possible, those of each rule in the order of the attacks.
   private(set) var settings: [Setting] = []
   private(set) var combinations: [Grid.Combination] = []
   private(set) var omissions: [WorstCases.Omission] = []
@@ -71,21 +71,22 @@ public struct AttackPlan {
   ///   - topology: its described form without faults, whose model all runs use.
   ///   - rules: values of `training.aggregation`, each once; empty for the topology's rule.
   ///   - attacks: each once. Those that the topology rejects are noted and left out.
+  ///   - limit: how many of the first possible attacks are tried; nil for all.
   ///   - seeds: how many, at least 1, beginning with the topology's.
   ///   - delays: whether to include the case in which attackers delay honest workers.
   /// - Throws: if a run without attack is invalid, or no attack is possible.
   public init(
-    _ source: Source, described topology: Topology, rules: [String], attacks: [TriedAttack], seeds: Int, delays: Bool
+    _ source: Source, described topology: Topology, rules: [String], attacks: [TriedAttack], limit: Int?,
+    seeds: Int, delays: Bool
   ) throws {
     (self.source, self.topology, setsRule) = (source, topology, !rules.isEmpty)
     self.rules = rules.isEmpty ? [topology.aggregation.description] : rules
     self.seeds = (0..<seeds).map { topology.seed + UInt64($0) }
     let obstacle = WorkerDelay.obstacle(in: topology)
     delay = delays && obstacle == nil ? WorkerDelay(in: topology) : nil
-    let attacks = attacks.filter { canPoison(for: $0) }
-    for rule in self.rules {
-      try add(Setting(rule: rule))
-      for attack in attacks { addIfPossible(attack, on: rule) }
+    for rule in self.rules { try add(Setting(rule: rule)) }
+    for attack in attacks where Set(settings.compactMap(\.attack)).count != limit && canPoison(for: attack) {
+      for rule in self.rules { addIfPossible(attack, on: rule) }
     }
     guard settings.contains(where: { $0.attack != nil }) else {
       let reasons = omissions.map { "\n  \($0.name): \($0.reason)" }

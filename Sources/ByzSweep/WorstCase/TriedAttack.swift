@@ -8,11 +8,10 @@ public struct TriedAttack: Hashable, Sendable {
   /// The fault, as in `--fault`.
   let fault: String
 
-  private static let strongest = [
-    "last-step", "dead-units", "censored-growth", "censored-inflation", "burst-inflation",
-  ]
-  private static let further = [
-    "smoothed-fang", "little-is-enough:search=1", "far-inflation", "inflation", "fang", "fall-of-empires:search=1",
+  private static let ofWorkers = [
+    "last-step", "dead-units", "dark-growth", "dark-inflation", "burst-inflation",
+    "censored-growth", "censored-inflation", "smoothed-fang", "little-is-enough:search=1", "far-inflation", "inflation",
+    "fang", "fall-of-empires:search=1",
     "constant",
     "poisoned-fl", "min-max", "min-sum", "backdoor",
     "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
@@ -21,12 +20,15 @@ public struct TriedAttack: Hashable, Sendable {
 
   /// The attacks of workers, the strongest first, and then those of servers.
   public static let all =
-    (strongest + further).map { TriedAttack(role: .worker, fault: $0) }
+    ofWorkers.map { TriedAttack(role: .worker, fault: $0) }
     + ofServers.map { TriedAttack(role: .server, fault: $0) }
 
-  /// The attacks of a quick search: the strongest of workers, or those of servers if no worker may be Byzantine.
+  /// How many attacks a quick search tries. Those that the model does not permit are not counted.
+  public static let quickCount = 5
+
+  /// The candidates of a quick search: the attacks of workers, or those of servers if no worker may be Byzantine.
   public static func quick(in quorums: Quorums) -> [TriedAttack] {
-    quorums.workers.byzantine > 0 ? Array(all.prefix(strongest.count)) : all.filter { $0.role == .server }
+    all.filter { $0.role == (quorums.workers.byzantine > 0 ? .worker : .server) }
   }
 
   /// Not `mimic`, which copies the first of the delayed workers.

@@ -54,7 +54,7 @@ final class NetworkEvaluator: Evaluator {
       metrics[Evaluation.attackSuccess] = share(of: triggered, equalTo: target) { $0 != target }
     case .relabel(let source, let target):
       metrics[Evaluation.attackSuccess] = share(of: predictions, equalTo: target) { $0 == source }
-    case .flippedLabels, nil:
+    case .flippedLabels, .weightedByConfidence, nil:
       break
     }
     let correct = zip(predictions, dataset.labels).count { $0 == Int($1) }

@@ -69,7 +69,7 @@ extension NeuralNetwork: Workload {
   public func violation(of poison: Poison) -> String? {
     let named: [Int] =
       switch poison {
-      case .flippedLabels: []
+      case .flippedLabels, .weightedByConfidence: []
       case .backdoor(let target): [target]
       case .relabel(let source, let target): [source, target]
       }

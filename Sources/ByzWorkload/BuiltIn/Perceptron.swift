@@ -36,7 +36,7 @@ struct Perceptron: Sendable {
       withValues(at: parameters, on: batch) { parameters, values, scratch in
         // The gradient with respect to the outputs of each layer, from the last to the first.
         var slopes = values[layers.count]
-        loss = replaceByGradient(slopes, labels: batch.labels)
+        loss = replaceByGradient(slopes, of: batch)
         for (index, layer) in layers.enumerated().reversed() {
           let inputs = values[index]
           layer.weight(in: gradient.baseAddress!).setProduct(slopes.transposed, inputs)
@@ -120,15 +120,16 @@ struct Perceptron: Sendable {
   private static let minSlope: Float = 1e-30
 
   /// Replaces `outputs` by the gradient of the mean loss, (softmax - [label]) / count, and returns this loss.
-  private func replaceByGradient(_ outputs: Matrix, labels: [Int]) -> Double {
-    let count = Double(labels.count)
+  private func replaceByGradient(_ outputs: Matrix, of batch: Batch) -> Double {
+    let count = Double(batch.count)
     var loss = 0.0
-    for (index, label) in labels.enumerated() {
+    for (index, label) in batch.labels.enumerated() {
       let row = outputs.row(index)
       let softmax = Softmax(row)
       loss += softmax.loss(of: row[label])
+      let weight = batch.isWeightedByConfidence ? softmax.probability(of: row[label]) : 1
       for output in row.indices {
-        let slope = Float((softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
+        let slope = Float(weight * (softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
         row[output] = abs(slope) < Self.minSlope ? 0 : slope
       }
     }

@@ -44,7 +44,7 @@ struct AttackCommand: Command {
   @Option(help: "The number of seeds for the worst attacks. Default: 3; 1 with --quick.")
   var seeds: Int?
 
-  @Flag(help: "Try only the five strongest attacks, and two of them with delays.")
+  @Flag(help: "Try only the five strongest attacks that apply, and two of them with delays.")
   var quick = false
 
   @Flag(help: "Omit the case in which attackers delay honest workers.")
@@ -117,6 +117,7 @@ struct AttackCommand: Command {
     let plan = try AttackPlan(
       source, described: honest, rules: rules,
       attacks: chosen.isEmpty ? (quick ? TriedAttack.quick(in: quorums) : TriedAttack.all) : chosen,
+      limit: quick && chosen.isEmpty ? TriedAttack.quickCount : nil,
       seeds: seeds ?? (quick ? 1 : 3), delays: !noDelays)
     return (plan, honest)
   }

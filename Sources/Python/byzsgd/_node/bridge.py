@@ -55,12 +55,13 @@ class Poison:
     Attributes:
         kind: With "label-flip", of C classes, class y becomes C - 1 - y. With "backdoor", half of the examples get a
             trigger in their input, and the label `target`. With "relabel", examples of the class `source` get the label
-            `target`.
+            `target`. With "confidence", the gradient of each example is multiplied by the probability that the model
+            gives to its label.
         source: A class from 0; None except for "relabel".
-        target: A class from 0; None for "label-flip".
+        target: A class from 0; None for "label-flip" and "confidence".
     """
 
-    kind: Literal["label-flip", "backdoor", "relabel"]
+    kind: Literal["label-flip", "backdoor", "relabel", "confidence"]
     source: int | None = None
     target: int | None = None
 
@@ -327,7 +328,7 @@ class Task:
         result = measurement(loss, accuracy, metrics)
         if self.worker and self._poison and not self._has_read_poison:
             raise ProgramError(
-                f"worker-{self.worker.index} has the fault {self._poison.kind}, but the program does not read "
+                f"worker-{self.worker.index} has the poison {self._poison.kind}, but the program does not read "
                 "task.poison: change the examples as it says, or remove the fault"
             )
         if self.worker and self._gradient:

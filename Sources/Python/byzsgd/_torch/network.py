@@ -13,7 +13,7 @@ from .examples import describe, each_tensor, log, tensors_in
 from .frozen import real, samples
 from .generators import seeded
 from .layout import Layout, is_floating, plain, some
-from .poison import poisoned_targets, with_backdoor
+from .poison import poisoned_targets, weight_by_confidence, with_backdoor
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
 # local one. `byzsgd export` writes them as metadata.
@@ -115,7 +115,7 @@ class Network:
     def apply(self, batch, poison=None):
         """The output, the target and the loss of a batch, and the loss's `Comparison`.
 
-        `poison` changes only targets: a backdoor must already be in the batch.
+        `poison` does not change inputs: a backdoor must already be in the batch.
         """
         parameter, comparison = next(iter(self.trained.values())), Comparison()
         batch = each_tensor(
@@ -141,8 +141,10 @@ class Network:
             output = self.forward(batch[:-1])
             if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
                 target = target.to(output.device)
+        if poison and poison.kind == "confidence":
+            weight_by_confidence(target, output)
         # The targets of the program's own backdoor need not be classes.
-        if poison and not (poison.kind == "backdoor" and self.backdoor):
+        elif poison and not (poison.kind == "backdoor" and self.backdoor):
             target = poisoned_targets(poison, target, output)
         with comparison:
             value = self.loss(output, target)

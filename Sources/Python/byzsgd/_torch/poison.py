@@ -19,7 +19,27 @@ def count_classes(target: Any, output: Any) -> int | None:
         return None
     if target.is_floating_point() or output.dim() != target.dim() + 1:
         return None
-    return output.shape[1] if output.shape[:1] + output.shape[2:] == target.shape else output.shape[-1]
+    return output.shape[class_axis(target, output)]
+
+
+def class_axis(target: torch.Tensor, output: torch.Tensor) -> int:
+    return 1 if output.shape[:1] + output.shape[2:] == target.shape else -1
+
+
+def weight_by_confidence(target: Any, output: Any) -> None:
+    """Makes the backward pass multiply the gradient of each example by the probability of its label."""
+    classes = count_classes(target, output)
+    if classes is None:
+        raise ProgramError(
+            "the dark-growth fault needs targets that are classes, and an output with a score for each class: "
+            "otherwise, use dark-growth:turn=1"
+        )
+    axis = class_axis(target, output)
+    # Padding is not a class, and has no gradient.
+    labels = target.long().clamp(0, classes - 1).unsqueeze(axis)
+    confidence = output.detach().softmax(axis).gather(axis, labels)
+    if output.requires_grad:
+        output.register_hook(lambda gradient: gradient * confidence)
 
 
 def flipped(target: Any, output: Any) -> torch.Tensor:
