@@ -8,6 +8,7 @@ public struct TriedAttack: Hashable, Sendable {
   /// The fault, as in `--fault`.
   let fault: String
 
+  /// The censored attacks are weaker than the dark ones, but apply to every model.
   private static let ofWorkers = [
     "last-step", "dead-units", "dark-growth", "dark-inflation", "burst-inflation",
     "censored-growth", "censored-inflation", "smoothed-fang", "little-is-enough:search=1", "far-inflation", "inflation",
