@@ -78,6 +78,22 @@ extension FaultSetting {
     }
   }
 
+  /// Follows `darkInflation`. After the onset, the last layer opposes the change of the honest mean.
+  ///
+  /// With momentum, a layer swings around its optimum, and the more easily the larger its inputs are. The change of the
+  /// mean points back to the optimum, so opposing it feeds each swing. The pushes cancel out in a rule's memory.
+  fileprivate var resonance: Direction {
+    let (darkInflation, last, signs) = (darkInflation, lastMatrix?.lowerBound, signs)
+    let onset = number("onset") * Double(configuration.training.steps)
+    return { knowledge, honest, state in
+      let direction = darkInflation(knowledge, honest, &state)
+      defer { state.mean = honest.mean }
+      guard let last, let previous = state.mean, Double(knowledge.step) >= onset else { return direction }
+      let opposed = previous.adding(-1, times: honest.mean).signs(times: signs)
+      return direction.part(0..<last).joined(with: opposed.part(last..<opposed.count))
+    }
+  }
+
   /// The attack that trains on poisoned examples, and gives the result as much weight as the rule permits.
   fileprivate var poisoning: any Fault {
     guard specification.searches else { return DataPoisoning(poison: specification.poison) }
@@ -97,6 +113,16 @@ private func dark(_ share: Double) -> Parameter {
     name: "dark", defaultValue: share,
     explanation: "an input is dark if its mean is negative, and below this share of the lowest mean", range: 0...1)
 }
+
+private func onset(_ share: Double) -> Parameter {
+  Parameter(
+    name: "onset", defaultValue: share, explanation: "the share of the steps after which it makes the last layer swing",
+    range: 0...1)
+}
+
+private let lead = Parameter(
+  name: "lead", defaultValue: 2,
+  explanation: "by how many honest deviations it keeps its lasting deviation ahead of the others", range: 0...1e6)
 
 private let poisoning: [Parameter] = [
   .integer("search", 1, in: 0...1, "0 to send the momentum of the poisoned examples as it is"),
@@ -181,20 +207,23 @@ extension FaultCatalogue {
         + "background of images",
       formula: "of inflation, and 1 for the weights of dark inputs", direction: { $0.darkInflation }),
     inflation(
-      "dark-growth", steps: 0, every: 1, weight: 1, censor: 1,
-      more: [
-        dark(0), .turn,
-        Parameter(
-          name: "lead", defaultValue: 2,
-          explanation: "by how many honest deviations it keeps its lasting deviation ahead of the others",
-          range: 0...1e6),
-      ], needs: .hiddenLayer,
+      "dark-growth", steps: 0, every: 1, weight: 1, censor: 1, more: [dark(0), .turn, lead], needs: .hiddenLayer,
       summary:
         "does the same as censored-growth, but lowers the weights of dark inputs; later it turns the last layer "
         + "against those of its own examples that the model gets right",
       formula:
         "of dark-inflation; after the turn, in the last layer, the sign of the gradient of its labels' probability",
       direction: { $0.darkGrowth }),
+    inflation(
+      "resonant-inflation", steps: 500, every: 1, weight: 1, censor: 1, more: [dark(0.95), onset(0.8), lead],
+      needs: .hiddenLayer,
+      summary: "does the same as dark-inflation; later it pushes the last layer in time with that layer's own swings",
+      formula: "of dark-inflation; after the onset, in the last layer, -sign(the last change of mean(honest))",
+      direction: { $0.resonance }),
+    inflation(
+      "resonant-growth", steps: 0, every: 1, weight: 1, censor: 1, more: [dark(0), onset(0.6), lead],
+      needs: .hiddenLayer, summary: "does the same as resonant-inflation, but begins as dark-growth does",
+      formula: "of resonant-inflation", direction: { $0.resonance }),
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"

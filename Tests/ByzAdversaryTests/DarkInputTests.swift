@@ -15,21 +15,32 @@ struct DarkInputTests {
   }
 
   /// On which side of the honest median each element of the forged vector is. The model moves to the other side.
-  private func sides(_ name: String, _ parameters: [String: Double] = [:], step: Int) throws -> [Int] {
+  ///
+  /// - Parameter earlier: if given, the attacker has seen a step before, whose honest momentums differed by this.
+  private func sides(
+    _ name: String, _ parameters: [String: Double] = [:], step: Int, earlier: Vector? = nil
+  ) throws -> [Int] {
     let run = ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: (7, 2)), training: configuration().training,
       settings: ProtocolSettings(), rule: GuardedMinimumDiameterAveraging(), dimension: 10, statistics: 0)
     let fault = FaultSpecification(name: name, parameters: parameters)
     let own = Vector([0, 0, 0, 0, 0, 0, 0, 0, -1, 1])
-    let script: [[Action]] = [
-      [.computeGradient(step: step, draw: 0, at: model)],
-      [.send(.vector(.momentum, step: step, own), to: [.server(0)])],
-    ]
+    let before = earlier.map { shift in [(step - 1, honest.map { $0.adding(1, times: shift) })] } ?? []
+    let steps = before + [(step, honest)]
+    let script = steps.flatMap { step, _ -> [[Action]] in
+      [
+        [.computeGradient(step: step, draw: 0, at: model)],
+        [.send(.vector(.momentum, step: step, own), to: [.server(0)])],
+      ]
+    }
     var machine = FaultCatalogue.machine(
       Puppet(id: .worker(6), script: script), playing: fault, in: run, seed: 1,
       faultPlan: FaultPlan([.worker(5): fault, .worker(6): fault], channel: .omniscience, on: tensors))
-    let overheard = honest.enumerated().map { Event.overheard(.vector(.momentum, step: step, $1), of: .worker($0)) }
-    let actions = ([overheard[0], .start, .start] + overheard.dropFirst()).flatMap { machine.handle($0) }
+    var actions: [Action] = []
+    for (step, honest) in steps {
+      let overheard = honest.enumerated().map { Event.overheard(.vector(.momentum, step: step, $1), of: .worker($0)) }
+      actions = ([overheard[0], .start, .start] + overheard.dropFirst()).flatMap { machine.handle($0) }
+    }
     let forged = try #require(sent(actions).first?.vector)
     return (0..<10).map { forged[$0] > 9 ? 1 : forged[$0] < 9 ? -1 : 0 }
   }
@@ -46,12 +57,23 @@ struct DarkInputTests {
     #expect(try sides("dark-growth", ["turn": 1], step: 99) == hidden + [-1, 1])
   }
 
+  @Test(arguments: [("resonant-growth", 60), ("resonant-inflation", 80)])
+  func resonanceOpposesTheChangeOfTheMeanInTheLastLayer(name: String, onset: Int) throws {
+    let shift = Vector([1, 1, 1, 1, 1, 1, 1, 1, 1, -1])
+    let before = try sides(name, step: onset - 1, earlier: shift)
+    #expect(before.suffix(2) == [-1, 1])
+    #expect(try sides(name, step: onset, earlier: shift) == before.prefix(8) + [1, -1])
+    #expect(try sides(name, step: onset, earlier: shift.scaled(by: -1)).suffix(2) == [-1, 1])
+    #expect(try sides(name, step: onset).suffix(2) == [-1, 1], "the first step has no change")
+  }
+
   @Test func onlyTheTurnNeedsExamples() {
     #expect(FaultSpecification(name: "dark-growth").poison == .weightedByConfidence)
     #expect(FaultSpecification(name: "dark-growth", parameters: ["turn": 1]).poison == nil)
   }
 
-  @Test(arguments: ["dark-inflation", "dark-growth"]) func aModelNeedsAHiddenLayer(name: String) {
+  @Test(arguments: ["dark-inflation", "dark-growth", "resonant-inflation", "resonant-growth"])
+  func aModelNeedsAHiddenLayer(name: String) {
     let fault = FaultSpecification(name: name)
     #expect(FaultCatalogue.violation(of: fault, on: tensors) == nil)
     #expect(FaultCatalogue.violation(of: fault, on: Array(tensors.prefix(2)))?.contains("needs a hidden layer") == true)

@@ -29,6 +29,8 @@ struct AttackState: Sendable {
   var trend: Vector?
   /// The same for the node's own momentums.
   var ownTrend: Vector?
+  /// The honest mean of the attacker's last step.
+  var mean: Vector?
   /// A multiple of the mean input of a hidden layer, estimated from all steps so far.
   var input: Vector?
   /// The model that the attacker knew in its last step, and the vector that it forged then.
