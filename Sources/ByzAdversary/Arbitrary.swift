@@ -42,6 +42,11 @@ struct Arbitrary: Fault {
     case .digest(let step, let digest): .digest(step: step, digest.complement)
     case .resumption(let vote):
       .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
+    case .generation(let vote):
+      .generation(
+        GenerationVote(
+          GenerationRecord(entered: vote.record.entered + generator.index(below: 2), ready: vote.record.ready + 1),
+          isRestarted: true, isComplaining: true))
     case .statements(let topic, let statements): .statements(topic, falsified(statements))
     case .request, .counts, .arrival, .left, .done: message
     }
@@ -75,7 +80,7 @@ struct Arbitrary: Fault {
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
     case .left(let step): return .left(step: max(step + shift, 0))
     case .digest(let step, let digest): return .digest(step: max(step + shift, 0), digest)
-    case .resumption, .statements, .counts, .done: return message
+    case .resumption, .generation, .statements, .counts, .done: return message
     case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }
   }

@@ -22,6 +22,7 @@ struct ByzantineMachine<Honest: Machine>: Machine {
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     for index in faults.indices { faults[index].advance(to: time) }
+    if case .restored = event { for index in faults.indices { faults[index].enterGeneration() } }
     var events = [event]
     var actions: [Action] = []
     for index in faults.indices.reversed() {

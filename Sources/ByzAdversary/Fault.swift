@@ -10,12 +10,16 @@ protocol Fault: Sendable {
 
   /// Sets the node's clock, before each event.
   mutating func advance(to time: Duration)
+
+  /// Forgets what the fault knows of steps, since the node may repeat them.
+  mutating func enterGeneration()
 }
 
 extension Fault {
   mutating func rewrite(_ action: Action) -> [Action] { [action] }
   mutating func intercept(_ event: Event) -> Interception { Interception(events: [event]) }
   mutating func advance(to time: Duration) {}
+  mutating func enterGeneration() {}
 }
 
 /// Measures how long steps take. Other nodes' grace periods are proportional to that.
@@ -51,7 +55,7 @@ extension Action {
       .report(.counted(let step, _)), .report(.adapted(let step, _)):
       step
     case .save(let checkpoint): checkpoint.step
-    case .schedule, .notify, .reserve, .persist, .convict, .reject, .finish, .crash: nil
+    case .schedule, .notify, .warn, .promise, .enter, .reserve, .persist, .convict, .reject, .finish, .crash: nil
     }
   }
 

@@ -111,6 +111,8 @@ struct Selective: Fault {
   private(set) var fault: any Fault
   let applies: @Sendable (Action) -> Bool
 
+  mutating func enterGeneration() { fault.enterGeneration() }
+
   mutating func rewrite(_ action: Action) -> [Action] { applies(action) ? fault.rewrite(action) : [action] }
 }
 
@@ -121,6 +123,11 @@ struct Scheduled: Fault {
   private(set) var now = 0
 
   mutating func advance(to time: Duration) { fault.advance(to: time) }
+
+  mutating func enterGeneration() {
+    now = 0
+    fault.enterGeneration()
+  }
 
   mutating func rewrite(_ action: Action) -> [Action] {
     now = max(now, action.step ?? 0)
@@ -133,7 +140,7 @@ struct Scheduled: Fault {
     case .timer(.fault): return fault.intercept(event)
     case .gradient(let step, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
-    case .start, .received, .convicted, .reconnected, .left, .ignoresWork, .timer, .overheard:
+    case .start, .restored, .cannotSign, .received, .convicted, .reconnected, .left, .ignoresWork, .timer, .overheard:
       return steps.contains(now) ? fault.intercept(event) : Interception(events: [event])
     }
   }

@@ -31,6 +31,8 @@ struct Frozen: VectorFault {
 struct LateGather: Fault {
   private var last: (step: Int, vector: Vector)?
 
+  mutating func enterGeneration() { last = nil }
+
   mutating func rewrite(_ action: Action) -> [Action] {
     guard case .send(.vector(.gatherModel, let step, let vector), let receivers) = action else { return [action] }
     // Another server has requested the model of an earlier gather again.

@@ -12,7 +12,7 @@ extension Statement {
   package func text(run: [UInt8]) -> [UInt8] {
     let what =
       switch subject {
-      case .vector(let kind, let step): "\(kind.signedName) \(step)"
+      case .vector(let kind, let step): "\(kind.signedName) \(step) in generation \(generation)"
       case .incarnation: "beginning"
       }
     return Array("byzsgd \(run.hexadecimal): \(what) of \(author) is \(hash.bytes.hexadecimal)".utf8)

@@ -1,6 +1,7 @@
 import ByzProtocol
 import ByzRecord
 import ByzTopology
+import Dispatch
 import Logging
 import Synchronization
 
@@ -34,6 +35,14 @@ final class CheckpointWriter: Sendable {
   func saveAll(_ checkpoints: [Checkpoint]) {
     guard pendingCount.load(ordering: .relaxed) <= Checkpoint.maxCount else { return }
     checkpoints.forEach(enqueue)
+  }
+
+  /// Writes `checkpoints` after those in the queue, and returns when all are written or have failed.
+  func saveAndWait(_ checkpoints: [Checkpoint]) {
+    checkpoints.forEach(enqueue)
+    let isWritten = DispatchSemaphore(value: 0)
+    thread.perform { _ in isWritten.signal() }
+    isWritten.wait()
   }
 
   private func enqueue(_ checkpoint: Checkpoint) {

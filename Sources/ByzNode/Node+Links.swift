@@ -35,13 +35,15 @@ extension Topology {
       host: host)
   }
 
-  /// The signer and signing record of a node with `secretKey`; nil where vectors are not signed.
-  func signing(with secretKey: SecretKey, _ record: SigningRecord?) -> Signing? {
-    guard settings.areVectorsSigned, let record else { return nil }
+  /// The signer and the records of a node with `secretKey`; nil where vectors are not signed.
+  func signing(with secretKey: SecretKey, _ record: RestartRecord, proofs: [Evidence]) -> Signing? {
+    guard settings.areVectorsSigned else { return nil }
     let keys = LinkKeys(secretKey: secretKey, publicKeys: publicKeys)
     return Signing(
-      by: KeySigner(keys, run: digest), reserved: record.reserved, incarnation: record.incarnation,
-      persistedStatements: record.persistedStatements(in: quorums, steps: protocolConfiguration.modelSteps))
+      by: KeySigner(keys, run: digest), in: record.previousGenerations?.entered ?? 0, reserved: record.reserved,
+      incarnation: record.incarnation,
+      persistedStatements: record.persistedStatements(in: quorums, steps: protocolConfiguration.modelSteps),
+      proofs: proofs)
   }
 
   /// The message format of the run, for `node`.

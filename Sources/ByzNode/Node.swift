@@ -9,7 +9,7 @@ import ByzTopology
 import ByzTransport
 import ByzWeb
 import ByzWorkload
-import Glibc
+import Foundation
 import Logging
 
 /// What a node does with the checkpoints of its earlier processes.
@@ -49,10 +49,10 @@ public final class Node {
   private var gradients: WorkThread<any GradientSource>?
   private var evaluations: Evaluations?
   private let checkpoints: CheckpointWriter
-  /// Nil where vectors are not signed.
-  private let signingRecord: SigningRecord?
-  /// The first step whose vectors this node may sign: it may have signed earlier ones before it was restarted.
-  private let signsFrom: Int
+  private let restartRecord: RestartRecord
+  private var generation: Int
+  /// The step of the worker's own gradient that is being computed, and the generation that requested it.
+  private var pendingGradient: (step: Int, generation: Int)?
   private let directory: RunDirectory
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
@@ -82,19 +82,17 @@ public final class Node {
   ///   - directory: the run directory, which gets the node's files.
   ///   - logger: the node's log.
   ///   - secretKey: the secret half of the node's public key in the topology; nil where links are not protected.
-  ///   - signingRecord: up to which step the node has signed; nil where vectors are not signed.
+  ///   - signingRecord: the record beside the secret key; nil where vectors are not signed.
   ///   - resumption: what the node does with checkpoints in the directory.
   ///   - metrics: the address at which Prometheus can read the node's metrics; nil for none.
   /// - Throws: what is wrong with the topology for this node, or an address that cannot be used.
   public init(
     _ id: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger, secretKey: SecretKey? = nil,
-    signingRecord: SigningRecord? = nil, resumption: NodeResumption = .none, metrics: WebAddress? = nil
+    signingRecord: RestartRecord? = nil, resumption: NodeResumption = .none, metrics: WebAddress? = nil
   ) throws {
     self.id = id
     self.topology = topology
     self.logger = logger
-    self.signingRecord = signingRecord
-    signsFrom = signingRecord?.reserved ?? 0
     self.directory = directory
     try topology.checkSocketPaths(of: id)
     links = try topology.openLinks(of: id, secretKey, log: directory.log(of: id))
@@ -108,22 +106,35 @@ public final class Node {
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
       logger.notice("starts without its earlier checkpoints, which are now in \(previous); to use them, pass --resume")
     }
-    let left = resumption == .none ? nil : try directory.checkpoints(of: id, in: topology)
-    for problem in left?.problems ?? [] { logger.warning("\(problem); ignored") }
-    if let found = left?.found {
-      let steps = found.map { "\($0.step)" }.joined(separator: ", ")
-      logger.info(
-        found.isEmpty ? "no checkpoint found: catches up with the other nodes" : "found checkpoints of steps \(steps)")
+    // After a stop of all nodes, none needs to remember a generation in which nothing was signed.
+    if resumption != .ofOne { try? FileManager.default.removeItem(atPath: directory.generations(of: id)) }
+    let restartRecord = try signingRecord ?? RestartRecord(in: directory.generations(of: id), run: topology.digestText)
+    self.restartRecord = restartRecord
+    generation = restartRecord.previousGenerations?.entered ?? 0
+    links.enter(generation: generation)
+    let found = resumption == .none ? nil : try Self.checkpoints(of: id, in: topology, directory, logger: logger)
+    let signing = secretKey.flatMap {
+      topology.signing(with: $0, restartRecord, proofs: directory.proofs(of: id, in: topology).map(\.evidence))
     }
-    let signing = secretKey.flatMap { topology.signing(with: $0, signingRecord) }
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
     if configuration.dimension >= 1 << 18 { configuration.threads = Processors.free }
     machine = try topology.machine(
-      of: id, resuming: left?.found, in: configuration, faultPlan: topology.faultPlan, signing: signing)
+      of: id, resuming: found, after: restartRecord.previousGenerations, in: configuration, faultPlan: topology.faultPlan, signing: signing)
     checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger)
     // A resumed server may lack the file of the initial model.
     if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
+  }
+
+  private static func checkpoints(
+    of id: NodeID, in topology: Topology, _ directory: RunDirectory, logger: Logger
+  ) throws -> [Checkpoint] {
+    let (found, problems) = try directory.checkpoints(of: id, in: topology)
+    for problem in problems { logger.warning("\(problem); ignored") }
+    let steps = found.map { "\($0.step)" }.joined(separator: ", ")
+    logger.info(
+      found.isEmpty ? "no checkpoint found: catches up with the other nodes" : "found checkpoints of steps \(steps)")
+    return found
   }
 
   /// Runs the node to its end, and writes its summary.
@@ -229,12 +240,11 @@ extension Node {
   private func logStall(of time: Duration) throws {
     let silent = try links.report(silentFor: time).silentPeers
     logger.notice("\(topology.stallMessage(of: id, at: record.step, for: time, silent: silent))")
-    guard record.step < signsFrom else { return }
+    guard !topology.quorums.hasServerMajority, restartRecord.previousGenerations != nil else { return }
     logger.notice(
       """
-      this node may have signed vectors of steps below \(signsFrom) before it was restarted, and signs no others for \
-      them. If all nodes wait for each other, stop them, set a new name for the run (quorum.signatures) in every copy \
-      of the topology, and start them again
+      this node was restarted, and with n_ps <= 3 f_ps the servers cannot agree to start over from their checkpoints. If \
+      all nodes wait for each other, stop them, and continue with byzsgd resume
       """)
   }
 
@@ -299,6 +309,7 @@ extension Node {
   private func handle(_ event: NodeEvent) throws {
     switch event {
     case .gradient(let step, let draw, let gradient, let loss):
+      if draw == 0, pendingGradient?.step == step { pendingGradient = nil }
       guard conclusion == nil else { return }
       try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
     case .evaluated(let step, let evaluation):
@@ -308,6 +319,7 @@ extension Node {
     case .validated(let step, let result):
       record.note(validation: result, step: step)
     case .left(let step):
+      pendingGradient = nil
       if conclusion == nil { try pass(.left(step: step)) }
       // If many scripts end in one step, the servers may have stopped before this one.
       guard departure?.outcome == .stopped else { return }
@@ -351,8 +363,8 @@ extension Node {
   private func perform(_ action: Action) throws {
     switch action {
     case .send(let message, let receivers):
-      if case .vector(let kind, let step, _) = message, kind != .checkpoint {
-        updateSigningRecord { try $0.note(signing: step) }
+      if case .vector(let kind, let step, _) = message, kind != .checkpoint, topology.settings.areVectorsSigned {
+        updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
       if conclusion == nil { try links.send(message, nil, to: receivers) }
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
@@ -365,12 +377,18 @@ extension Node {
       handle(notice)
     case .save(let checkpoint):
       checkpoints.save(checkpoint)
-    case .reserve(let step):
-      updateSigningRecord { try $0.reserve(below: step) }
+    case .warn(let warning):
+      logger.warning("\(warning)")
+    case .promise(let generations):
+      updateRestartRecord { try $0.promise(generations) }
+    case .enter(let generation, let retained):
+      try enter(generation, saving: retained)
+    case .reserve(let position):
+      updateRestartRecord { try $0.reserve(below: position) }
     case .forward(let message, let signed, let receivers):
       try links.send(message, signed, to: receivers)
     case .persist(let statement):
-      updateSigningRecord { try $0.persist(statement) }
+      updateRestartRecord { try $0.persist(statement) }
     case .convict(let evidence):
       note(evidence)
     case .reject(let sender, let reason):
@@ -378,6 +396,8 @@ extension Node {
     case .diverge(let step):
       end(.diverged, Outcome.divergence(of: id.role, at: step))
     case .finish:
+      // The node may have completed the run in an earlier generation.
+      if departure == nil { record.noteFinalModel() }
       end(departure?.outcome ?? .completed, departure?.reason)
     case .crash:
       logger.info("\(id) crashes: its fault says so")
@@ -389,9 +409,22 @@ extension Node {
     }
   }
 
-  /// Updates the signing record. If that fails, the node ends: it must not sign what it could forget.
-  private func updateSigningRecord(_ write: (SigningRecord) throws -> Void) {
-    do { try signingRecord.map(write) } catch { end(.failed, "\(error)") }
+  private func enter(_ generation: Int, saving retained: [Checkpoint]) throws {
+    logger.notice(
+      """
+      enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \
+      continues from its checkpoints
+      """)
+    (self.generation, departure) = (generation, nil)
+    links.enter(generation: generation)
+    timers.cancelAllButFaults()
+    checkpoints.saveAndWait(retained)
+    try pass(.restored(Self.checkpoints(of: id, in: topology, directory, logger: logger).updated(with: retained)))
+  }
+
+  /// If the update fails, the node ends: it must not sign or promise what it could forget.
+  private func updateRestartRecord(_ write: (RestartRecord) throws -> Void) {
+    do { try write(restartRecord) } catch { end(.failed, "\(error)") }
   }
 
   private func note(_ evidence: Evidence) {
@@ -416,6 +449,13 @@ extension Node {
 
   private func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector) {
     hasRequestedGradient = true
+    if draw == 0 {
+      // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
+      // must not make a slow step start over.
+      let isUnderWay = pendingGradient.map { $0.step == step && $0.generation < generation } ?? false
+      pendingGradient = (step, generation)
+      if isUnderWay { return }
+    }
     gradients?.perform { [mailbox] source in
       do {
         let sample = try source.gradient(

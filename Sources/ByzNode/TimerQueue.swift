@@ -11,6 +11,9 @@ struct TimerQueue {
     waiting.append((MonotonicTime(milliseconds: MonotonicTime.now.milliseconds + delay), timer))
   }
 
+  /// Cancels the timers of a generation that is over.
+  mutating func cancelAllButFaults() { waiting.removeAll { if case .fault = $0.timer { false } else { true } } }
+
   var millisecondsToNext: Int? {
     waiting.map(\.due).min().map { max(0, $0.milliseconds - MonotonicTime.now.milliseconds) }
   }

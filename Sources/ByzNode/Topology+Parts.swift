@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzNumerics
 import ByzProtocol
 import ByzRecord
 import ByzTopology
@@ -20,21 +21,31 @@ extension Topology {
   /// - Parameters:
   ///   - id: the node.
   ///   - checkpoints: its checkpoints of a run that was stopped; nil in a new run.
+  ///   - generations: its generations before a restart; nil if it has no record of this run.
   ///   - configuration: the protocol settings of the run.
   ///   - faultPlan: all faulty nodes, and how they collude.
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   package func machine(
-    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, in configuration: ProtocolConfiguration,
-    faultPlan: FaultPlan, signing: Signing? = nil
+    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after generations: GenerationRecord? = nil,
+    in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil
   ) throws -> any Machine {
-    var honest: any Machine
-    switch id.role {
-    case .worker:
-      honest = WorkerMachine(id.index, configuration, resuming: checkpoints ?? [], workShare: nodes[id]?.workShare ?? 1)
-    case .server:
-      // A resuming server takes its model from a checkpoint, and does not need the file `initialModel`.
-      let start = try checkpoints == nil ? initialParameters() : model.initialParameters(seed: seed)
-      honest = ServerMachine(id.index, configuration, model: start, resuming: checkpoints)
+    let workShare = nodes[id]?.workShare ?? 1
+    let resumed: @Sendable ([Checkpoint]) -> any Machine = { checkpoints in
+      guard id.role == .server else {
+        return WorkerMachine(id.index, configuration, resuming: checkpoints, workShare: workShare)
+      }
+      // The server takes its model from a checkpoint, and does not need the file `initialModel`.
+      let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: configuration.dimension)
+      return ServerMachine(id.index, configuration, model: unused, resuming: checkpoints)
+    }
+    var honest =
+      try id.role == .server && checkpoints == nil
+      ? ServerMachine(id.index, configuration, model: initialParameters()) : resumed(checkpoints ?? [])
+    // Fewer servers cannot agree on a generation.
+    if configuration.quorums.hasServerMajority {
+      honest = GenerationMachine(
+        honest, configuration, start: generations.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown),
+        highestStep: checkpoints?.map(\.step).max() ?? 0, makeMachine: resumed)
     }
     if let signing { honest = SigningMachine(honest, configuration, signing) }
     guard let fault = faults[id] else { return honest }

@@ -6,7 +6,7 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// The proof that a node has signed two different vectors of one kind and step, as a file. Anyone with the run's
+/// The proof that a node has signed two different vectors of one kind, step and generation, as a file. Anyone with the run's
 /// topology can verify it.
 public struct EvidenceFile: Codable, Sendable {
   /// A vector's BLAKE2b-256 hash and the node's Ed25519 signature (`KeySigner` defines what is signed), in hexadecimal.
@@ -22,6 +22,7 @@ public struct EvidenceFile: Codable, Sendable {
   /// The kind of the vectors: model, momentum, or gather (a server's model before a gather).
   public let kind: String
   public let step: Int
+  public let generation: Int
   public let vectors: [Vector]
 
   init(_ evidence: Evidence, in topology: Topology) {
@@ -29,6 +30,7 @@ public struct EvidenceFile: Codable, Sendable {
     run = topology.digestText
     kind = if case .vector(let kind, _) = evidence.subject { kind.signedName } else { "" }
     step = evidence.statements[0].statement.step
+    generation = evidence.statements[0].statement.generation
     vectors = evidence.statements.map {
       Vector(hash: $0.statement.hash.bytes.hexadecimal, signature: $0.signature.hexadecimal)
     }
@@ -69,7 +71,7 @@ public struct EvidenceFile: Codable, Sendable {
         return nil
       }
       return SignedStatement(
-        Statement(by: node, of: .vector(kind, step: step), Statement.Hash(hash)), signature: signature)
+        Statement(by: node, of: .vector(kind, step: step), in: generation, Statement.Hash(hash)), signature: signature)
     }
     guard statements.count == 2, let evidence = Evidence(statements[0], statements[1]) else {
       throw fail("it does not name two different vectors")
@@ -92,17 +94,22 @@ extension RunDirectory {
     try JSON.write(EvidenceFile(evidence, in: topology), to: self.evidence(against: evidence.author, of: node))
   }
 
+  /// The valid proofs in the directory of `node`.
+  package func proofs(of node: NodeID, in topology: Topology) -> [(evidence: Evidence, path: String)] {
+    names(of: node).filter { NodeFile.called($0, in: topology)?.file.name == NodeFile.evidence.name }.compactMap { name in
+      let path = "\(nodeDirectory(of: node))/\(name)"
+      let data = read(path, atMost: EvidenceFile.maxBytes)
+      return data.flatMap { try? JSON.value(EvidenceFile.self, in: $0).check(in: topology) }.map { ($0, path) }
+    }
+  }
+
   /// The nodes proven to have equivocated, each with a proof and the nodes that have one. Proofs are verified again, so
   /// the directories may come from anywhere.
   public func convictions(in topology: Topology) -> [Conviction] {
     guard topology.settings.areVectorsSigned else { return [] }
     var proofs: [NodeID: (evidence: Evidence, path: String, holders: [NodeID])] = [:]
     for node in topology.quorums.nodeIDs {
-      for name in names(of: node) where NodeFile.called(name, in: topology)?.file.name == NodeFile.evidence.name {
-        let path = "\(nodeDirectory(of: node))/\(name)"
-        guard let data = read(path, atMost: EvidenceFile.maxBytes),
-          let evidence = try? JSON.value(EvidenceFile.self, in: data).check(in: topology)
-        else { continue }
+      for (evidence, path) in self.proofs(of: node, in: topology) {
         proofs[evidence.author, default: (evidence, path, [])].holders.append(node)
       }
     }

@@ -25,7 +25,7 @@ extension RunDirectory {
     let steps = steps(of: .checkpoint, node, in: topology)
     removeFiles(
       of: .checkpoint, node, in: topology,
-      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery))
+      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery, at: checkpoint.step))
   }
 
   /// Calls `write`, and while the disk is full, deletes the oldest checkpoint of `node` and tries again.
@@ -84,6 +84,9 @@ extension RunDirectory {
     }
     return (found, problems)
   }
+
+  /// The directory in which `node` records its generations if vectors are not signed.
+  package func generations(of node: NodeID) -> String { "\(nodeDirectory(of: node))/generations" }
 
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
   ///

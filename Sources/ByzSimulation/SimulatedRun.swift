@@ -219,6 +219,11 @@ extension SimulatedRun {
       }
     case .convicted(let evidence):
       if topology.faults[node] == nil { proofs[evidence.author, default: []].append((node, evidence)) }
+    case .warned(let warning):
+      if topology.faults[node] == nil { display.show("warning: \(node) \(warning)") }
+    case .entered:
+      if case .finalModel = notices[node] { break }
+      notices[node] = nil
     case .stopped, .event, .lost:
       break
     }

@@ -5,7 +5,7 @@ import ByzProtocol
 ///
 /// It signs a line of ASCII text, which any program with Ed25519 can verify:
 ///
-///     byzsgd RUN: momentum 12 of worker-5 is HASH
+///     byzsgd RUN: momentum 12 in generation 0 of worker-5 is HASH
 ///
 /// RUN is the digest of the topology, and HASH the vector's BLAKE2b-256 hash, both in hexadecimal.
 public struct KeySigner: Signer {

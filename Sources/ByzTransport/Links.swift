@@ -14,6 +14,9 @@ public protocol Links: AnyObject {
   ///   - receivers: the peers to send to.
   func send(_ message: Message, _ signed: SignedStatement?, to receivers: [NodeID]) throws
 
+  /// Sends and accepts the messages of `generation` from now on.
+  func enter(generation: Int)
+
   /// Waits for events, and passes them to `handle`.
   ///
   /// - Parameters:

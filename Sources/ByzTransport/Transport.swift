@@ -15,7 +15,7 @@ public final class Transport: Links {
   public let waker: Waker
   public private(set) var counters = TrafficCounters()
 
-  let codec: Codec
+  private(set) var codec: Codec
   private let vectorWriter: SharedVectorWriter?
   private let vectorReader: SharedVectorReader?
   private let listener: Listener?
@@ -133,6 +133,13 @@ extension Transport {
 // MARK: - Sending
 
 extension Transport {
+  public func enter(generation: Int) {
+    guard generation != codec.generation else { return }
+    codec.generation = generation
+    session.enter(generation: generation)
+    vectorWriter?.releaseSlots()
+  }
+
   public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
     var links: [NodeID: DialedLink] = [:]
     // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
@@ -393,7 +400,8 @@ extension Transport {
     do {
       switch try codec.decode(bytes, owner: memory) {
       case .message(let message, let claimed):
-        return try deliver(message, signature, codec.number(in: bytes[0]), claimed: claimed, over: connection, handle)
+        let header = (number: codec.number(in: bytes[0]), generation: codec.generation(in: bytes[0]))
+        return try deliver(message, signature, header, claimed: claimed, over: connection, handle)
       case .hello(let claimed):
         return try deliver(nil, claimed: claimed, over: connection, handle)
       case .foreign(let claimed, let theirs):
@@ -421,7 +429,7 @@ extension Transport {
   ///
   /// - Returns: the sender; nil if the message was rejected.
   private func deliver(
-    _ message: Message?, _ signature: [UInt8] = [], _ number: UInt32 = 0, claimed: NodeID, over connection: Connection,
+    _ message: Message?, _ signature: [UInt8] = [], _ header: (number: UInt32, generation: Int) = (0, 0), claimed: NodeID, over connection: Connection,
     _ handle: LinkHandler
   ) throws -> NodeID? {
     // Without keys, the first message of a connection names its owner.
@@ -443,7 +451,9 @@ extension Transport {
     }
     var isValid = true
     if let message {
-      switch session.receive(Envelope(message, signature: signature, sentBy: peer, number: number), from: peer) {
+      let envelope = Envelope(
+        message, signature: signature, sentBy: peer, number: header.number, generation: header.generation)
+      switch session.receive(envelope, from: peer) {
       case .success(let event): try handle(.event(event))
       case .failure(let refusal):
         countDropped(from: peer, refusal.rawValue)

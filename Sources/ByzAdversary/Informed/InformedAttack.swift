@@ -68,6 +68,11 @@ struct InformedAttack: Fault {
 
   mutating func advance(to time: Duration) { clock.now = time }
 
+  mutating func enterGeneration() {
+    (overheard, sentForgeries, pending, skippedStep) = ([:], [:], nil, nil)
+    (newestOverheard, newestForged, newestOwn) = (-1, -1, -1)
+  }
+
   mutating func rewrite(_ action: Action) -> [Action] {
     switch action {
     case .computeGradient(let step, draw: 0, let poison, let work, let parameters):

@@ -49,6 +49,10 @@ public enum Event: Sendable {
   /// A message arrived over the link of this peer, whatever origin it claims. Where vectors are signed, `signed` is the
   /// statement of the vector's author, with a valid signature.
   case received(Message, from: NodeID, signed: SignedStatement? = nil)
+  /// The reply to `Action.enter`: all checkpoints of the node.
+  case restored([Checkpoint])
+  /// The node has lost its records, and may not sign all vectors of its generation.
+  case cannotSign
   /// The given node is proven to have equivocated.
   case convicted(NodeID)
   /// The link to this peer was replaced. Earlier messages may be lost.
@@ -65,7 +69,8 @@ public enum Event: Sendable {
   case overheard(Message, of: NodeID)
 }
 
-/// The wait that a timer belongs to. Timers are not cancelled: a machine ignores those whose wait is over.
+/// The wait that a timer belongs to. Only `Action.enter` cancels timers: a machine ignores those whose
+/// wait is over.
 public enum Timer: Hashable, Sendable {
   /// A part of the grace period is over.
   case grace(VectorKind, step: Int)
@@ -74,6 +79,10 @@ public enum Timer: Hashable, Sendable {
   case pull(step: Int, attempt: Int)
   /// Missing vectors must be requested again.
   case retry(VectorKind, step: Int)
+  /// Votes and checkpoints for resuming must be requested again.
+  case resume
+  /// The vote about generations must be sent again.
+  case generation
   /// A node that reached the last step has served the others for long enough.
   case linger
   /// A timer of a faulty node.
@@ -84,11 +93,11 @@ public enum Timer: Hashable, Sendable {
 ///
 /// Perform actions in order, because a node can crash between any two:
 ///
-/// 1. `reserve` and `persist` must be on disk before the next action, so that a restarted node knows what it may have
-///    signed.
+/// 1. `reserve`, `persist` and `promise` must be on disk before the next action, so that a restarted node knows what it
+///    may have signed and said.
 /// 2. `convict` comes before the proof is sent, so that the node can always send it again.
 /// 3. `save` may complete at any time.
-/// 4. `diverge` and `finish` come last.
+/// 4. `enter`, `diverge` and `finish` come last.
 public enum Action: Sendable {
   /// Send the message to each of these nodes. If a peer does not read, a newer message replaces an older one
   /// (`Message.slot`).
@@ -106,8 +115,15 @@ public enum Action: Sendable {
   case notify(Notice)
   /// Write the checkpoint to disk. Nothing waits for it.
   case save(Checkpoint)
-  /// Persist that this node may have signed vectors of all steps below the given one.
-  case reserve(below: Int)
+  /// Tell the operator.
+  case warn(ResumeWarning)
+  /// Persist the node's generations.
+  case promise(GenerationRecord)
+  /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
+  /// The next event must be `restored`.
+  case enter(generation: Int, saving: [Checkpoint])
+  /// Persist that this node may have signed vectors of all positions below the given one.
+  case reserve(below: SigningPosition)
   /// Persist the first signed statement that this node knows of the statement's author.
   case persist(SignedStatement)
   /// Persist this proof that a node has equivocated.

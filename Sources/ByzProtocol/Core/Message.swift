@@ -62,6 +62,8 @@ public enum Message: Hashable, Sendable {
   case digest(step: Int, ModelDigest)
   /// The steps from which the sender, a restarted server, can resume.
   case resumption(ResumeVote)
+  /// The sender's generation, and whether it wants another one.
+  case generation(GenerationVote)
   /// Signed statements of any nodes, where vectors are signed.
   case statements(StatementTopic, [SignedStatement])
   /// How many of the receiver's momentums arrived in time at the sender, a server, and were used.
@@ -80,7 +82,7 @@ public enum Message: Hashable, Sendable {
     case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _),
       .left(let step):
       step
-    case .resumption, .statements, .counts, .arrival, .done: nil
+    case .resumption, .generation, .statements, .counts, .arrival, .done: nil
     }
   }
 
@@ -88,7 +90,7 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _): vector
-    case .request, .digest, .resumption, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -96,7 +98,24 @@ public enum Message: Hashable, Sendable {
   public var subject: Statement.Subject? {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _): .vector(kind, step: step)
-    case .request, .digest, .resumption, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    }
+  }
+
+  /// Whether only nodes of the sender's generation may use the message. Statements name their own generations, and a
+  /// node that has completed the run has done so for good.
+  public var isBoundToGeneration: Bool {
+    switch self {
+    case .generation, .statements, .done: false
+    case .vector, .forwarded, .request, .digest, .resumption, .counts, .arrival, .left: true
+    }
+  }
+
+  /// Whether the sender takes no further step.
+  var isFarewell: Bool {
+    switch self {
+    case .done, .left: true
+    default: false
     }
   }
 
@@ -112,7 +131,7 @@ public enum Message: Hashable, Sendable {
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
     case .digest, .resumption, .counts, .arrival: [.server]
-    case .statements, .left, .done: Role.allCases
+    case .generation, .statements, .left, .done: Role.allCases
     }
   }
 
@@ -125,7 +144,7 @@ public enum Message: Hashable, Sendable {
     case .request(let kind, _): [kind.sender]
     case .digest, .counts, .arrival: [.worker]
     case .resumption: [.server]
-    case .statements, .left, .done: Role.allCases
+    case .generation, .statements, .left, .done: Role.allCases
     }
   }
 }

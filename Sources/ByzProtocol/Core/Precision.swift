@@ -64,6 +64,7 @@ public struct VectorEncoding: Sendable {
       byteCount(of: kind, to: kind == .model ? .worker : .server, elements: vector.count)
     case .digest: ModelDigest.length
     case .resumption(let vote): vote.bytes.count
+    case .generation: GenerationVote.length
     case .statements(_, let statements): SignedStatement.length * statements.count
     case .counts: MomentumCounts.length
     case .request, .arrival, .left, .done: 0

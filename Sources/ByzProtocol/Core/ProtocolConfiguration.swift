@@ -28,6 +28,8 @@ public struct ProtocolConfiguration: Sendable {
   /// How many *other* servers' models of one step a server needs in order to adopt their median
   /// (`Quorums.adoptionQuorum`).
   package var adoptionQuorum: Int
+  /// How many servers' word about a generation a node believes: f_ps + 1.
+  package var generationQuorum: Int
   /// How many steps a server may be behind before it adopts the others' models.
   package var toleratedLag = 0
   /// How many threads an aggregation may use now. Results do not depend on it.
@@ -58,6 +60,7 @@ public struct ProtocolConfiguration: Sendable {
     self.hasOwnLoops = hasOwnLoops
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
     adoptionQuorum = quorums.adoptionQuorum
+    generationQuorum = quorums.servers.byzantine + 1
   }
 
   /// The inputs of an aggregation rule at `step` besides the momentums of `senders`: a seed that is equal on all
@@ -140,6 +143,7 @@ public struct ProtocolConfiguration: Sendable {
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
     if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
+    if case .generation = message, !quorums.hasServerMajority { return .unexpected }
     if case .left = message, !hasOwnLoops { return .unexpected }
     if sender.role == .worker, receiver.role == .worker { return .unexpected }
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }

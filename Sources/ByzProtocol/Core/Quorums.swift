@@ -90,6 +90,11 @@ public struct Quorums: Hashable, Sendable {
   /// silent.
   public var fewestRemainingServers: Int { 3 * servers.byzantine + 1 }
 
+  /// The nodes that `node` has links to. Workers have none among themselves.
+  public func peers(of node: NodeID) -> [NodeID] {
+    serverIDs.filter { $0 != node } + (node.role == .server ? workerIDs : [])
+  }
+
   /// Whether the run has a node `id`.
   public func contains(_ id: NodeID) -> Bool {
     id.index < (id.role == .server ? servers.count : workers.count)

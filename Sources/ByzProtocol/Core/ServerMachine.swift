@@ -58,9 +58,8 @@ public struct ServerMachine: Machine {
   private var memory = RuleMemory()
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
   private var recursion: MomentumRecursion
-  private var checkpoint: Checkpoint
-  /// The checkpoints of earlier steps whose models are kept.
-  private var previousCheckpoints: [Checkpoint] = []
+  /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
+  private var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
   /// Other servers' checkpoints of steps for which this server has none.
   var peerCheckpoints: PeerHistory
@@ -74,7 +73,7 @@ public struct ServerMachine: Machine {
   /// - Parameters:
   ///   - index: its number among the servers, from 0.
   ///   - configuration: the run.
-  ///   - model: theta_0, which is equal on all honest nodes.
+  ///   - model: theta_0, which is equal on all honest nodes. A server with `checkpoints` does not use it.
   ///   - checkpoints: the saved checkpoints of a restarted server; nil at the start of a run, or if it lost them.
   public init(
     _ index: Int, _ configuration: ProtocolConfiguration, model: Vector, resuming checkpoints: [Checkpoint]? = nil
@@ -101,19 +100,15 @@ public struct ServerMachine: Machine {
     lingering = Lingering(for: others + workers)
     departures = Departures(configuration.quorums)
     replies = ReplyThrottle(configuration.settings)
-    checkpoint = Checkpoint(step: 0, model: model)
-    peerCheckpoints = Self.noCheckpoints(in: configuration)
-    resumption = Resumption(from: checkpoints ?? [], in: configuration)
-    if checkpoints != nil { phase = .resuming }
+    peerCheckpoints = PeerHistory(steps: ResumeVote.maxSteps, commonTo: configuration.quorumOfForwarded)
+    if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
+    resumption = Resumption(from: checkpoints ?? recentCheckpoints, in: configuration)
   }
 
   public var checkpoints: [Checkpoint] {
-    if isResuming { return [] }
-    let earlier = sentModels.vectors(from: 0).filter { $0.step < step }
-    return earlier.map { kept in
-      // For a step that the server skipped, only the model exists.
-      previousCheckpoints.first { $0.step == kept.step } ?? Checkpoint(step: kept.step, model: kept.vector)
-    } + [checkpoint]
+    // For a step that the server skipped, only the model exists.
+    let skipped = sentModels.vectors(from: 0).filter { kept in !recentCheckpoints.contains { $0.step == kept.step } }
+    return (recentCheckpoints + skipped.map { Checkpoint(step: $0.step, model: $0.vector) }).sorted { $0.step < $1.step }
   }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
@@ -164,7 +159,7 @@ public struct ServerMachine: Machine {
       return receive(message, from: sender)
     case (.collecting, .timer(wait.retryTimer)), (.gathering, .timer(wait.retryTimer)):
       return retry()
-    case (.resuming, .timer(wait.retryTimer)):
+    case (.resuming, .timer(.resume)), (.collecting, .timer(.resume)), (.gathering, .timer(.resume)):
       return retryResuming()
     case (.collecting, .timer(let timer)), (.gathering, .timer(let timer)):
       wait.end(timer)
@@ -183,7 +178,8 @@ public struct ServerMachine: Machine {
     case (_, .convicted(let peer)):
       return exclude(peer)
     // Timers whose wait is over, and events for workers or faulty nodes.
-    case (_, .timer), (_, .gradient), (_, .left), (_, .ignoresWork), (_, .start), (_, .overheard):
+    case (_, .timer), (_, .gradient), (_, .left), (_, .ignoresWork), (_, .start), (_, .overheard), (_, .restored),
+      (_, .cannotSign):
       return []
     }
   }
@@ -220,9 +216,8 @@ public struct ServerMachine: Machine {
     case .request(.model, let step):
       return sender.role == .server
         ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step, exactly: true)
-    case .digest, .counts, .arrival, .forwarded, .statements:
-      // `rejection` drops digests, counts and arrivals, which only workers get. `SigningMachine` handles forwarded
-      // vectors and statements.
+    case .digest, .counts, .arrival, .forwarded, .statements, .generation:
+      // `rejection` drops digests, counts and arrivals, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)
@@ -391,10 +386,10 @@ extension ServerMachine {
     self.step = step
     self.model = model
     aggregated?.sample = nil
-    previousCheckpoints = (previousCheckpoints + [checkpoint]).filter { $0.step >= oldestKept && $0.step < step }
-    checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: memory.aggregate)
+    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: memory.aggregate)
+    recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
-    peerCheckpoints = Self.noCheckpoints(in: configuration)
+    peerCheckpoints.forget(before: step + 1)
     momentums.inbox.want(step)
     gatherModels.inbox.want(configuration.nextGather(from: step))
     if step == configuration.training.steps { return sendCounts() + linger() }
@@ -426,7 +421,9 @@ extension ServerMachine {
     recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
     memory = RuleMemory(aggregate: checkpoint.aggregate)
     aggregated = nil
-    return [.report(.resumed(step: checkpoint.step, parameters: model))] + move(to: checkpoint.step, with: model)
+    let warning = resumption.warning(whenResumingFrom: checkpoint.step).map { [Action.warn($0)] } ?? []
+    return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning
+      + move(to: checkpoint.step, with: model)
   }
 }
 

@@ -167,7 +167,8 @@ public struct WorkerMachine: Machine {
       // Workers do not communicate with each other.
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
-    case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard):
+    case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
+      (_, .cannotSign):
       return []
     }
   }
@@ -209,8 +210,8 @@ public struct WorkerMachine: Machine {
     case .arrival(let arrival):
       workPolicy.note(arrival, from: sender)
       return []
-    case .resumption, .forwarded, .statements:
-      // `rejection` drops votes and forwarded vectors, which only servers get. `SigningMachine` handles statements.
+    case .resumption, .forwarded, .statements, .generation:
+      // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
       departures.note(sender, leftAt: step)

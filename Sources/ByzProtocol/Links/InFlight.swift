@@ -37,7 +37,7 @@ public struct InFlight: Sendable {
     switch message {
     case .request:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .digest, .resumption, .statements, .counts, .arrival, .left, .done:
+    case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done:
       return receivers.map { ($0, 0) }
     case .vector(_, let step, _), .forwarded(_, let step, _, _):
       let slot = message.slot(retaining: retainedSteps)
@@ -56,7 +56,7 @@ public struct InFlight: Sendable {
     switch message {
     case .vector, .forwarded: if Self.isLater(number, than: received[peer] ?? 0) { received[peer] = number }
     case .request: acknowledged[peer] = number
-    case .digest, .resumption, .statements, .counts, .arrival, .left, .done: break
+    case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: break
     }
   }
 
@@ -66,6 +66,9 @@ public struct InFlight: Sendable {
     received[peer] = nil
     acknowledged[peer] = nil
   }
+
+  /// Forgets the vectors in flight: a new generation has other vectors of the same steps.
+  mutating func enterGeneration() { sent = [:] }
 
   /// Vector numbers wrap from the highest to 1. 0 means no vector.
   private static func isLater(_ number: UInt32, than other: UInt32) -> Bool {

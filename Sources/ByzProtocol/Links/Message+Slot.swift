@@ -17,7 +17,7 @@ extension Message {
   /// the sender replace a message that is still needed.
   public func slot(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorSlots(retaining: retainedSteps)
-    let others = vectors + VectorKind.allCases.count + 9
+    let others = vectors + VectorKind.allCases.count + 10
     switch self {
     case .vector(let kind, let step, _): return kind.slot(ofStep: step, retaining: retainedSteps)
     case .request(let kind, _): return vectors + Int(kind.rawValue - 1)
@@ -30,6 +30,7 @@ extension Message {
     case .counts: return vectors + VectorKind.allCases.count + 6
     case .left: return vectors + VectorKind.allCases.count + 7
     case .arrival: return vectors + VectorKind.allCases.count + 8
+    case .generation: return vectors + VectorKind.allCases.count + 9
     // Each accused node or author has its own slots, so that these messages do not replace each other.
     case .statements(.proof, let statements):
       let accused = statements.first?.statement.author ?? .server(0)

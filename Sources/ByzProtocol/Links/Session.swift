@@ -7,17 +7,21 @@ public struct Envelope: Hashable, Sendable {
   public let signed: SignedStatement?
   /// The number of the message on this link (see `InFlight`).
   public let number: UInt32
+  /// The generation of the sender.
+  public let generation: Int
 
-  public init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0) {
-    (self.message, self.signed, self.number) = (message, signed, number)
+  public init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0, generation: Int = 0) {
+    (self.message, self.signed, self.number, self.generation) = (message, signed, number, generation)
   }
 
   /// A message from `peer`. An empty `signature` means none.
-  public init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32) {
+  public init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32, generation: Int) {
     let hash = signature.isEmpty ? nil : message.vector.map { Statement.Hash($0.hash) }
     let statement = Statement(
-      by: message.author(sentBy: peer), of: message.subject ?? .incarnation, hash ?? Statement.Hash(.zero))
-    self.init(message, signature.isEmpty ? nil : SignedStatement(statement, signature: signature), number: number)
+      by: message.author(sentBy: peer), of: message.subject ?? .incarnation, in: generation,
+      hash ?? Statement.Hash(.zero))
+    let signed = signature.isEmpty ? nil : SignedStatement(statement, signature: signature)
+    self.init(message, signed, number: number, generation: generation)
   }
 }
 
@@ -34,10 +38,14 @@ public struct Session: Sendable {
     case signature
     /// Workers do not accept forwarded vectors.
     case unexpected
+    /// The sender is in another generation. This is harmless: one of the two nodes will follow the other.
+    case generation
   }
 
   private static let maxOwnSignatures = 64
 
+  /// The generation of the node.
+  public private(set) var generation = 0
   private let node: NodeID
   private let isHonest: Bool
   private let encoding: VectorEncoding
@@ -64,6 +72,13 @@ public struct Session: Sendable {
     inFlight = InFlight(retaining: configuration.settings.retainedSteps, isHonest: isHonest)
   }
 
+  /// Sends and accepts the messages of `generation` from now on.
+  public mutating func enter(generation: Int) {
+    guard generation != self.generation else { return }
+    (self.generation, ownSignatures) = (generation, [])
+    inFlight.enterGeneration()
+  }
+
   /// Selects the peers that get a message now.
   ///
   /// - Parameters:
@@ -77,7 +92,7 @@ public struct Session: Sendable {
     let message = signer == nil || isHonest ? message : encoding.signable(message)
     let numbers = inFlight.send(message, to: peers)
     let signed = numbers.isEmpty ? nil : signature(under: message, signed)
-    return numbers.map { ($0.receiver, Envelope(message, signed, number: $0.number)) }
+    return numbers.map { ($0.receiver, Envelope(message, signed, number: $0.number, generation: generation)) }
   }
 
   private mutating func signature(under message: Message, _ given: SignedStatement?) -> SignedStatement? {
@@ -85,7 +100,7 @@ public struct Session: Sendable {
     let author = message.author(sentBy: node)
     if isHonest, author != node { return given }
     if let previous = ownSignatures.last(where: { $0.statement.subject == subject }) { return previous }
-    let statement = Statement(by: author, of: subject, signer.hash(of: vector))
+    let statement = Statement(by: author, of: subject, in: generation, signer.hash(of: vector))
     // A fault may forward a vector that its author did not sign.
     guard author == node || signer.canSign(for: author) else {
       return SignedStatement(statement, signature: given?.signature ?? [])
@@ -113,6 +128,7 @@ public struct Session: Sendable {
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let (message, signed) = (envelope.message, envelope.signed)
     inFlight.receive(message, number: envelope.number, from: peer)
+    if message.isBoundToGeneration, envelope.generation != generation { return .failure(.generation) }
     if let signer, case .vector(let kind, _)? = message.subject, let vector = message.vector {
       // A forwarding node rounds the vector. If that changed the vector, its signature would be invalid, and the honest
       // forwarder would seem faulty.

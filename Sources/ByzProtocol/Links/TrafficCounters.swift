@@ -72,6 +72,7 @@ extension Message {
     case .request(.checkpoint, _): "checkpointRequest"
     case .digest: "digest"
     case .resumption: "resumption"
+    case .generation: "generation"
     case .statements: "statements"
     case .counts: "counts"
     case .arrival: "arrival"

@@ -23,7 +23,7 @@ extension Checkpoint {
   private static let kept = 4
 
   /// How many checkpoints a node keeps at most.
-  public static let maxCount = 2 * kept
+  public static let maxCount = 4 * kept
 
   /// The steps whose checkpoints are kept: the newest ones, and the newest that all nodes save, so that stopped servers
   /// have one in common.
@@ -31,13 +31,20 @@ extension Checkpoint {
   /// - Parameters:
   ///   - steps: the steps of the existing checkpoints.
   ///   - every: the interval, in steps, at which all nodes save one; 0 for never.
-  public static func kept(of steps: some Sequence<Int>, savedEvery every: Int) -> Set<Int> {
-    let ordered = steps.sorted()
-    return Set(ordered.suffix(kept) + ordered.filter { every > 0 && $0 % every == 0 }.suffix(kept))
+  ///   - current: the step that the node has just saved. Later checkpoints are of an earlier generation. They are kept
+  ///     separately, so that they evict no new ones, and the run can still return to them.
+  public static func kept(of steps: some Collection<Int>, savedEvery every: Int, at current: Int = .max) -> Set<Int> {
+    let groups = [steps.filter { $0 <= current }.sorted(), steps.filter { $0 > current }.sorted()]
+    return Set(groups.flatMap { $0.suffix(kept) + $0.filter { every > 0 && $0 % every == 0 }.suffix(kept) })
   }
 }
 
 extension [Checkpoint] {
+  /// These checkpoints, with `newer` ones in place of those of the same steps; ordered by step.
+  package func updated(with newer: [Checkpoint]) -> [Checkpoint] {
+    (filter { old in !newer.contains { $0.step == old.step } } + newer).sorted { $0.step < $1.step }
+  }
+
   /// The newest checkpoint of `step` or an earlier step, or else the oldest.
   func nearest(to step: Int) -> Checkpoint? {
     let ordered = sorted { $0.step < $1.step }

@@ -1,4 +1,4 @@
-/// How servers agree on the step to continue from after all were stopped, although f_ps of them may be Byzantine.
+/// How servers agree on the step to continue from, after a stop or in a new generation, although f_ps of them may be Byzantine.
 ///
 /// This is reliable broadcast (Bracha, "Asynchronous Byzantine agreement protocols", Information and Computation 75,
 /// 1987) for each saved step t:
@@ -34,9 +34,11 @@
 /// start over, servers delay resuming from step 0 while an honest one has a later checkpoint (`delaysStart`). The new
 /// servers fetch that checkpoint meanwhile.
 ///
-/// If vectors are signed and n_ps >= 3 f_ps + 2, a server continues from a step when it has 2 f_ps + 1 others'
-/// checkpoints of it, which it can then forward. It requests the newest step that an honest server has, and an older
-/// one only after a while: the others may take long to start, and later steps would be lost.
+/// Byzantine servers can make the vote on an old step complete first. But they cannot prevent the vote on the newest step
+/// that all honest servers have, and a server that has resumed moves up to each later step that is agreed.
+///
+/// If q_ps < 3 f_ps + 1, the honest servers with the agreed step may be too few for the others to catch up from. With
+/// signed vectors, a server then also needs 2 f_ps + 1 others' checkpoints of t in rule 2, which it can forward.
 struct Resumption {
   private var checkpoints: [Checkpoint]
   private let quorum: Int
@@ -44,7 +46,13 @@ struct Resumption {
   private let adoptionQuorum: Int
   private var own: ResumeVote
   private var others: [NodeID: ResumeVote] = [:]
-  private var requests: [Int: Int] = [:]
+  private var requested: Set<Int> = []
+  /// Whether this server needs others' signed checkpoints of a step in order to be the first that is ready for it.
+  let forwardsCheckpoints: Bool
+  /// The step of the signed checkpoints that this server can forward.
+  private var forwardedStep = -1
+  /// The step at which this server is; -1 until it has resumed.
+  private var step = -1
   /// How often the checkpoints of the newest step are requested before those of an older one.
   static let requestsForNewest = 20
   /// The step of the newest checkpoint with which this server was started.
@@ -54,7 +62,9 @@ struct Resumption {
   /// 1 Mbit/s: the slowest link on which they have enough time for the checkpoints of all others.
   private static let slowestBitsPerMillisecond = 1000
   /// The retries since a quorum of servers has voted. Operators may start their servers hours apart.
-  private var retries = 0
+  private(set) var retries = 0
+  /// Whether the timer for the next retry is set.
+  var isRetrying = false
 
   init(from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
     // A run cannot continue from its last step.
@@ -62,6 +72,8 @@ struct Resumption {
     quorum = configuration.quorums.servers.quorum
     byzantine = configuration.quorums.servers.byzantine
     adoptionQuorum = configuration.adoptionQuorum
+    forwardsCheckpoints =
+      configuration.areVectorsSigned && quorum > adoptionQuorum && quorum - byzantine < adoptionQuorum
     own = ResumeVote(saved: Set(self.checkpoints.map(\.step)))
     newestOnDisk = own.saved.max() ?? 0
     let settings = configuration.settings
@@ -77,45 +89,14 @@ struct Resumption {
     own.saved = own.saved.union([checkpoint.step]).newest
   }
 
-  /// Newest first.
-  func steps(savedBy quorum: Int) -> [Int] { others.values.flatMap(\.saved).steps(occurring: quorum) }
-
-  /// The steps whose checkpoints may be enough for a median, newest first: 2 f_ps + 1 others claim them, or f_ps + 1 if
-  /// the step is later than this server's own.
-  var obtainable: [Int] {
-    Set(steps(savedBy: adoptionQuorum) + steps(savedBy: byzantine + 1).filter { $0 > newestOnDisk }).sorted(by: >)
+  /// Records that this server is at `step`, and needs no earlier checkpoints.
+  mutating func discard(upTo step: Int) {
+    self.step = step
+    checkpoints.removeAll { $0.step <= step }
   }
-
-  /// The newest step of which an honest server has a checkpoint, since f_ps + 1 claim it.
-  var newest: Int? { claimed.filter { count(of: $0, in: \.saved) > byzantine }.max() }
-
-  private var claimed: Set<Int> { others.values.reduce(own.saved) { $0.union($1.saved) } }
-
-  func isSaved(_ step: Int, by server: NodeID) -> Bool { others[server]?.saved.contains(step) ?? false }
-
-  /// The step whose checkpoints to request next: at first `newest`, and later in turns all steps that enough servers
-  /// claim. Byzantine servers may claim checkpoints that they do not have.
-  var wanted: Int? {
-    guard let newest else { return nil }
-    let complete = obtainable
-    if complete.isEmpty || requests[newest, default: 0] < Self.requestsForNewest { return newest }
-    func turn(_ step: Int) -> Int { requests[step, default: 0] - (step == newest ? Self.requestsForNewest : 0) }
-    return complete.min { (turn($0), -$0) < (turn($1), -$1) }
-  }
-
-  mutating func noteRetry() {
-    if others.count + 1 >= quorum { retries += 1 }
-  }
-
-  /// Whether new servers have had enough time to fetch a checkpoint.
-  private var hasWaited: Bool { retries >= retriesForFetching }
-
-  mutating func noteRequest(for step: Int) { requests[step, default: 0] += 1 }
 
   /// Whether this server is ready to continue from any step.
   var isReady: Bool { !own.ready.isEmpty }
-
-  mutating func discard(upTo step: Int) { checkpoints.removeAll { $0.step <= step } }
 
   func vote(isWaiting: Bool) -> ResumeVote {
     var vote = own
@@ -133,11 +114,15 @@ struct Resumption {
 
   mutating func updateReady() -> Bool {
     let steps = others.values.reduce(own.saved) { $0.union($1.saved).union($1.ready) }.subtracting(own.ready)
-    let ready = steps.filter {
-      (count(of: $0, in: \.saved) >= quorum && ($0 > 0 || !delaysStart)) || count(of: $0, in: \.ready) > byzantine
-    }
+    let ready = steps.filter { mayPropose($0) || count(of: $0, in: \.ready) > byzantine }
+    let previous = own.ready
     own.ready = own.ready.union(ready).newest
-    return !ready.isEmpty
+    return own.ready != previous
+  }
+
+  private func mayPropose(_ step: Int) -> Bool {
+    count(of: step, in: \.saved) >= quorum && (step > 0 || !delaysStart)
+      && (!forwardsCheckpoints || step == forwardedStep)
   }
 
   /// Whether the run may still continue from a later step than 0. With 3 f_ps + 1 claims it will: 2 f_ps + 1 honest
@@ -150,15 +135,82 @@ struct Resumption {
   /// The newest step from which q_ps servers are ready to continue.
   var agreedStep: Int? { own.ready.filter { count(of: $0, in: \.ready) >= quorum }.max() }
 
+  private var claimed: Set<Int> { others.values.reduce(own.saved) { $0.union($1.saved) } }
+
   private func count(of step: Int, in list: KeyPath<ResumeVote, Set<Int>>) -> Int {
     (others.values + [own]).count { $0[keyPath: list].contains(step) }
+  }
+}
+
+// MARK: - Fetching checkpoints
+
+extension Resumption {
+  /// The newest step of which an honest server has a checkpoint, since f_ps + 1 claim it.
+  var newest: Int? { claimed.filter { count(of: $0, in: \.saved) > byzantine }.max() }
+
+  /// Whether others' checkpoints of `step` could still be of use.
+  private func lacks(_ step: Int) -> Bool {
+    step > self.step && step >= agreedStep ?? 0 && (self[step] == nil || (forwardsCheckpoints && step > forwardedStep))
+  }
+
+  /// The steps whose checkpoints this server lacks, and of which there may be enough for a median; newest first.
+  private var obtainable: [Int] {
+    claimed.filter { step in
+      let mayBeEnough = forwardsCheckpoints || step > newestOnDisk
+      let claims = count(of: step, in: \.saved)
+      return lacks(step) && claims >= (mayBeEnough ? byzantine + 1 : adoptionQuorum)
+    }.sorted(by: >)
+  }
+
+  /// The step whose checkpoints to request next: at first the newest of which there are enough, and later all in turns.
+  /// Byzantine servers may claim checkpoints that they do not have.
+  var wanted: Int? {
+    let steps = obtainable
+    if retries >= Self.requestsForNewest, !steps.isEmpty { return steps[retries % steps.count] }
+    return steps.first { count(of: $0, in: \.saved) >= adoptionQuorum }
+  }
+
+  /// Whether the run may still move up to a later step than this server's.
+  var isOpen: Bool { newest ?? -1 > step }
+
+  /// The other servers that claim a checkpoint of `step`.
+  func servers(with step: Int) -> [NodeID] { others.filter { $0.value.saved.contains(step) }.keys.sorted() }
+
+  /// Whether checkpoints of `step` are accepted. A Byzantine server must not choose the step by forwarding old ones.
+  func hasRequested(_ step: Int) -> Bool { requested.contains(step) && lacks(step) }
+
+  mutating func noteRequest(for step: Int) { requested.insert(step) }
+
+  /// Records that this server has 2 f_ps + 1 others' signed checkpoints of `step`.
+  mutating func noteSignedCheckpoints(of step: Int) { forwardedStep = max(forwardedStep, step) }
+
+  mutating func noteRetry() {
+    if others.count + 1 >= quorum { retries += 1 }
+  }
+
+  /// Whether new servers have had enough time to fetch a checkpoint.
+  private var hasWaited: Bool { retries >= retriesForFetching }
+}
+
+// MARK: - Warnings
+
+extension Resumption {
+  /// Why this server has not resumed, once after it has tried everything.
+  var warningOfWait: ResumeWarning? {
+    guard retries == retriesForFetching + Self.requestsForNewest, let step = newest ?? claimed.max() else { return nil }
+    return .waits(step: step, servers: servers(with: step), needed: adoptionQuorum)
+  }
+
+  func warning(whenResumingFrom step: Int) -> ResumeWarning? {
+    if step == 0, let newest, newest > 0 { return .startsOver(step: newest) }
+    return step < newestOnDisk ? .repeatsSteps(from: step, newest: newestOnDisk) : nil
   }
 }
 
 /// A restarted server's message about the steps from which it can continue.
 public struct ResumeVote: Hashable, Sendable {
   /// How many steps `saved` and `ready` each have at most.
-  public static let maxSteps = 16
+  public static let maxSteps = 24
 
   /// The steps of the sender's checkpoints.
   public var saved: Set<Int>

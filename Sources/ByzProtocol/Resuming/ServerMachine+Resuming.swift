@@ -1,27 +1,27 @@
 import ByzAggregation
 import ByzNumerics
 
-/// Resuming: a restarted server continues from a checkpoint if all servers were stopped, and otherwise from the others'
-/// step. Until then it serves no other node, since its models may be old.
+/// Resuming: a restarted server continues from a checkpoint if the servers agree on one, and otherwise from the
+/// others' step. Until then it serves no other node, since its models may be old.
 extension ServerMachine {
   var isResuming: Bool { if case .resuming = phase { true } else { false } }
-
-  /// An empty store for others' checkpoints, with room for all of an honest server, and one that it computed from
-  /// others': none may evict the only one that all servers have.
-  static func noCheckpoints(in configuration: ProtocolConfiguration) -> PeerHistory {
-    PeerHistory(steps: Checkpoint.maxCount + 1, commonTo: configuration.quorumOfForwarded)
-  }
 
   mutating func startResuming() -> [Action] {
     wait = waitPolicy.wait(for: .model, step: 0)
     return retryResuming()
   }
 
+  /// Continues after this server has resumed, as long as the servers may agree on a later step.
   mutating func retryResuming() -> [Action] {
+    resumption.isRetrying = isResuming || resumption.isOpen
+    guard resumption.isRetrying else { return [] }
     resumption.noteRetry()
-    if wait.requestCount >= Resumption.requestsForNewest { addConfirmedCheckpoints() }
+    if isResuming { wait.requestCount += 1 }
+    if isResuming, resumption.retries >= Resumption.requestsForNewest { addConfirmedCheckpoints() }
     _ = resumption.updateReady()
-    return negotiateResumption() + resumeFromAgreedStep()
+    let warning = isResuming ? resumption.warningOfWait.map { [Action.warn($0)] } : nil
+    return negotiateResumption() + (warning ?? [])
+      + [.schedule(.resume, afterMilliseconds: configuration.settings.retryMilliseconds)] + resumeFromAgreedStep()
   }
 
   /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them
@@ -48,52 +48,29 @@ extension ServerMachine {
   /// - Parameter peer: the only receiver; nil for all other servers.
   mutating func negotiateResumption(with peer: NodeID? = nil) -> [Action] {
     let peers = peer.map { [$0] } ?? others
-    let wanted = wantedCheckpoint
-    if peer == nil {
-      wait.requestCount += 1
-      if let wanted { resumption.noteRequest(for: wanted) }
+    guard !peers.isEmpty else { return [] }
+    var actions = sendVote(to: peers)
+    // Replies to a request for models include the checkpoints that a server can forward.
+    if isResuming || (resumption.forwardsCheckpoints && resumption.wanted != nil) {
+      let first = isResuming ? 0 : step + 1
+      actions += [.send(.request(.model, step: first), to: peers)] + requestFromWorker(modelsFrom: first)
     }
-    let requests: [Action] =
-      [
-        .send(.resumption(resumption.vote(isWaiting: true)), to: peers),
-        .send(.request(.model, step: 0), to: peers),
-      ] + requestFromWorker(modelsFrom: 0) + (wanted.map { requestCheckpoints(of: $0, from: peers) } ?? [])
-    return (peers.isEmpty ? [] : requests) + (peer == nil ? [waitPolicy.scheduleRetry(of: wait)] : [])
+    return actions + requestCheckpoints(from: peers)
   }
 
-  /// Requests the checkpoints of `step`. A peer whose newest checkpoint has not arrived yet is asked for that one: on a
-  /// slow link it may still be in flight, and an older one would delay the run.
-  private func requestCheckpoints(of step: Int, from peers: [NodeID]) -> [Action] {
-    guard resumesFromSignedCheckpoints, let newest = resumption.newest, newest != step else {
-      return [.send(.request(.checkpoint, step: step), to: peers)]
-    }
-    let sending = peers.filter { resumption.isSaved(newest, by: $0) && !peerCheckpoints.holds(newest, from: $0) }
-    return [(newest, sending), (step, peers.filter { !sending.contains($0) })].filter { !$0.1.isEmpty }
-      .map { .send(.request(.checkpoint, step: $0), to: $1) }
-  }
-
-  /// Whether this server resumes from 2 f_ps + 1 others' signed checkpoints, and not by agreement. There must be enough
-  /// even if f_ps are missing.
-  private var resumesFromSignedCheckpoints: Bool {
-    configuration.areVectorsSigned && configuration.quorums.servers.quorum > configuration.adoptionQuorum
-  }
-
-  private var wantedCheckpoint: Int? {
-    if resumesFromSignedCheckpoints { return resumption.wanted }
-    // Usually all servers have a step in common.
-    guard wait.requestCount > 0 else { return nil }
-    let isEarly = wait.requestCount < Resumption.requestsForNewest
-    let steps = isEarly ? resumption.steps(savedBy: configuration.adoptionQuorum) : resumption.obtainable
-    let missing = steps.filter { resumption[$0] == nil }
-    // Later in turns, since Byzantine servers may claim a checkpoint that they do not serve.
-    return isEarly || missing.isEmpty ? missing.first : missing[wait.requestCount % missing.count]
+  private mutating func requestCheckpoints(from peers: [NodeID]) -> [Action] {
+    guard let wanted = resumption.wanted else { return [] }
+    resumption.noteRequest(for: wanted)
+    let missing = resumption.servers(with: wanted).filter { peers.contains($0) && !peerCheckpoints.holds(wanted, from: $0) }
+    return missing.isEmpty ? [] : [.send(.request(.checkpoint, step: wanted), to: missing)]
   }
 
   mutating func receive(_ vote: ResumeVote, from server: NodeID) -> [Action] {
     let isReadyForMore = resumption.note(vote, from: server)
     // Only servers that wait get a reply, and only from those that do not. So no reply causes another one.
-    return (isReadyForMore ? sendVote(to: others) : vote.isWaiting && !isResuming ? sendVote(to: [server]) : [])
-      + resumeFromAgreedStep()
+    let reply = isReadyForMore ? sendVote(to: others) : vote.isWaiting && !isResuming ? sendVote(to: [server]) : []
+    let resumed = resumeFromAgreedStep()
+    return reply + resumed + (!resumption.isRetrying && awaited != nil ? retryResuming() : [])
   }
 
   func sendVote(to servers: [NodeID]) -> [Action] {
@@ -101,7 +78,7 @@ extension ServerMachine {
   }
 
   mutating func resumeFromAgreedStep() -> [Action] {
-    guard !resumesFromSignedCheckpoints, !lingering.hasBegun, let newest = resumption.agreedStep,
+    guard !lingering.hasBegun, let newest = resumption.agreedStep,
       isResuming || newest > step, let checkpoint = resumption[newest], let model = checkpoint.model
     else { return [] }
     return resume(from: checkpoint, model)
@@ -111,30 +88,19 @@ extension ServerMachine {
     resumption[step]?.model.map { answer(server, with: .checkpoint, step, $0) } ?? []
   }
 
-  /// A server that has already continued needs checkpoints only of later steps: the others may have continued from
-  /// there, and then there may be too few models of that step.
-  private func needsCheckpoints(of step: Int) -> Bool {
-    if step == 0, resumesFromSignedCheckpoints, resumption.delaysStart { return false }
-    if isResuming { return resumesFromSignedCheckpoints || resumption[step] == nil }
-    return resumesFromSignedCheckpoints && step > self.step && mayAdopt
-      && (wait.hasRequestedEarly || wait.requestCount > 0)
-  }
-
   /// When enough checkpoints of a step have arrived, this server has one, too: its own, or their median.
   mutating func receive(checkpoint: Vector, of step: Int, from server: NodeID) -> [Action] {
-    guard needsCheckpoints(of: step) else { return [.reject(from: server, .late)] }
+    guard resumption.hasRequested(step) else { return [.reject(from: server, .late)] }
     if let rejection = peerCheckpoints.take(checkpoint, step: step, from: server) {
       return [.reject(from: server, rejection)]
     }
     let models = peerCheckpoints.vectors(of: step)
     guard models.count >= configuration.adoptionQuorum else { return [] }
-    peerCheckpoints = Self.noCheckpoints(in: configuration)
-    if resumption[step] == nil {
-      resumption.add(Checkpoint(step: step, model: coordinatewiseMedian(of: models.map(\.vector))))
-    }
-    if resumesFromSignedCheckpoints, let checkpoint = resumption[step], let model = checkpoint.model {
+    let model = resumption[step]?.model ?? coordinatewiseMedian(of: models.map(\.vector))
+    if resumption[step] == nil { resumption.add(Checkpoint(step: step, model: model)) }
+    if resumption.forwardsCheckpoints {
       keptQuorum.keep([(sender: id, vector: model)] + models, of: step, as: .checkpoint)
-      return resume(from: checkpoint, model)
+      resumption.noteSignedCheckpoints(of: step)
     }
     _ = resumption.updateReady()
     return sendVote(to: others) + resumeFromAgreedStep()

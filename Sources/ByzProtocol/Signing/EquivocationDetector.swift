@@ -29,17 +29,24 @@ struct EquivocationDetector {
   /// The known statements of each step, by `slot`.
   private var known: [Int: [Known?]] = [:]
   private var oldest = 0
+  /// The generation of the known statements.
+  private var generation: Int
   private(set) var proofs: [NodeID: Evidence] = [:]
   private var falseAccusers: Set<NodeID> = []
   /// The statements that have arrived with vectors since the last report. Only statements that arrived early can exceed
   /// the limit of `isFull`, for a moment.
   private var unreported: [SignedStatement] = []
 
-  init(_ configuration: ProtocolConfiguration, checkedBy signer: any Signer) {
-    self.signer = signer
+  init(_ configuration: ProtocolConfiguration, _ signing: Signing) {
+    signer = signing.signer
+    generation = signing.generation
+    proofs = Dictionary(signing.proofs.map { ($0.author, $0) }) { first, _ in first }
     maxStatements = configuration.maxStatements
     quorums = configuration.quorums
   }
+
+  /// Discards the known statements. Proofs stay.
+  mutating func enter(generation: Int) { (self.generation, known, oldest, unreported) = (generation, [:], 0, []) }
 
   /// Whether it is too early to report a statement, because others would not keep it.
   func isEarly(_ signed: SignedStatement, at step: Int) -> Bool { signed.statement.step > step + Self.lead }
@@ -106,7 +113,7 @@ struct EquivocationDetector {
   var isFull: Bool { unreported.count >= maxStatements / 2 }
 
   private func isNear(_ signed: SignedStatement, _ step: Int) -> Bool {
-    abs(signed.statement.step - step) <= Self.window
+    signed.statement.generation == generation && abs(signed.statement.step - step) <= Self.window
   }
 
   private mutating func isGenuine(_ known: Known) -> Bool {
@@ -125,7 +132,9 @@ struct EquivocationDetector {
 
   // MARK: - By subject
 
-  private func known(_ signed: SignedStatement) -> Known? { known[signed.statement.step]?[slot(of: signed)] }
+  private func known(_ signed: SignedStatement) -> Known? {
+    signed.statement.generation == generation ? known[signed.statement.step]?[slot(of: signed)] : nil
+  }
 
   private mutating func store(_ new: Known) {
     let (step, slot) = (new.signed.statement.step, slot(of: new.signed))

@@ -1,35 +1,8 @@
-import ByzNumerics
-
-/// What a node needs in order to sign.
-public struct Signing: Sendable {
-  /// Signs with the node's key, and checks signatures with all public keys.
-  public let signer: any Signer
-  /// The node may have signed vectors of steps below this one; nil if it has no records of this run.
-  public let reserved: Int?
-  /// The first statement of each partner (a node of the other role) that the node has received.
-  public let persistedStatements: [SignedStatement]
-  /// A random number that stays the same after a restart, unless the node has lost its records.
-  public let incarnation: Statement.Hash
-  /// How long the steps that a node reserves for signing at once should last.
-  public let reservationInterval: Duration
-
-  public init(
-    by signer: any Signer, reserved: Int?, incarnation: Statement.Hash, persistedStatements: [SignedStatement] = [],
-    reservingEvery reservationInterval: Duration = .seconds(1)
-  ) {
-    self.signer = signer
-    self.reserved = reserved
-    self.incarnation = incarnation
-    self.persistedStatements = persistedStatements
-    self.reservationInterval = reservationInterval
-  }
-}
-
-/// Prevents a node from signing two vectors of one kind and step, however often it is restarted, with or without its
-/// records.
+/// Prevents a node from signing two vectors of one kind, step and generation, however often it is restarted, with or
+/// without its records.
 ///
 /// Before a node signs a vector of step t, it records that it may have signed vectors of all steps below some later
-/// step. After a restart, it signs nothing below that step. A node without such records does this:
+/// step. After a restart, it signs nothing below that step until the next generation. A node without such records does this:
 ///
 /// 1. **It asks whether it is new.** It signs its incarnation, a random number, and sends it to its partners, all nodes
 ///    of the other role. Each one replies with the first statement that it has ever received from this node, and has
@@ -41,6 +14,10 @@ public struct Signing: Sendable {
 ///    f partners have lost their own records, and cannot know: then n - f replies are impossible.
 /// 4. **Then it signs nothing until n - f partners have sent it vectors of the same step s.** After that it signs from
 ///    step s + R on, a server from step s + R + 1 on. A node that still waits for replies may do so, too.
+/// 5. **Or it signs from generation g + 1 on, if n - f partners say after their reply that they are in g or before.**
+///    A node signs in a generation only after a quorum of partners has entered it: a worker has their models, and a
+///    server waits for their votes. An honest node of that quorum is among the n - f, and its generation never falls.
+///    For the same reason, the node has signed nothing in a later generation than that of the vectors of rule 4.
 ///
 /// Step s + R is late enough. Let the node's last signed vector be of step t, or a server's model of step t + 1. For
 /// it, the node had received a quorum of vectors of step t. An honest node of that quorum is among the n - f partners,
@@ -61,10 +38,10 @@ public struct Signing: Sendable {
 struct SigningGuard {
   private enum State {
     /// Waits until n - f partners have confirmed that the node is new.
-    case unconfirmed(by: Set<NodeID>, deferred: [Action])
-    /// Has lost its records.
-    case silent
-    case signing(from: Int)
+    case unconfirmed(by: Set<NodeID>)
+    /// Has lost its records, and signs from `safePosition` on.
+    case lost
+    case signing(from: SigningPosition)
   }
 
   let incarnation: SignedStatement
@@ -74,16 +51,22 @@ struct SigningGuard {
   /// n - f and f of the partners, the nodes of the other role.
   private let needed, byzantine: Int
   private var state: State
-  private var reserved: Int
+  private var generation: Int
+  private var reserved: SigningPosition
   private var reservedAt: Duration?
   private var reservedSteps = 1
+  /// The vectors that wait for the partners' replies or votes.
+  private var deferred: [Action] = []
   /// The partners that have replied, and those of them that cannot know whether the node is new.
   private var answered: Set<NodeID> = []
   private var unable: Set<NodeID> = []
   /// The newest R steps of each partner's vectors since its reply. Vectors that arrive before the reply may be old.
   private var seen: [NodeID: [Int]] = [:]
-  /// The step from which a node without records may sign: s + R of rule 4.
-  private var safeStep: Int?
+  /// Each partner's highest generation, and its first one since its reply.
+  private var generations: [NodeID: Int] = [:]
+  private var generationsSinceReply: [NodeID: Int] = [:]
+  /// The position from which a node without records may sign, by rule 4 or 5.
+  private var safePosition: SigningPosition?
   private(set) var hasLostRecords = false
 
   /// More vectors than a node produces before its partners reply, unless they are absent.
@@ -97,55 +80,121 @@ struct SigningGuard {
     let partners = id.role == .server ? configuration.quorums.workers : configuration.quorums.servers
     (needed, byzantine) = (partners.count - partners.byzantine, partners.byzantine)
     incarnation = signing.signer.sign(Statement(by: id, of: .incarnation, signing.incarnation))
-    reserved = signing.reserved ?? 0
-    state = signing.reserved.map { .signing(from: $0) } ?? .unconfirmed(by: [], deferred: [])
+    generation = signing.generation
+    reserved = signing.reserved ?? SigningPosition()
+    state = signing.reserved.map { .signing(from: $0) } ?? .unconfirmed(by: [])
   }
 
-  func isWaiting(for partner: NodeID) -> Bool {
-    if case .signing = state { return false }
-    return partner.role != id.role && !answered.contains(partner)
+  mutating func enter(generation: Int) { (self.generation, deferred, seen) = (generation, [], [:]) }
+
+  /// Appends `action`, or what the node does instead if it may not sign the vector in it.
+  mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
+    guard case .send(.vector(let kind, let step, _), let receivers) = action, kind != .checkpoint else {
+      return actions.append(action)
+    }
+    let position = SigningPosition(generation: generation, step: step)
+    if let safePosition, position >= safePosition, !isSigning {
+      (state, hasLostRecords) = (.signing(from: safePosition), true)
+    }
+    switch state {
+    case .unconfirmed:
+      deferred = (deferred + [action]).suffix(Self.maxDeferred)
+    case .signing(let first) where position >= first:
+      if awaitsWorkers { return deferred = (deferred + [action]).suffix(Self.maxDeferred) }
+      actions += reserve(position, at: time) + [action]
+    case .signing, .lost:
+      // The momentum would also have been the request for the next model.
+      let next = step + 1
+      guard kind == .momentum, next < configuration.modelSteps else { return }
+      actions.append(.send(.request(.model, step: next), to: receivers))
+    }
   }
+
+  private var isSigning: Bool { if case .signing = state { true } else { false } }
+
+  /// Whether this is a server that has not signed in its generation, which too few workers have entered (rule 5).
+  private var awaitsWorkers: Bool {
+    id.role == .server && reserved.generation < generation && generations.values.count { $0 >= generation } < needed
+  }
+
+  private mutating func reserve(_ position: SigningPosition, at time: Duration) -> [Action] {
+    guard position >= reserved else { return [] }
+    if let reservedAt {
+      let isQuick = time - reservedAt < reservationInterval
+      reservedSteps = isQuick ? min(2 * reservedSteps, Self.maxReservedSteps) : max(reservedSteps / 2, 1)
+    }
+    (reserved, reservedAt) = (SigningPosition(generation: generation, step: position.step + reservedSteps), time)
+    return [.reserve(below: reserved)]
+  }
+
+  private mutating func performDeferred(at time: Duration) -> [Action] {
+    var (waiting, actions) = ([Action](), [Action]())
+    swap(&waiting, &deferred)
+    for action in waiting { perform(action, at: time, in: &actions) }
+    return actions
+  }
+
+  /// Handles the vote of a peer that is in `generation`. Returns the deferred actions that may follow now.
+  mutating func note(_ peer: NodeID, in generation: Int, at time: Duration) -> [Action] {
+    guard peer.role != id.role else { return [] }
+    generations[peer] = max(generations[peer] ?? 0, generation)
+    if !isSigning, answered.contains(peer), !unable.contains(peer), generationsSinceReply[peer] == nil {
+      generationsSinceReply[peer] = generation
+      if let last = generationsSinceReply.values.sorted().dropFirst(needed - 1).first {
+        allowSigning(from: SigningPosition(generation: last + 1))
+      }
+    }
+    return performDeferred(at: time)
+  }
+}
+
+// MARK: - Without records
+
+extension SigningGuard {
+  /// Whether the node has lost its records, and may not sign all vectors of this generation.
+  var needsNewGeneration: Bool {
+    hasLostRecords && safePosition.map { $0 > SigningPosition(generation: generation) } ?? true
+  }
+
+  func isWaiting(for partner: NodeID) -> Bool { !isSigning && partner.role != id.role && !answered.contains(partner) }
 
   /// Handles the reply of a partner that cannot know whether the node is new.
   mutating func noteUnable(_ partner: NodeID) {
     answered.insert(partner)
-    guard case .unconfirmed = state else { return }
     unable.insert(partner)
-    if unable.count > byzantine { fallSilent() }
+    if case .unconfirmed = state, unable.count > byzantine { noteLoss() }
   }
 
-  private mutating func fallSilent() {
-    (state, hasLostRecords) = (safeStep.map { .signing(from: $0) } ?? .silent, true)
+  private mutating func noteLoss() { (state, hasLostRecords, deferred) = (.lost, true, []) }
+
+  private mutating func allowSigning(from position: SigningPosition) {
+    safePosition = min(safePosition ?? position, position)
   }
 
   /// Handles a reply with the node's `first` statement, which is genuine. Returns the deferred actions if the node is
   /// new.
   mutating func confirm(_ first: SignedStatement, by partner: NodeID, at time: Duration) -> [Action] {
     answered.insert(partner)
-    guard case .unconfirmed(var partners, let deferred) = state else { return [] }
+    guard case .unconfirmed(var partners) = state else { return [] }
     guard first.statement == incarnation.statement else {
-      fallSilent()
+      noteLoss()
       return []
     }
     partners.insert(partner)
     guard partners.count >= needed else {
-      state = .unconfirmed(by: partners, deferred: deferred)
+      state = .unconfirmed(by: partners)
       return []
     }
-    state = .signing(from: 0)
+    state = .signing(from: SigningPosition())
     // The node records that it has signed nothing, in case it is restarted before its first vector.
-    var actions: [Action] = [.reserve(below: 0)]
-    for action in deferred { perform(action, at: time, in: &actions) }
-    return actions
+    return [.reserve(below: SigningPosition())] + performDeferred(at: time)
   }
 
   /// Looks for the step s of rule 4, which n - f partners have reached, in the statements of arriving vectors.
   mutating func observe(_ statement: Statement) {
-    if case .signing = state { return }
-    guard safeStep == nil, id.role == .server || configuration.quorums.hasServerMajority,
-      answered.contains(statement.author),
-      case .vector(let kind, let step) = statement.subject,
-      kind == .model || kind == .momentum,
+    guard !isSigning, safePosition?.generation ?? .max > generation,
+      id.role == .server || configuration.quorums.hasServerMajority, answered.contains(statement.author),
+      case .vector(let kind, let step) = statement.subject, kind == .model || kind == .momentum,
       statement.author.role != id.role
     else { return }
     let steps = (seen[statement.author] ?? []).filter { $0 != step } + [step]
@@ -153,33 +202,7 @@ struct SigningGuard {
     guard let common = seen.values.joined().steps(occurring: needed).first else { return }
     let lead =
       id.role == .server ? 1 : configuration.training.mode.isSynchronous ? configuration.quorums.servers.count : 0
-    let first = common + configuration.settings.retainedSteps + lead
-    (safeStep, seen) = (first, [:])
-    if case .silent = state { state = .signing(from: first) }
-  }
-
-  /// Appends `action`, or what the node does instead if it may not sign the vector in it.
-  mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
-    guard case .send(.vector(let kind, let step, _), let receivers) = action, kind != .checkpoint else {
-      return actions.append(action)
-    }
-    if case .unconfirmed = state, let safeStep, step >= safeStep { fallSilent() }
-    switch state {
-    case .unconfirmed(let partners, let deferred):
-      state = .unconfirmed(by: partners, deferred: (deferred + [action]).suffix(Self.maxDeferred))
-    case .signing(let first) where step >= first:
-      guard step >= reserved else { return actions.append(action) }
-      if let reservedAt {
-        let isQuick = time - reservedAt < reservationInterval
-        reservedSteps = isQuick ? min(2 * reservedSteps, Self.maxReservedSteps) : max(reservedSteps / 2, 1)
-      }
-      (reserved, reservedAt) = (step + reservedSteps, time)
-      actions += [.reserve(below: reserved), action]
-    case .signing, .silent:
-      // The momentum would also have been the request for the next model.
-      let next = step + 1
-      guard kind == .momentum, next < configuration.modelSteps else { return }
-      actions.append(.send(.request(.model, step: next), to: receivers))
-    }
+    allowSigning(from: SigningPosition(generation: generation, step: common + configuration.settings.retainedSteps + lead))
+    seen = [:]
   }
 }

@@ -31,11 +31,11 @@ public struct SigningMachine: Machine {
     self.configuration = configuration
     signer = signing.signer
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
-    peers = servers + (machine.id.role == .server ? configuration.quorums.workerIDs : [])
+    peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
     let persisted = signing.persistedStatements.filter(signing.signer.isGenuine)
     firstStatements = Dictionary(persisted.map { ($0.statement.author, $0) }) { first, _ in first }
-    equivocationDetector = EquivocationDetector(configuration, checkedBy: signing.signer)
+    equivocationDetector = EquivocationDetector(configuration, signing)
   }
 
   public var id: NodeID { machine.id }
@@ -47,14 +47,18 @@ public struct SigningMachine: Machine {
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     switch event {
     case .start:
-      return process(event, at: time, after: introduce(to: peers))
+      let convicted = equivocationDetector.proofs.keys.filter { $0 != id }.sorted()
+      return process(event, at: time, after: introduce(to: peers)) + convicted.flatMap { process(.convicted($0), at: time) }
+    case .received(.generation(let vote), let sender, _):
+      let deferred = peers.contains(sender) ? signingGuard.note(sender, in: vote.record.entered, at: time) : []
+      return process(event, at: time, after: deferred + noteContact(with: sender))
+    case .restored:
+      return process(event, at: time) + reportSilence(at: time)
     case .received(.statements(let topic, let statements), let sender, _):
       return receive(topic, statements, from: sender, at: time)
     case .received(let message, let sender, let signed):
       let isEarly = signed.map { equivocationDetector.isEarly($0, at: step) } ?? false
-      // A peer that connected later has missed the first introduction.
-      let preceding =
-        (signed.map { record($0, at: time) } ?? []) + (contacted.insert(sender).inserted ? introduce(to: [sender]) : [])
+      let preceding = (signed.map { record($0, at: time) } ?? []) + noteContact(with: sender)
       guard case .forwarded(let kind, let step, let vector, let author) = message else {
         return preceding + receive(event, signed, isEarly: isEarly, at: time)
       }
@@ -70,7 +74,7 @@ public struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted:
+    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign:
       return process(event, at: time)
     }
   }
@@ -82,6 +86,16 @@ public struct SigningMachine: Machine {
     return (isOthers ? persist(signed) : [])
       + convict([equivocationDetector.record(signed, at: step)].compactMap(\.self), at: time)
       + (equivocationDetector.isFull ? report() : [])
+  }
+
+  /// A peer that connected later has missed the first introduction.
+  private mutating func noteContact(with peer: NodeID) -> [Action] {
+    contacted.insert(peer).inserted ? introduce(to: [peer]) : []
+  }
+
+  /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
+  private mutating func reportSilence(at time: Duration) -> [Action] {
+    signingGuard.needsNewGeneration ? process(.cannotSign, at: time) : []
   }
 
   /// Asks those of `peers` that have not replied yet whether this node is new.
@@ -100,6 +114,7 @@ public struct SigningMachine: Machine {
         step = reached
         proofs += recordEarly()
       }
+      if case .enter(let generation, _) = action { enter(generation) }
       if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded(let kind, let step, _, let author) = message {
         if let signed = signatures[author]?[.vector(kind, step: step)] {
@@ -110,6 +125,12 @@ public struct SigningMachine: Machine {
       }
     }
     return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + convict(proofs, at: time)
+  }
+
+  private mutating func enter(_ generation: Int) {
+    signingGuard.enter(generation: generation)
+    equivocationDetector.enter(generation: generation)
+    (signatures, early, step, reportedAt) = ([:], [:], 0, 0)
   }
 
   /// Passes a message to the machine, and keeps its signature while it may be needed.
@@ -179,7 +200,7 @@ public struct SigningMachine: Machine {
       } else {
         signingGuard.noteUnable(sender)
       }
-      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions
+      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + reportSilence(at: time)
     case .news, .proof:
       let (proofs, isFalseAccusation) = equivocationDetector.receive(statements, from: sender, at: step)
       return convict(proofs, at: time) + (isFalseAccusation ? [.reject(from: sender, .falseAccusation)] : [])
@@ -225,12 +246,7 @@ extension ProtocolConfiguration {
 extension Action {
   fileprivate var isRejection: Bool { if case .reject = self { true } else { false } }
 
-  fileprivate var isFarewell: Bool {
-    switch self {
-    case .send(.done, _), .send(.left, _): true
-    default: false
-    }
-  }
+  fileprivate var isFarewell: Bool { if case .send(let message, _) = self { message.isFarewell } else { false } }
 
   /// The step that the machine has reached, if the action shows it.
   fileprivate var reachedStep: Int? {

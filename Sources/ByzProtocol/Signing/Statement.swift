@@ -19,9 +19,12 @@ public struct Statement: Hashable, Sendable {
 
   public let author: NodeID
   public let subject: Subject
+  /// The generation of the vector; 0 for an incarnation.
+  public let generation: Int
   public let hash: Hash
 
-  public init(by author: NodeID, of subject: Subject, _ hash: Hash) {
+  public init(by author: NodeID, of subject: Subject, in generation: Int = 0, _ hash: Hash) {
+    self.generation = generation
     self.author = author
     self.subject = subject
     self.hash = hash
@@ -58,7 +61,8 @@ extension Signer {
   public func hash(of vector: Vector) -> Statement.Hash { Statement.Hash(vector.hash) }
 }
 
-/// The proof that a node has equivocated: its signatures under two different vectors of one kind and step.
+/// The proof that a node has equivocated: its signatures under two different vectors of one kind, step and
+/// generation.
 public struct Evidence: Hashable, Sendable {
   /// The two statements, ordered by hash, so that they always make the same proof.
   public let statements: [SignedStatement]
@@ -69,7 +73,8 @@ public struct Evidence: Hashable, Sendable {
   /// Nil if the statements do not contradict each other. Their signatures are not checked.
   public init?(_ first: SignedStatement, _ second: SignedStatement) {
     let (one, other) = (first.statement, second.statement)
-    guard one.isProvable, one.author == other.author, one.subject == other.subject, one.hash != other.hash else {
+    guard one.isProvable, one.author == other.author, one.subject == other.subject,
+      one.generation == other.generation, one.hash != other.hash else {
       return nil
     }
     statements = [first, second].sorted { $0.statement.hash.words.isBefore($1.statement.hash.words) }
@@ -113,8 +118,8 @@ extension Statement.Hash {
 }
 
 /// The bytes in a message: the author's role (0 for a server, 1 for a worker), the kind of vector (0 for an
-/// incarnation), two zeros, the author's index (4 bytes, little-endian), the step (8 bytes, little-endian), the hash
-/// (32) and the signature (64).
+/// incarnation), two zeros, the author's index (4 bytes, little-endian), the step and the generation (4 bytes each), the
+/// hash (32) and the signature (64).
 extension SignedStatement {
   public static let length = 112
 
@@ -122,28 +127,29 @@ extension SignedStatement {
     var (kind, step) = (UInt8(0), 0)
     if case .vector(let ownKind, let ownStep) = statement.subject { (kind, step) = (ownKind.rawValue, ownStep) }
     let role: UInt8 = statement.author.role == .server ? 0 : 1
-    return [role, kind, 0, 0] + withUnsafeBytes(of: UInt32(statement.author.index).littleEndian, Array.init)
-      + withUnsafeBytes(of: UInt64(step).littleEndian, Array.init) + statement.hash.bytes + signature
+    let numbers = [statement.author.index, step, statement.generation]
+    return [role, kind, 0, 0] + numbers.flatMap { withUnsafeBytes(of: UInt32(clamping: $0).littleEndian, Array.init) }
+      + statement.hash.bytes + signature
   }
 
   /// Reads a statement from a message; nil if no node of the run can make it.
   public init?(at bytes: UnsafeRawBufferPointer, in quorums: Quorums, steps: Int) {
     guard bytes.count == Self.length, bytes[0] <= 1, bytes[2] == 0, bytes[3] == 0 else { return nil }
     let index: UInt32 = bytes.number(at: 4)
-    let step: UInt64 = bytes.number(at: 8)
+    let step: UInt32 = bytes.number(at: 8)
+    let generation: UInt32 = bytes.number(at: 12)
     let author = NodeID(bytes[0] == 0 ? .server : .worker, Int(index))
-    guard quorums.contains(author), step < UInt64(steps) else { return nil }
+    guard quorums.contains(author), step < steps else { return nil }
     let subject: Statement.Subject
     if let kind = VectorKind(rawValue: bytes[1]) {
       guard kind.sender == author.role else { return nil }
       subject = .vector(kind, step: Int(step))
     } else {
-      guard bytes[1] == 0, step == 0 else { return nil }
+      guard bytes[1] == 0, step == 0, generation == 0 else { return nil }
       subject = .incarnation
     }
-    self.init(
-      Statement(by: author, of: subject, Statement.Hash(at: UnsafeRawBufferPointer(rebasing: bytes[16..<48]))),
-      signature: Array(bytes[48...]))
+    let hash = Statement.Hash(at: UnsafeRawBufferPointer(rebasing: bytes[16..<48]))
+    self.init(Statement(by: author, of: subject, in: Int(generation), hash), signature: Array(bytes[48...]))
   }
 }
 

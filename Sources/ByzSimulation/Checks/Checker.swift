@@ -53,6 +53,16 @@ struct Checker {
     if !isResuming || !roster.isServer(number) { setWaits(of: number, step: 0) }
   }
 
+  mutating func enterGeneration(_ number: Int) {
+    let convicted = nodes[number].convictedWorkers
+    restart(number, isResuming: true)
+    nodes[number].convictedWorkers = convicted
+  }
+
+  mutating func note(_ evidence: Evidence, by number: Int) {
+    if evidence.author.role == .worker { nodes[number].convictedWorkers.insert(evidence.author) }
+  }
+
   mutating func lose(_ number: Int) { nodes[number].isLost = true }
 
   mutating func resume() {
@@ -96,11 +106,11 @@ struct Checker {
     case .crash:
       report(.survival, number, "crashed")
     case .convict(let evidence):
-      if evidence.author.role == .worker { nodes[number].convictedWorkers.insert(evidence.author) }
+      note(evidence, by: number)
       if isHonest[roster.number(evidence.author)] {
         report(.accountability, number, "convicted \(evidence.author), which is honest")
       }
-    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .reserve, .persist, .reject, .finish:
+    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .promise, .enter, .reserve, .persist, .reject, .finish:
       break
     }
   }
@@ -362,7 +372,7 @@ extension Checker {
   }
 
   private func include(_ vector: Vector, in ranges: inout [Int: CoordinateRange], at step: Int) {
-    guard step > front - window else { return }
+    guard step > front - window else { return ranges[step] = nil }
     if ranges[step] == nil { ranges[step] = CoordinateRange(vector) } else { ranges[step]?.include(vector) }
   }
 

@@ -20,7 +20,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case updates
     /// While Delta holds, no synchronous step misses an honest node.
     case synchrony
-    /// A node's step never decreases.
+    /// A node's step never decreases within a generation.
     case monotonicity
     /// An honest node never sends two different vectors of one kind and step.
     case consistency
@@ -28,6 +28,11 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case uniqueness
     /// With signed vectors, nodes that equivocate are convicted, and honest nodes never.
     case accountability
+    /// No generation begins unless n_ps - 2 f_ps honest servers have complained about the previous one.
+    case generations
+    /// No run continues for good below the newest step that all honest servers have saved, and none goes back to step 0
+    /// while 3 f_ps + 1 servers claim a later one.
+    case rollback
     /// A node continues once it has a quorum for its step and its grace period is over.
     case progress
     /// An honest node does not diverge or crash.

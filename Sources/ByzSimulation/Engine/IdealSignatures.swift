@@ -8,12 +8,14 @@ struct IdealSignatures {
     fileprivate let isHonest: [Bool]
     fileprivate let roster: Roster
     fileprivate let secret: UInt64
+    fileprivate let signsGenerations: Bool
 
     func sign(_ statement: Statement) -> SignedStatement {
       var digest = TraceDigest()
       digest.add(secret)
       digest.add(statement.author)
       if case .vector(let kind, let step) = statement.subject { digest.add(Int(kind.rawValue) << 32 | step) }
+      if signsGenerations { digest.add(statement.generation) }
       for index in 0..<4 { digest.add(statement.hash.words[index]) }
       return SignedStatement(statement, signature: withUnsafeBytes(of: digest.value, Array.init))
     }
@@ -29,18 +31,21 @@ struct IdealSignatures {
   /// For how many steps signatures are remembered. Restarted nodes are never that far behind.
   static let retainedSteps = 1000
 
-  private var signed: [NodeID: [Statement.Subject: SignedStatement]] = [:]
+  /// By author and generation.
+  private var signed: [NodeID: [Int: [Statement.Subject: SignedStatement]]] = [:]
 
   /// - Parameter execution: how often all nodes have restarted.
-  init(isHonest: [Bool], roster: Roster, execution: Int = 0) {
-    signer = IdealSigner(isHonest: isHonest, roster: roster, secret: UInt64(execution) &* 0x9E37_79B9_7F4A_7C15 &+ 1)
+  init(isHonest: [Bool], roster: Roster, execution: Int = 0, signsGenerations: Bool = true) {
+    let secret = UInt64(execution) &* 0x9E37_79B9_7F4A_7C15 &+ 1
+    signer = IdealSigner(isHonest: isHonest, roster: roster, secret: secret, signsGenerations: signsGenerations)
   }
 
-  /// Returns whether the author, an honest node, has signed another vector of this kind and step.
+  /// Returns whether the author, an honest node, has signed another vector of this kind, step and generation.
   mutating func contradicts(_ new: SignedStatement) -> Bool {
     guard case .vector(let kind, let step) = new.statement.subject else { return false }
-    let previous = signed[new.statement.author, default: [:]].updateValue(new, forKey: new.statement.subject)
-    signed[new.statement.author]?[.vector(kind, step: step - Self.retainedSteps)] = nil
+    let (author, generation) = (new.statement.author, new.statement.generation)
+    let previous = signed[author, default: [:]][generation, default: [:]].updateValue(new, forKey: new.statement.subject)
+    signed[author]?[generation]?[.vector(kind, step: step - Self.retainedSteps)] = nil
     return previous.map { $0 != new } ?? false
   }
 }

@@ -9,8 +9,10 @@ extension Simulation {
     var machine: @Sendable (any Machine, Quorums, any Signer) -> any Machine = { machine, _, _ in machine }
     /// Wraps the signer of each new machine.
     var signer: @Sendable (any Signer) -> any Signer = { $0 }
-    /// Replaces `Signing.reserved` of each new machine.
-    var reserved: Int?
+    /// Changes what a restarted node finds on its disk.
+    var disk: @Sendable (inout Disk) -> Void = { _ in }
+    /// Whether signatures cover the generation.
+    var signsGenerations = true
     /// Changes an event that a link has accepted, before the checker and the machine see it.
     var received: @Sendable (Event) -> Event = { $0 }
     /// Whether the links of honest nodes follow the rules for honest ones (`Session`).

@@ -23,65 +23,8 @@ extension Simulation {
     }
   }
 
-  /// Crashes the node of a planned restart. Postpones this while it would exceed the declared number of faults.
-  mutating func stop(_ plan: Int) throws {
-    let restart = topology.schedule.restarts[plan]
-    let node = roster.number(restart.node)
-    guard nodes[node].condition == .running, !nodes[node].isSettled else { return }
-    // Servers need each other to agree on the step from which they resume.
-    let areResuming =
-      !topology.schedule.outages.isEmpty && nodes.indices.contains { isHonest[$0] && nodes[$0].step == 0 }
-    guard mayFail(node), !areResuming else {
-      queue.insert(.stop(plan), at: now + VirtualTime(milliseconds: max(restart.after, 1)))
-      return
-    }
-    nodes[node].condition = .down
-    nodes[node].incarnation += 1
-    nodes[node].honestAgainAt = roster.peers(of: node).filter { isHonest[$0] }.map { nodes[$0].step }.max() ?? 0
-    try trace(.stopped, at: node)
-    queue.insert(.start(node, hasDisk: restart.hasDisk), at: now + VirtualTime(milliseconds: restart.after))
-  }
-
-  mutating func save(_ checkpoints: [Checkpoint], of node: Int) {
-    let schedule = topology.schedule
-    guard !schedule.outages.isEmpty || schedule.restarts.contains(where: \.hasDisk) else { return }
-    for checkpoint in checkpoints { nodes[node].disk[checkpoint.step] = checkpoint }
-    let kept = Checkpoint.kept(of: nodes[node].disk.keys, savedEvery: configuration.settings.checkpointEvery)
-    nodes[node].disk = nodes[node].disk.filter { kept.contains($0.key) }
-  }
-
-  /// Also stops finished nodes, since a restart of the run starts all.
-  mutating func stopAll(_ plan: Int) throws {
-    let outage = topology.schedule.outages[plan]
-    for node in roster.all where isHonest[node] || nodes[node].condition != .ended {
-      // Half of the nodes can save their state. Some of the others lose their newest checkpoint.
-      if outage.isOrderly || network.uniform() < 0.5 {
-        save(nodes[node].machine.checkpoints, of: node)
-      } else if let newest = nodes[node].disk.keys.max(), network.uniform() < 0.3 {
-        nodes[node].disk[newest] = nil
-      }
-      if outage.joining.contains(roster.id(node)) { nodes[node].disk = [:] }
-      nodes[node].condition = .down
-      nodes[node].incarnation += 1
-      nodes[node].honestAgainAt = nil
-      (nodes[node].step, nodes[node].isSettled, nodes[node].hasLeft) = (0, false, false)
-      try trace(.stopped, at: node)
-      let delay = outage.after * (1 + Double(network.uniform()))
-      queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
-    }
-    // The restarted run is a new execution.
-    outages += 1
-    signatures = IdealSignatures(isHonest: isHonest, roster: roster, execution: outages)
-    for node in roster.all {
-      (nodes[node].reserved, nodes[node].signed, nodes[node].persistedStatements) = (nil, 0, [])
-    }
-    unfinishedNodes = isHonest.count { $0 }
-    lastProgress = now
-    checker.resume()
-  }
-
   /// Whether `node` can fail without more faulty nodes than declared.
-  private func mayFail(_ node: Int) -> Bool {
+  func mayFail(_ node: Int) -> Bool {
     let group = roster.isServer(node) ? configuration.quorums.servers : configuration.quorums.workers
     let faulty = roster.peers(of: node).count { mayBeMissing($0) }
     return isHonest[node] && nodes[node].honestAgainAt == nil && faulty < group.byzantine
@@ -125,7 +68,16 @@ extension Simulation {
   }
 
   /// Whether there was no progress for much longer than a request and its reply take.
-  var isStalled: Bool { now > lastProgress + quietTime && now > planEnd + quietTime }
+  ///
+  /// Servers wait twice as long in each generation.
+  var isStalled: Bool {
+    let time = VirtualTime(microseconds: quietTime.microseconds << min(recovery.newestGeneration, Self.maxDoublings))
+    return now > max(lastProgress, planEnd) + time || recovery.newestGeneration > Self.maxGenerations
+  }
+
+  private static let maxDoublings = 8
+  /// Far more than restarts and doubling times explain.
+  private static let maxGenerations = 100
 
   /// Faults that treat all receivers alike. They delay all honest nodes or none.
   private static let uniformFaults: Set<String> = ["reversed", "random", "crash", "little-is-enough"]
@@ -171,6 +123,15 @@ extension Simulation {
     return VirtualTime(milliseconds: 40 * round + Double(grace))
   }
 
+  /// The time within which servers that have all started agree on the newest step that they all have.
+  static func settlingTime(_ network: SimulatedNetwork, _ configuration: ProtocolConfiguration) -> VirtualTime {
+    let servers = configuration.quorums.servers
+    let hop = network.maxDelay(bytes: 4 * configuration.dimension, vectors: 4 * configuration.quorums.nodeIDs.count)
+    // Servers that forward checkpoints may first request steps in turns that only Byzantine ones make seem complete.
+    let retries = configuration.areVectorsSigned && servers.quorum <= 3 * servers.byzantine ? 50 : 2
+    return VirtualTime(milliseconds: 8 * hop + Double(retries * configuration.settings.retryMilliseconds))
+  }
+
   /// When the last planned event is over, including the grace period of step 0.
   static func planEnd(_ schedule: Schedule, _ settings: ProtocolSettings) -> VirtualTime {
     let plans =
@@ -180,7 +141,7 @@ extension Simulation {
   }
 
   mutating func reportStall() {
-    if mayStall { return }
+    if mayStall || recovery.hasReportedUnavoidableWait { return }
     let stragglers = roster.all.filter {
       isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft
     }

@@ -34,6 +34,7 @@ public struct Simulation {
 
   enum SimulationEvent {
     case event(Event, node: Int, incarnation: Int)
+    case timer(Timer, node: Int, incarnation: Int, generation: Int)
     case gradient(Gradients.Promise, step: Int, draw: Int, node: Int, incarnation: Int)
     case delivery(Delivery)
     /// A link reconnects after a lossy cut.
@@ -63,13 +64,10 @@ public struct Simulation {
     var incarnation = 0
     var honestAgainAt: Int?
     var step = 0
-    var disk: [Int: Checkpoint] = [:]
+    var disk = Disk()
     var diskLosses = 0
-    var persistedStatements: [SignedStatement] = []
-    /// The step below which it may have signed, according to its disk.
-    var reserved: Int?
-    /// The step below which it may have signed, if its host did not crash.
-    var signed = 0
+    /// The step of the checkpoint that it saved last, if the disk may not have it yet.
+    var unsyncedStep: Int?
     /// If vectors are signed, a restarted node sends none at first.
     var hasSentVector = false
     /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
@@ -79,7 +77,7 @@ public struct Simulation {
 
   let topology: Topology
   let configuration: ProtocolConfiguration
-  private let hooks: Hooks
+  let hooks: Hooks
   let roster: Roster
   let isHonest: [Bool]
   let faultPlan: FaultPlan
@@ -92,6 +90,7 @@ public struct Simulation {
   var network: SimulatedNetwork
   var links: LinkQueues<SimulationEvent>
   var checker: Checker
+  var recovery: RecoveryChecker
   var digest = TraceDigest()
   var lastProgress = VirtualTime.start
   var areFaultyNodesSilent = false
@@ -145,10 +144,11 @@ public struct Simulation {
     checker = Checker(
       configuration, isHonest: isHonest, initialParameters: try topology.initialParameters(),
       holdsDelta: Self.holdsDelta(topology))
+    recovery = RecoveryChecker(configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration))
     quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.settings)
     fingerprints = Fingerprints(nodes: roster.all.count)
-    signatures = IdealSignatures(isHonest: isHonest, roster: roster)
+    signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
     if topology.schedule.keepsLinks {
       duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
@@ -160,31 +160,34 @@ public struct Simulation {
     }
   }
 
-  private func newMachine(
+  func newMachine(
     of node: Int, resuming checkpoints: [Checkpoint]?, after previous: Node? = nil
   ) throws -> any Machine {
     var machineConfiguration = configuration
     hooks.configure(&machineConfiguration)
     let machine = try topology.machine(
-      of: roster.id(node), resuming: checkpoints, in: machineConfiguration, faultPlan: faultPlan,
+      of: roster.id(node), resuming: checkpoints, after: previous?.disk.generations, in: machineConfiguration, faultPlan: faultPlan,
       signing: signing(node, after: previous))
     return hooks.machine(machine, configuration.quorums, signatures.signer)
   }
 
-  func newSession(of node: Int) -> Session {
-    Session(
+  func newSession(of node: Int, in generation: Int = 0) -> Session {
+    var session = Session(
       of: roster.id(node), in: configuration,
       signingBy: configuration.areVectorsSigned ? signatures.signer : nil,
       isHonest: isHonest[node] && hooks.hasHonestLinks)
+    session.enter(generation: generation)
+    return session
   }
 
   private func signing(_ node: Int, after previous: Node?) -> Signing? {
     guard configuration.areVectorsSigned else { return nil }
     let incarnation = Statement.Hash(SIMD4(UInt64(node), UInt64(previous?.diskLosses ?? 0), UInt64(outages), 1))
+    let disk = previous?.disk ?? Disk()
     // Steps of such small runs take a few milliseconds.
     return Signing(
-      by: hooks.signer(signatures.signer), reserved: hooks.reserved ?? previous?.reserved, incarnation: incarnation,
-      persistedStatements: previous?.persistedStatements ?? [],
+      by: hooks.signer(signatures.signer), in: disk.generations?.entered ?? 0, reserved: disk.reserved,
+      incarnation: incarnation, persistedStatements: disk.statements, proofs: disk.proofs,
       reservingEvery: .milliseconds(50))
   }
 
@@ -223,6 +226,9 @@ public struct Simulation {
     case .event(let event, let node, let incarnation):
       guard nodes[node].incarnation == incarnation else { return }
       try feed(event, to: node)
+    case .timer(let timer, let node, let incarnation, let generation):
+      guard nodes[node].incarnation == incarnation, nodes[node].session.generation == generation else { return }
+      try feed(.timer(timer), to: node)
     case .gradient(let promise, let step, let draw, let node, let incarnation):
       guard nodes[node].incarnation == incarnation, nodes[node].condition == .running else { return }
       let sample: GradientSample
@@ -239,7 +245,7 @@ public struct Simulation {
       nodes[node].session.reconnect(roster.id(peer))
       try feed(.reconnected(roster.id(peer)), to: node)
     case .newLinks(let node):
-      nodes[node].session = newSession(of: node)
+      nodes[node].session = newSession(of: node, in: nodes[node].session.generation)
     case .stop(let plan):
       try stop(plan)
     case .start(let node, let hasDisk):
@@ -281,6 +287,7 @@ public struct Simulation {
     try trace(.event(event), at: node)
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
     if case .gradient(let step, draw: 0, _, _) = event { checker.computed(step, by: node) }
+    if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
     let isRejected = actions.contains { if case .reject = $0 { true } else { false } }
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
@@ -292,6 +299,9 @@ public struct Simulation {
     }
     for action in actions where nodes[node].condition == .running {
       checker.performed(action, fingerprint: fingerprints.of(action, by: node), by: node, at: now)
+      if let (invariant, flaw) = recovery.performed(action, by: node, at: now, isCalm: now > planEnd) {
+        checker.report(invariant, node, flaw)
+      }
       try perform(action, of: node)
     }
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
@@ -305,7 +315,8 @@ public struct Simulation {
     switch action {
     case .send(let message, let receivers):
       if case .vector(let kind, let step, _) = message, kind != .checkpoint {
-        nodes[node].signed = max(nodes[node].signed, step + 1)
+        let next = SigningPosition(generation: nodes[node].session.generation, step: step + 1)
+        nodes[node].disk.signed = max(nodes[node].disk.signed, next)
       }
       try send(message, from: node, to: receivers)
     case .forward(let message, let signed, let receivers):
@@ -319,8 +330,12 @@ public struct Simulation {
       queue.insert(
         .gradient(promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation),
         at: now + VirtualTime(milliseconds: count * each))
+    case .schedule(.fault(let number), let milliseconds):
+      insert(.timer(.fault(number)), for: node, afterMilliseconds: Double(milliseconds))
     case .schedule(let timer, let milliseconds):
-      insert(.timer(timer), for: node, afterMilliseconds: Double(milliseconds))
+      queue.insert(
+        .timer(timer, node: node, incarnation: nodes[node].incarnation, generation: nodes[node].session.generation),
+        at: now + VirtualTime(milliseconds: Double(milliseconds)))
     case .report(let report):
       try trace(.reported(report), at: node)
       if case .adopted = report, isHonest[node] { catchUps += 1 }
@@ -334,11 +349,19 @@ public struct Simulation {
       try handle(notice, of: node)
     case .save(let checkpoint):
       save([checkpoint], of: node)
-    case .reserve(let step):
-      nodes[node].reserved = step
+      nodes[node].unsyncedStep = checkpoint.step
+    case .warn(let warning):
+      try trace(.warned(warning), at: node)
+    case .promise(let generations):
+      nodes[node].disk.generations = generations
+    case .enter(let generation, let retained):
+      try enter(generation, saving: retained, by: node)
+    case .reserve(let position):
+      nodes[node].disk.reserved = position
     case .persist(let statement):
-      nodes[node].persistedStatements.append(statement)
+      nodes[node].disk.statements.append(statement)
     case .convict(let evidence):
+      nodes[node].disk.proofs.append(evidence)
       if isHonest[node] { equivocations?.convicted(evidence.author, at: now) }
       try trace(.convicted(evidence), at: node)
     case .reject(let sender, let reason):
@@ -389,7 +412,7 @@ public struct Simulation {
   }
 
   /// Reports equivocating nodes that were not convicted in time, once.
-  private mutating func reportUnconvicted() {
+  mutating func reportUnconvicted() {
     checker.now = now
     for node in equivocations?.unconvicted(at: now) ?? [] {
       checker.report(
@@ -403,31 +426,6 @@ public struct Simulation {
     digest.add(node)
     digest.add(what)
     try observer?(TraceEvent(time: now, node: roster.id(node), what: what))
-  }
-
-  private mutating func start(_ node: Int, hasDisk: Bool) throws {
-    guard nodes[node].incarnation > 0 else { return try feed(.start, to: node) }
-    guard nodes[node].condition == .down else { return }
-    if !hasDisk {
-      (nodes[node].disk, nodes[node].reserved, nodes[node].signed, nodes[node].persistedStatements) = ([:], nil, 0, [])
-      nodes[node].diskLosses += 1
-    }
-    // Every other time only the process ended, and not the host.
-    if nodes[node].incarnation % 2 == 1 {
-      nodes[node].reserved = nodes[node].reserved.map { min($0, nodes[node].signed) }
-    }
-    let initial = try topology.initialCheckpoint(of: roster.id(node), besides: nodes[node].disk.keys)
-    let checkpoints = (initial.map { [$0] } ?? []) + nodes[node].disk.values.sorted { $0.step < $1.step }
-    nodes[node].machine = try newMachine(of: node, resuming: hasDisk ? checkpoints : nil, after: nodes[node])
-    nodes[node].session = newSession(of: node)
-    nodes[node].condition = .running
-    (nodes[node].step, nodes[node].hasSentVector) = (0, false)
-    checker.restart(node, isResuming: hasDisk)
-    try feed(.start, to: node)
-    for peer in roster.all where peer != node && roster.areLinked(peer, node) {
-      let delay = topology.schedule.delay.upperBound
-      queue.insert(.reconnection(of: node, at: peer), at: now + VirtualTime(milliseconds: delay))
-    }
   }
 }
 

@@ -74,7 +74,8 @@ extension TraceDigest {
       add(draw)
     case .event(.left): add(15)
     // The messages that cause and follow a notice cover it.
-    case .notified: break
+    case .notified, .warned, .event(.restored), .event(.cannotSign): break
+    case .entered(let generation): add(16 << 32 | generation)
     case .event(.timer(let timer)): add(timer)
     case .event(.reconnected(let peer)):
       add(6)
@@ -116,6 +117,9 @@ extension TraceDigest {
     case .resumption(let vote):
       add(20 << 32)
       for byte in vote.bytes { add(Int(byte)) }
+    case .generation(let vote):
+      add(28 << 32)
+      for byte in vote.bytes { add(Int(byte)) }
     case .statements(let topic, let statements):
       add(22 << 32 | Int(topic.rawValue))
       for signed in statements { add(signed.statement.hash.words[0]) }
@@ -142,6 +146,8 @@ extension TraceDigest {
     case .pull(let step, let attempt):
       add(19 << 32 | step)
       add(attempt)
+    case .resume: add(20 << 32)
+    case .generation: add(21 << 32)
     case .linger: add(16 << 32)
     case .fault(let number): add(17 << 32 | number)
     }

@@ -22,6 +22,12 @@ extension TraceEvent.What: CustomStringConvertible {
     case .event(.timer(.grace(let kind, let step))): "grace period for \(kind) \(step) ends"
     case .event(.timer(.retry(let kind, let step))): "retry timeout for \(kind) \(step)"
     case .event(.timer(.pull(let step, _))): "timeout for a server's model \(step)"
+    case .event(.timer(.resume)): "retry timeout for resuming"
+    case .event(.timer(.generation)): "retry timeout for generations"
+    case .event(.restored(let checkpoints)): "loads its checkpoints \(checkpoints.map(\.step))"
+    case .event(.cannotSign): "may not sign in this generation"
+    case .entered(let generation): "enters generation \(generation)"
+    case .warned(let warning): "\(warning)"
     case .event(.timer(.linger)): "linger time ends"
     case .event(.timer(.fault)): "performs a delayed action"
     case .event(.reconnected(let peer)): "reconnects to \(peer)"
@@ -68,6 +74,9 @@ extension Message {
     case .request(let kind, let step): "a request for \(kind) \(step)"
     case .digest(let step, let digest): "digest \(step) \(digest)"
     case .resumption(let vote): "its checkpoints \(vote.saved.sorted()), ready for \(vote.ready.sorted())"
+    case .generation(let vote):
+      "generation \(vote.record.entered), ready for \(vote.record.ready)" + (vote.isRestarted ? ", restarted" : "")
+        + (vote.isComplaining ? ", complaining" : "")
     case .statements(.news, let statements): "\(statements.count) signed statements"
     case .statements(.proof, let statements): "proof against \(statements.first?.statement.author ?? .server(0))"
     case .statements(.incarnation, _): "its incarnation"

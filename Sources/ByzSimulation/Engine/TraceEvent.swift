@@ -17,6 +17,8 @@ public struct TraceEvent: Sendable {
     case lost(Message, to: NodeID)
     case reported(Report)
     case notified(Notice)
+    case warned(ResumeWarning)
+    case entered(generation: Int)
     case rejected(from: NodeID, Rejection)
     /// The node can prove that another one equivocated.
     case convicted(Evidence)

@@ -2,6 +2,7 @@ import ByzAdversary
 import ByzAggregation
 import ByzNumerics
 import ByzProtocol
+import ByzText
 import ByzTopology
 import ByzWorkload
 
@@ -35,6 +36,7 @@ extension Swarm {
     draw.addLeaves(to: &schedule, quorums, faults: faults, steps: steps)
     sites.addSpeeds(to: &schedule, &training, &settings, quorums)
     sites.addMembers(to: &schedule, quorums)
+    draw.addReboots(to: &schedule, &settings, &faults, quorums, steps: steps)
     if isSigned { draw.setEquivocations(&faults, &schedule, steps: steps) }
     return Topology(
       name: "scenario-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
@@ -89,7 +91,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, leaves, sites
+    case outages, equivocations, leaves, sites, reboots
   }
 
   /// Starts the draws of `stream`.
@@ -121,6 +123,31 @@ extension Draw {
     }
     schedule.restarts = schedule.restarts.map {
       Schedule.Restart($0.node, at: $0.at, after: $0.after, hasDisk: draw.happens(0.5))
+    }
+  }
+
+  /// In two of five scenarios, up to three times any number of nodes crash at once or one after the other, and keep their
+  /// disks. Most faulty nodes then also attack the recovery.
+  func addReboots(
+    to schedule: inout Schedule, _ settings: inout ProtocolSettings, _ faults: inout [NodeID: FaultSpecification],
+    _ quorums: Quorums, steps: Int
+  ) {
+    var draw = stream(.reboots)
+    guard draw.happens(0.4), quorums.hasServerMajority else { return }
+    if schedule.outages.isEmpty { settings.checkpointEvery = draw.pick([1, 3, 10, 30]) }
+    let duration = schedule.duration(of: steps)
+    for _ in 0..<draw.integer(1...3) {
+      let (first, share) = (draw.time(within: 2 * duration), draw.pick([0.3, 0.6, 1] as [Float]))
+      let (spread, after) = (draw.pick([0, 0, duration / 4]), draw.milliseconds(upTo: 400))
+      for node in quorums.nodeIDs where draw.happens(share) {
+        let at = first + (spread > 0 ? draw.time(within: spread) : 0)
+        schedule.restarts.append(Schedule.Restart(node, at: at, after: after * draw.pick([1, 1, 2]), hasDisk: true))
+      }
+    }
+    for node in faults.keys.sorted() {
+      let names = ["complain"] + (isSigned ? ["replay"] : []) + (node.role == .server ? ["rollback"] : [])
+      let parts = names.filter { _ in draw.happens(0.5) }.map { Specification(name: $0) }
+      faults[node] = faults[node].map { FaultSpecification(parts + $0.parts) }
     }
   }
 

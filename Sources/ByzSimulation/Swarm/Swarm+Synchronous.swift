@@ -21,7 +21,7 @@ extension Swarm {
     var training = draw.training(in: mode, steps: steps)
     var slowness = draw.stream(.slowness)
     training.localSteps = slowness.localSteps()
-    let faults = isCalm ? draw.uniformFaults(quorums, steps: steps) : draw.faults(quorums, steps: steps)
+    var faults = isCalm ? draw.uniformFaults(quorums, steps: steps) : draw.faults(quorums, steps: steps)
     var schedule = isCalm ? draw.calmSchedule(quorums) : draw.schedule(quorums, faults: faults, steps: steps)
     let delay =
       isCalm
@@ -37,6 +37,7 @@ extension Swarm {
     if !isCalm {
       schedule.bandwidth = slowness.bandwidth(dimension: dimension)
       draw.addOutages(to: &schedule, &settings, quorums, steps: steps)
+      draw.addReboots(to: &schedule, &settings, &faults, quorums, steps: steps)
     }
     draw.addLeaves(to: &schedule, quorums, faults: faults, steps: steps)
     return Topology(

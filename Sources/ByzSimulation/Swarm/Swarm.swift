@@ -18,7 +18,7 @@ public enum Swarm {
       // Signed models can be forwarded, so that servers can always catch up.
       if topology.settings.areVectorsSigned, !topology.training.mode.isSynchronous { return false }
       let servers = topology.quorums.servers
-      let faulty = Array(topology.faults.keys) + topology.schedule.restarts.map(\.node)
+      let faulty = Array(topology.faults.keys) + topology.schedule.restarts.filter { !$0.hasDisk }.map(\.node)
       let isPossible = faulty.contains { $0.role == .server } || !topology.quorums.canCatchUp
       return servers.quorum < 3 * servers.byzantine + 1 && isPossible
         && violations.allSatisfy { $0.invariant == .liveness }

@@ -15,6 +15,9 @@ extension ChannelMessage {
 
   var consumed: Int { number(at: WireFormat.headerLength) ?? 0 }
 
+  /// - Precondition: `message` has succeeded.
+  func generation(_ codec: Codec) -> Int { details.withUnsafeBytes(codec.generation(in:)) }
+
   func message(_ codec: Codec) throws(Channel.End) -> (message: Message, signed: SignedStatement?, peers: [NodeID]) {
     let header = SharedBytes(details.prefix(WireFormat.headerLength))
     let frames = [header.bytes] + (payload.map { [$0.bytes] } ?? [])

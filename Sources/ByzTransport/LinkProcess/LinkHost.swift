@@ -146,6 +146,7 @@ public final class LinkHost {
     case .message:
       delivered.removeFirst(min(channelMessage.consumed, delivered.count))
       let (message, signed, receivers) = try channelMessage.message(codec)
+      transport.enter(generation: channelMessage.generation(codec))
       try transport.send(message, signed, to: receivers.filter { !hasReply(from: $0, to: message) })
     case .reportRequest:
       let time = Duration.seconds(channelMessage.decoded(Double.self) ?? 0)

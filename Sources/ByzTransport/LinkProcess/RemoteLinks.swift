@@ -17,7 +17,7 @@ public protocol LinkProcess: AnyObject {
 /// each vector two more copies.
 public final class RemoteLinks: Links {
   public let waker: Waker
-  private let codec: Codec
+  private var codec: Codec
   private let start: (Int32) throws -> any LinkProcess
   private let setUp: (_ isRestart: Bool) throws -> [UInt8]
   private var connection: (channel: Channel, process: any LinkProcess)?
@@ -78,6 +78,9 @@ extension RemoteLinks {
     consumed = 0
   }
 
+  /// The process learns the generation from the header of the next message.
+  public func enter(generation: Int) { codec.generation = generation }
+
   public func countDropped(from peer: NodeID?, _ reason: String) { previousCounters.countDropped(from: peer, reason) }
 
   public func poll(atMost milliseconds: Int?, _ handle: LinkHandler) throws {
@@ -119,6 +122,10 @@ extension RemoteLinks {
       consumed += 1
       guard let (message, signed, peers) = try? channelMessage.message(codec), let sender = peers.first else {
         return disconnect("their process sent an invalid record")
+      }
+      // The process may have accepted the message before it learned of the node's generation.
+      if message.isBoundToGeneration, channelMessage.generation(codec) != codec.generation {
+        return countDropped(from: sender, Session.ReceiveError.generation.rawValue)
       }
       try handle(.event(.received(message, from: sender, signed: signed)))
     case .status:

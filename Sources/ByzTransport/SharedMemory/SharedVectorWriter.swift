@@ -49,6 +49,9 @@ final class SharedVectorWriter {
     return VectorReference(slot: slot, serial: serial)
   }
 
+  /// Lets vectors of any steps replace those in the slots.
+  func releaseSlots() { slots = [:] }
+
   /// Whether the file still has its name, by which restarted peers find it. systemd removes a user's files in memory
   /// when the user logs out elsewhere.
   private var isLinked: Bool {

@@ -8,6 +8,8 @@ public struct Codec: Sendable {
   /// The digest of the node's topology.
   public let digest: [UInt8]
   let configuration: ProtocolConfiguration
+  /// The generation in the headers that this codec writes.
+  public var generation = 0
 
   public init(node: NodeID, digest: [UInt8], configuration: ProtocolConfiguration) {
     precondition(digest.count == WireFormat.digestLength, "a topology digest has 32 bytes")
@@ -46,7 +48,11 @@ public struct Codec: Sendable {
   public var retainedSteps: Int { configuration.settings.retainedSteps }
 
   /// The codec of another node of the same run.
-  public func with(node: NodeID) -> Codec { Codec(node: node, digest: digest, configuration: configuration) }
+  public func with(node: NodeID) -> Codec {
+    var codec = Codec(node: node, digest: digest, configuration: configuration)
+    codec.generation = generation
+    return codec
+  }
 }
 
 // MARK: - Writing
@@ -66,6 +72,7 @@ extension Codec {
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
     case .digest(let step, _): header(.digest, step: step)
     case .resumption: header(.resumption)
+    case .generation: header(.generation)
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
     case .arrival(let arrival): header(.arrival, elements: Int(arrival.bits))
@@ -77,6 +84,11 @@ extension Codec {
   /// The message number in a valid header.
   public func number(in header: UnsafeRawBufferPointer) -> UInt32 {
     UInt32(littleEndian: header.loadUnaligned(fromByteOffset: 12, as: UInt32.self))
+  }
+
+  /// The sender's generation in a valid header.
+  public func generation(in header: UnsafeRawBufferPointer) -> Int {
+    Int(UInt32(littleEndian: header.loadUnaligned(fromByteOffset: 20, as: UInt32.self)))
   }
 
   /// The hello, which is a single frame.
@@ -93,7 +105,8 @@ extension Codec {
     bytes.append(node.role == .server ? 0 : 1)
     bytes.append(littleEndian: UInt32(node.index))
     bytes.append(littleEndian: number)
-    bytes.append(littleEndian: UInt64(step))
+    bytes.append(littleEndian: UInt32(clamping: step))
+    bytes.append(littleEndian: UInt32(generation))
     bytes.append(littleEndian: UInt64(elements))
     return bytes + digest
   }
@@ -205,6 +218,10 @@ extension Codec {
         throw .payloadLength(payload?.count ?? 0)
       }
       return .resumption(vote)
+    case .generation:
+      try requireNothing(in: fields, nil)
+      guard let vote = payload.flatMap(GenerationVote.init) else { throw .payloadLength(payload?.count ?? 0) }
+      return .generation(vote)
     case .statements:
       guard areVectorsSigned else { throw .kind(fields.kind.rawValue) }
       guard fields.step == 0 else { throw .step(fields.step) }
@@ -323,7 +340,7 @@ private struct HeaderFields {
     self.kind = kind
     role = bytes[7]
     index = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
-    step = UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: 16, as: UInt64.self))
+    step = UInt64(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: 16, as: UInt32.self)))
     elements = UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: 24, as: UInt64.self))
     digest = Array(bytes[32..<64])
   }

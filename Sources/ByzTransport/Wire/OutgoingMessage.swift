@@ -73,6 +73,7 @@ extension Message {
       vector.withUnsafeBufferPointer { SharedBytes(UnsafeRawBufferPointer($0), of: vector) }
     case .digest(_, let digest): SharedBytes(digest.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
+    case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
     case .request, .arrival, .left, .done: nil

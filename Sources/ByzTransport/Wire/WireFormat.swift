@@ -13,19 +13,20 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 4                                                 |
+/// |      4 |     2 | version, 5                                                 |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
 /// |     12 |     4 | number, see `InFlight`                                     |
-/// |     16 |     8 | step                                                       |
+/// |     16 |     4 | step                                                       |
+/// |     20 |     4 | generation of the sender                                   |
 /// |     24 |     8 | elements of the vector, topic of statements, or `Arrival`  |
 /// |     32 |    32 | SHA-256 digest of the sender's topology                    |
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each.
 public enum WireFormat {
-  public static let version: UInt16 = 4
+  public static let version: UInt16 = 5
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -59,6 +60,8 @@ public enum WireFormat {
     case counts = 35
     case left = 36
     case arrival = 37
+    /// The payload is a `GenerationVote`.
+    case generation = 38
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
@@ -66,7 +69,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .digest, .resumption, .statements, .counts, .arrival, .left, .done, .hello, .refusal: false
+      case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal: false
       }
     }
   }

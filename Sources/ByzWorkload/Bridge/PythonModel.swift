@@ -313,6 +313,8 @@ private final class PythonGradientSource: DescendingSource {
   private var others: [Int: PythonModel] = [:]
   /// By draw, the last step requested of a program with its own loop.
   private var lastSteps: [Int: Int] = [:]
+  /// The last result of the worker's own loop.
+  private var lastSample: GradientSample?
   /// The draws whose loops have ended, by leaving or with the final model. Their processes get no more tasks.
   private var endedDraws: Set<Int> = []
   private lazy var validation = run.validation
@@ -354,6 +356,8 @@ private final class PythonGradientSource: DescendingSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
+    // A new generation of the run usually repeats only the last step, for which the loop need not start again.
+    if draw == 0, step == lastSteps[0], !endedDraws.contains(0), let lastSample { return lastSample }
     restartLoop(of: draw, unlessBefore: step)
     if endedDraws.contains(draw) { return leave(draw) }
     var (answer, gradient) = try compute(
@@ -366,6 +370,7 @@ private final class PythonGradientSource: DescendingSource {
     }
     var sample = try answer.sample(of: gradient, by: model.program.path)
     if draw == 0 { sample.resets = newResets(in: answer) }
+    if draw == 0, model.hasOwnLoop { lastSample = GradientSample(gradient: sample.gradient, loss: sample.loss) }
     return sample
   }
 
@@ -423,6 +428,7 @@ private final class PythonGradientSource: DescendingSource {
   }
 
   func finish(with parameters: Vector) throws -> Evaluation? {
+    if lastSteps[0] == run.steps { return nil }
     restartLoop(of: 0, unlessBefore: run.steps)
     guard model.hasOwnLoop, endedDraws.insert(0).inserted else { return nil }
     var request = request(step: run.steps, draw: 0, poison: nil, work: nil)

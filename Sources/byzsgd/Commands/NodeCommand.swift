@@ -18,7 +18,7 @@ struct NodeCommand: Command {
     commandName: "node", abstract: "Run one node of a topology.",
     discussion: """
       The topology must have an address for every server. The one that launch writes to its run directory has. Nodes \
-      can start in any order, and can be restarted. If the topology has public keys, the secret key of the node is \
+      can start in any order. With --resume, any number of them can be restarted at any time. If the topology has public keys, the secret key of the node is \
       read from the directory --keys.
       """)
 
@@ -39,7 +39,7 @@ struct NodeCommand: Command {
 
   @Flag(
     help:
-      "Resume a stopped run from the node's checkpoints in the run directory.")
+      "Continue the run in the run directory, or begin it. Use this under a supervisor such as systemd.")
   var resume = false
 
   /// Whether all nodes were stopped and are resumed together.
@@ -75,7 +75,7 @@ struct NodeCommand: Command {
     // Records what the node has signed, also across restarts.
     let signingRecord =
       try topology.settings.areVectorsSigned
-      ? SigningRecord(in: keyDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
+      ? RestartRecord(in: keyDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
     if resume && !withOthers && directory.hasCompleted(node, in: topology) {
       // A service is started again with its host. It must not replace the results of a completed run.
@@ -84,10 +84,10 @@ struct NodeCommand: Command {
       )
     }
     try require(
-      resume || signingRecord?.reserved ?? 0 == 0 || directory.isUnfinished(for: node, in: topology),
+      resume || signingRecord?.reserved ?? SigningPosition() == SigningPosition() || directory.isUnfinished(for: node, in: topology),
       "\(node) has already signed vectors of a run of this topology; to continue that run, pass its directory with "
-        + "--run-directory; for a new run, or to resume a stopped run with all nodes, change quorum.signatures in all "
-        + "copies of the topology, for example to second-run"
+        + "--run-directory and --resume; for a new run, change quorum.signatures in all copies of the topology, for "
+        + "example to second-run"
     )
     try directory.claim(node)
     try require(

@@ -2,26 +2,32 @@ import ByzProtocol
 import ByzSystem
 import Foundation
 
-/// A file that records up to which step a node may have signed vectors of a run, so that it never signs two for one
-/// step. It is beside the secret key, with one file for each run, and locked by the process that uses it.
+/// A file with what a node must not forget of a run: its generations, and up to which position it may have signed
+/// vectors, so that it never signs two for one step. There is one file for each run, locked by the process that uses
+/// it. It is beside the secret key if vectors are signed, and else in the node's directory.
 ///
 /// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted.
-/// - Line 2: the step, twice, since a host can stop during a write. The node has signed nothing from this step on.
-///   Without the line it has signed nothing. If the line is damaged, the node draws a new incarnation, and its peers
-///   answer that they know another one.
-/// - Line 3: the host's boot ID, and how far the node has really signed. It is not synced to the disk, so it is valid
+/// - Line 2: the generation that the node has entered, and that for which it is ready.
+/// - Line 3: a generation and a step. The node has signed nothing from this position on. Without the line it has signed
+///   nothing.
+/// - Line 4: the host's boot ID, and how far the node has really signed. It is not synced to the disk, so it is valid
 ///   until the next boot. With it, a process that is restarted continues where the last one ended.
 /// - From byte 512 on: the first statement of each other node, as in messages. Nodes that have lost their own records
 ///   request it.
-public final class SigningRecord {
+///
+/// Lines 2 to 4 have their numbers twice, since a host can stop during a write. If line 2 or 3 is damaged, the node
+/// draws a new incarnation, and its peers answer that they know another one.
+public final class RestartRecord {
   private let path: String
   private let bootID: String?
-  /// The node has signed nothing from this step on: line 3.
-  private var signed = 0
+  /// The node has signed nothing from this position on: line 4.
+  private var signed = SigningPosition()
   /// Never closed, since that would release the lock.
   private let descriptor: Int32
   /// The node's incarnation: random bits that identify its part in this run.
   public let incarnation: Statement.Hash
+  /// The generations of the node's previous process; nil if it had none, or its record is damaged.
+  public let previousGenerations: GenerationRecord?
 
   /// Opens the record of a run, or creates it.
   ///
@@ -51,40 +57,50 @@ public final class SigningRecord {
     descriptor = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC)
     guard descriptor >= 0 else { throw Self.failure(at: path) }
     let lines = Self.lines(of: descriptor)
-    let isDamaged = lines.count > 1 && !lines[1].isEmpty && Self.step(in: lines[1], of: Self.reserving) == nil
-    if !isDamaged, let words = Self.numbers(in: lines[0], of: Self.opening, count: 4) {
+    let isDamaged = !lines[2].isEmpty && Self.pair(in: lines[2], of: Self.reserving) == nil
+    if !isDamaged, let words = Self.numbers(in: lines[0], of: Self.opening, count: 4),
+      let (entered, ready) = Self.pair(in: lines[1], of: Self.promising)
+    {
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
+      previousGenerations = GenerationRecord(entered: entered, ready: ready)
     } else {
       var generator = SystemRandomNumberGenerator()
       let words = (0..<4).map { _ in generator.next() as UInt64 }
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
-      // The incarnation must be on the disk before the first message contains it.
-      try Self.write(Self.line(words, of: Self.opening), at: 0, to: descriptor, path)
-      guard fdatasync(descriptor) == 0, ftruncate(descriptor, off_t(Self.reservingOffset)) == 0 else {
-        throw Self.failure(at: path)
-      }
+      previousGenerations = nil
+      // The incarnation must be on the disk before the first message contains it, and never beside an old reservation.
+      guard ftruncate(descriptor, 0) == 0, fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
+      try Self.write(
+        Self.line(words, of: Self.opening) + Self.line([0, 0, 0, 0], of: Self.promising), at: 0, to: descriptor, path)
+      guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
     }
   }
 
-  /// The step from which on the node has signed nothing of this run; nil if unknown.
-  public var reserved: Int? {
+  /// The position from which on the node has signed nothing of this run; nil if unknown.
+  public var reserved: SigningPosition? {
     let lines = Self.lines(of: descriptor)
-    guard lines.count > 1, let reserved = Self.step(in: lines[1], of: Self.reserving) else { return nil }
-    guard let bootID, lines.count > 2, let signed = Self.step(in: lines[2], of: bootID) else { return reserved }
+    guard let reserved = Self.pair(in: lines[2], of: Self.reserving).map(SigningPosition.init) else { return nil }
+    guard let bootID, let signed = Self.pair(in: lines[3], of: bootID).map(SigningPosition.init) else { return reserved }
     return min(reserved, signed)
   }
 
-  /// Records that the node may sign vectors of all steps below `step`. The record is on the disk when this returns.
-  public func reserve(below step: Int) throws {
-    try write(step, of: Self.reserving, at: Self.reservingOffset)
+  /// Records the node's generations. They are on the disk when this returns.
+  public func promise(_ record: GenerationRecord) throws {
+    try write(record.entered, record.ready, of: Self.promising, at: Self.promisingOffset)
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
 
-  /// Records that the node signs a vector of `step` now.
-  public func note(signing step: Int) throws {
-    guard step >= signed, let bootID else { return }
-    signed = step + 1
-    try write(signed, of: bootID, at: Self.signingOffset)
+  /// Records that the node may sign vectors below `position`. The record is on the disk when this returns.
+  public func reserve(below position: SigningPosition) throws {
+    try write(position.generation, position.step, of: Self.reserving, at: Self.reservingOffset)
+    guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
+  }
+
+  /// Records that the node signs a vector of `position` now.
+  public func note(signing position: SigningPosition) throws {
+    guard position >= signed, let bootID else { return }
+    signed = SigningPosition(generation: position.generation, step: position.step + 1)
+    try write(signed.generation, signed.step, of: bootID, at: Self.signingOffset)
   }
 
   /// Records `statement`, the first statement of another node in this run. The record is on the disk when this returns.
@@ -115,21 +131,23 @@ public final class SigningRecord {
     }
   }
 
-  private func write(_ step: Int, of name: String, at offset: Int) throws {
-    try Self.write(Self.line([UInt64(step), UInt64(step)], of: name), at: offset, to: descriptor, path)
+  private func write(_ first: Int, _ second: Int, of name: String, at offset: Int) throws {
+    try Self.write(Self.line([first, second, first, second].map(UInt64.init), of: name), at: offset, to: descriptor, path)
   }
 }
 
 // MARK: - The file
 
 /// Each line is a name and numbers of a fixed width, so that it can be overwritten in place.
-extension SigningRecord {
+extension RestartRecord {
   private static let opening = "beginning"
+  private static let promising = "generation"
   private static let reserving = "reserved"
   private static let digits = 20
   private static let memoryOffset = 512
-  private static let reservingOffset = line([0, 0, 0, 0], of: opening).count
-  private static let signingOffset = reservingOffset + line([0, 0], of: reserving).count
+  private static let promisingOffset = line([0, 0, 0, 0], of: opening).count
+  private static let reservingOffset = promisingOffset + line([0, 0, 0, 0], of: promising).count
+  private static let signingOffset = reservingOffset + line([0, 0, 0, 0], of: reserving).count
 
   private static func line(_ numbers: [UInt64], of name: String) -> [UInt8] {
     let words = numbers.map { String(repeating: "0", count: digits - String($0).count) + String($0) }
@@ -141,7 +159,7 @@ extension SigningRecord {
     let count = pread(descriptor, &bytes, bytes.count, 0)
     // Zeros take the place of lines that are not written yet.
     return String(decoding: bytes.prefix(max(count, 0)).prefix { $0 != 0 }, as: UTF8.self)
-      .split(separator: "\n", omittingEmptySubsequences: false)
+      .split(separator: "\n", omittingEmptySubsequences: false) + ["", "", ""]
   }
 
   /// Nil if `line` has another name, or is incomplete.
@@ -152,9 +170,11 @@ extension SigningRecord {
     return numbers.count == count ? numbers : nil
   }
 
-  private static func step(in line: Substring, of name: String) -> Int? {
-    guard let numbers = numbers(in: line, of: name, count: 2), numbers[0] == numbers[1] else { return nil }
-    return Int(exactly: numbers[0])
+  private static func pair(in line: Substring, of name: String) -> (Int, Int)? {
+    guard let numbers = numbers(in: line, of: name, count: 4), numbers[..<2] == numbers[2...],
+      numbers.allSatisfy({ $0 <= UInt32.max })
+    else { return nil }
+    return (Int(numbers[0]), Int(numbers[1]))
   }
 
   private static func write(_ line: [UInt8], at offset: Int, to descriptor: Int32, _ path: String) throws {

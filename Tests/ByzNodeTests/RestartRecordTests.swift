@@ -4,44 +4,44 @@ import Testing
 
 @testable import ByzNode
 
-@Suite final class SigningRecordTests {
+@Suite final class RestartRecordTests {
   private let directory = FileManager.default.temporaryDirectory.appending(path: "byzsgd-test-\(UUID()).signed").path
 
   deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   @Test func reservationsPersist() throws {
-    let record = try SigningRecord(in: directory, run: "ab12")
+    let record = try RestartRecord(in: directory, run: "ab12")
     #expect(record.reserved == nil)
     for step in [3, 1_000_000, 40] {
       try record.reserve(below: step)
       #expect(record.reserved == step)
-      #expect(try SigningRecord(in: directory, run: "ab12").reserved == step)
+      #expect(try RestartRecord(in: directory, run: "ab12").reserved == step)
     }
   }
 
   /// Runs are distinguished by the digests of their topologies. A later run does not overwrite the record of an earlier
   /// one.
   @Test func eachRunHasItsOwnRecord() throws {
-    let first = try SigningRecord(in: directory, run: "ab12")
+    let first = try RestartRecord(in: directory, run: "ab12")
     try first.reserve(below: 7)
-    let second = try SigningRecord(in: directory, run: "cd34")
+    let second = try RestartRecord(in: directory, run: "cd34")
     #expect(second.reserved == nil && second.incarnation != first.incarnation)
     try second.reserve(below: 3)
-    #expect(try SigningRecord(in: directory, run: "ab12").reserved == 7)
+    #expect(try RestartRecord(in: directory, run: "ab12").reserved == 7)
   }
 
   /// With another incarnation, the other nodes would conclude that the node has lost its records.
   @Test func theIncarnationPersists() throws {
-    let incarnation = try SigningRecord(in: directory, run: "ab12").incarnation
-    #expect(try SigningRecord(in: directory, run: "ab12").incarnation == incarnation)
+    let incarnation = try RestartRecord(in: directory, run: "ab12").incarnation
+    #expect(try RestartRecord(in: directory, run: "ab12").incarnation == incarnation)
     try FileManager.default.removeItem(atPath: directory)
-    #expect(try SigningRecord(in: directory, run: "ab12").incarnation != incarnation)
+    #expect(try RestartRecord(in: directory, run: "ab12").incarnation != incarnation)
   }
 
   /// After a reboot, the node must assume that it has signed all reserved steps.
   @Test func theLastSignedStepIsValidUntilAReboot() throws {
-    func open(_ uptime: String?) throws -> SigningRecord {
-      try SigningRecord(in: directory, run: "ab12", uptime: uptime)
+    func open(_ uptime: String?) throws -> RestartRecord {
+      try RestartRecord(in: directory, run: "ab12", uptime: uptime)
     }
     let record = try open("monday")
     try record.reserve(below: 64)
@@ -58,7 +58,7 @@ import Testing
 
   /// A host can stop during a write.
   @Test func incompleteLinesAreIgnored() throws {
-    let record = try SigningRecord(in: directory, run: "ab12")
+    let record = try RestartRecord(in: directory, run: "ab12")
     try record.reserve(below: 900)
     let path = "\(directory)/ab12"
     let old = try Data(contentsOf: URL(filePath: path))
@@ -67,7 +67,7 @@ import Testing
     #expect(old.count == new.count)
     for length in 0...new.count {
       try (new.prefix(length) + old.dropFirst(length)).write(to: URL(filePath: path))
-      let found = try SigningRecord(in: directory, run: "ab12")
+      let found = try RestartRecord(in: directory, run: "ab12")
       #expect([900, 1111, nil].contains(found.reserved))
       // A node that has lost its reservation needs a new incarnation.
       #expect((found.reserved == nil) == (found.incarnation != record.incarnation), "\(length)")
@@ -81,7 +81,7 @@ import Testing
         Statement(by: .server(index), of: .vector(.model, step: index), Statement.Hash(SIMD4(1, 2, 3, UInt64(index)))),
         signature: [UInt8](repeating: UInt8(index), count: 64))
     }
-    func open() throws -> SigningRecord { try SigningRecord(in: directory, run: "ab12") }
+    func open() throws -> RestartRecord { try RestartRecord(in: directory, run: "ab12") }
     let incarnation = try open().incarnation
     for statement in statements.prefix(3) { try open().persist(statement) }
     // The host stops during a write.
@@ -96,7 +96,7 @@ import Testing
   }
 
   @Test func writeErrorsAreReported() {
-    let error = #expect(throws: (any Error).self) { try SigningRecord(in: "/nowhere/server-0.signed", run: "ab12") }
+    let error = #expect(throws: (any Error).self) { try RestartRecord(in: "/nowhere/server-0.signed", run: "ab12") }
     #expect("\(error.map { "\($0)" } ?? "")".contains("cannot write /nowhere/server-0.signed"))
   }
 }

@@ -1,0 +1,96 @@
+/// How nodes agree to leave a generation, although f_ps servers may be Byzantine.
+///
+/// 1. A server is *ready* for g + 1 if n_ps - f_ps servers complain about g, or are in a later generation.
+/// 2. It is ready for any generation for which f_ps + 1 servers are ready: one of these is honest.
+/// 3. It *enters* a generation for which 2 f_ps + 1 servers are ready.
+/// 4. A worker enters a generation that f_ps + 1 servers have entered.
+///
+/// If an honest server enters a generation, f_ps + 1 honest ones are ready for it, also after their restarts. So all
+/// honest servers become ready and enter it, and then all honest workers. No generation ends unless n_ps - 2 f_ps
+/// honest servers have complained about it. Only each peer's highest numbers are kept, so a node that lags jumps.
+///
+/// Source: Bracha, Information and Computation 75, 1987; Bravo, Chockler and Gotsman, "Making Byzantine Consensus
+/// Live", DISC 2020, section 3.
+struct GenerationAgreement {
+  private struct Peer {
+    var record = GenerationRecord()
+    /// Whether the peer was restarted in `record.entered`.
+    var isRestarted = false
+    /// When its complaint about `record.entered` last arrived; nil if it was withdrawn.
+    var complainedAt: Duration?
+  }
+
+  private(set) var record: GenerationRecord
+  private let role: Role
+  private let quorums: Quorums
+  /// f_ps + 1.
+  private let withHonestServer: Int
+  /// For how long a complaint counts. Servers repeat theirs, and one that stops has withdrawn it.
+  private let lifetime: Duration
+  private var peers: [NodeID: Peer] = [:]
+
+  init(of role: Role, from record: GenerationRecord, in configuration: ProtocolConfiguration) {
+    self.record = record
+    self.role = role
+    quorums = configuration.quorums
+    withHonestServer = configuration.generationQuorum
+    lifetime = Patience.minimum(in: configuration)
+  }
+
+  mutating func note(_ vote: GenerationVote, from sender: NodeID, at time: Duration) {
+    var peer = peers[sender] ?? Peer()
+    if vote.record.entered > peer.record.entered { peer.isRestarted = false }
+    if vote.record.entered >= peer.record.entered {
+      peer.isRestarted = peer.isRestarted || vote.isRestarted
+      peer.complainedAt = vote.isComplaining ? time : nil
+    }
+    peer.record = GenerationRecord(
+      entered: max(peer.record.entered, vote.record.entered), ready: max(peer.record.ready, vote.record.ready))
+    peers[sender] = peer
+  }
+
+  /// Whether a peer has said that it was restarted in this generation.
+  var hasRestartedPeer: Bool { peers.values.contains { $0.isRestarted && $0.record.entered == record.entered } }
+
+  /// Whether n_w - f_w workers have reached this generation. Without them, another generation would not help.
+  var hasWorkers: Bool {
+    let present = peers.count { $0.key.role == .worker && $0.value.record.entered >= record.entered }
+    return record.entered == 0 || present >= quorums.workers.count - quorums.workers.byzantine
+  }
+
+  /// Whether `peer` may not know yet what this node knows.
+  func isBehind(_ peer: NodeID) -> Bool {
+    let theirs = peers[peer]?.record ?? GenerationRecord()
+    return theirs.entered < record.entered || (peer.role == .server && theirs.ready < record.ready)
+  }
+
+  /// How many other servers complain about this generation.
+  func complaints(at time: Duration) -> Int {
+    servers.count { server in
+      server.record.entered > record.entered
+        || (server.record.entered == record.entered && server.complainedAt.map { time - $0 <= lifetime } == true)
+    }
+  }
+
+  /// Applies the rules to `record`.
+  mutating func update(isComplaining: Bool, at time: Duration) {
+    guard role == .server else {
+      return record = GenerationRecord(
+        entered: max(record.entered, Self.reached(by: withHonestServer, of: servers.map(\.record.entered))))
+    }
+    if complaints(at: time) + (isComplaining ? 1 : 0) >= quorums.servers.count - quorums.servers.byzantine {
+      record.ready = max(record.ready, record.entered + 1)
+    }
+    let others = servers.map(\.record.ready)
+    record.ready = max(record.ready, Self.reached(by: withHonestServer, of: others))
+    let agreed = Self.reached(by: withHonestServer + quorums.servers.byzantine, of: others + [record.ready])
+    record.entered = max(record.entered, agreed)
+  }
+
+  private var servers: [Peer] { peers.filter { $0.key.role == .server }.map(\.value) }
+
+  /// The highest number that `count` of `numbers` have reached; 0 if there are fewer.
+  private static func reached(by count: Int, of numbers: [Int]) -> Int {
+    numbers.sorted(by: >).dropFirst(max(count, 1) - 1).first ?? 0
+  }
+}

@@ -1,0 +1,51 @@
+/// The generations that a node must remember across restarts. Neither number ever falls.
+public struct GenerationRecord: Hashable, Sendable {
+  /// The generation that the node is in.
+  public var entered: Int
+  /// The highest generation that a server is ready to enter; at least `entered`.
+  public var ready: Int
+
+  public init(entered: Int = 0, ready: Int = 0) { (self.entered, self.ready) = (entered, max(entered, ready)) }
+}
+
+/// A node's message about generations (`GenerationAgreement`).
+public struct GenerationVote: Hashable, Sendable {
+  public var record: GenerationRecord
+  /// Whether the sender was restarted in its generation, or may not sign in it.
+  public var isRestarted: Bool
+  /// Whether the sender, a server, wants to leave its generation.
+  public var isComplaining: Bool
+  /// Whether the sender wants the receiver's vote.
+  public var isWaiting: Bool
+
+  public init(
+    _ record: GenerationRecord, isRestarted: Bool = false, isComplaining: Bool = false, isWaiting: Bool = false
+  ) {
+    self.record = record
+    self.isRestarted = isRestarted
+    self.isComplaining = isComplaining
+    self.isWaiting = isWaiting
+  }
+}
+
+/// The payload: `entered` and `ready` as little-endian numbers of 4 bytes, and a byte whose bits 0 to 2 are
+/// `isRestarted`, `isComplaining` and `isWaiting`.
+extension GenerationVote {
+  public static let length = 9
+
+  public var bytes: [UInt8] {
+    let flags = (isRestarted ? 1 : 0) | (isComplaining ? 2 : 0) | (isWaiting ? 4 : 0)
+    return [record.entered, record.ready].flatMap { withUnsafeBytes(of: UInt32($0).littleEndian, Array.init) }
+      + [UInt8(flags)]
+  }
+
+  /// Reads a payload; nil if no honest node sends it.
+  public init?(_ bytes: UnsafeRawBufferPointer) {
+    guard bytes.count == Self.length, bytes[8] < 8 else { return nil }
+    let numbers = [0, 4].map { Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: $0, as: UInt32.self))) }
+    guard numbers[0] <= numbers[1] else { return nil }
+    self.init(
+      GenerationRecord(entered: numbers[0], ready: numbers[1]), isRestarted: bytes[8] & 1 != 0,
+      isComplaining: bytes[8] & 2 != 0, isWaiting: bytes[8] & 4 != 0)
+  }
+}

@@ -1,0 +1,43 @@
+/// T, the time without a step after which a server wants to leave its generation.
+///
+/// T is four usual steps, and at least 20 retries. It doubles with each generation until the server passes the highest
+/// step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
+struct Patience {
+  private let configuration: ProtocolConfiguration
+  private var stepTimes = RecentTimes()
+  private var doublings = 0
+  private var highestStep: Int
+  private var steppedAt: Duration?
+  /// When the present wait began.
+  private(set) var since = Duration.zero
+
+  /// T of a million times its minimum is as good as infinite.
+  private static let maxDoublings = 20
+
+  static func minimum(in configuration: ProtocolConfiguration) -> Duration {
+    .milliseconds(20 * configuration.settings.retryMilliseconds)
+  }
+
+  init(_ configuration: ProtocolConfiguration, highestStep: Int) {
+    (self.configuration, self.highestStep) = (configuration, highestStep)
+  }
+
+  mutating func restart(at time: Duration) { (since, steppedAt) = (time, nil) }
+
+  mutating func reach(_ step: Int, at time: Duration) {
+    if let steppedAt { stepTimes.record(time - steppedAt) }
+    (since, steppedAt) = (time, time)
+    if step > highestStep { (highestStep, doublings) = (step, 0) }
+  }
+
+  mutating func enterGeneration(at time: Duration) {
+    doublings = min(doublings + 1, Self.maxDoublings)
+    restart(at: time)
+  }
+
+  func isOver(at time: Duration) -> Bool {
+    let usual = max(Self.minimum(in: configuration), (stepTimes.median ?? .zero) * 4)
+    let start = Duration.milliseconds(highestStep == 0 ? configuration.startGraceMilliseconds : 0)
+    return time - since >= usual * (1 << doublings) + start
+  }
+}

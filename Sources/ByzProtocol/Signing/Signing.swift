@@ -1,0 +1,41 @@
+/// A generation and a step. The positions of a node's signatures never fall, in lexicographic order.
+public struct SigningPosition: Hashable, Comparable, Sendable {
+  public var generation: Int
+  public var step: Int
+
+  public init(generation: Int = 0, step: Int = 0) { (self.generation, self.step) = (generation, step) }
+
+  public static func < (one: Self, other: Self) -> Bool { (one.generation, one.step) < (other.generation, other.step) }
+}
+
+/// What a node needs in order to sign.
+public struct Signing: Sendable {
+  /// Signs with the node's key, and checks signatures with all public keys.
+  public let signer: any Signer
+  /// The generation in which the node starts.
+  public let generation: Int
+  /// The node may have signed vectors below this position; nil if it has no records of this run.
+  public let reserved: SigningPosition?
+  /// The first statement of each partner (a node of the other role) that the node has received.
+  public let persistedStatements: [SignedStatement]
+  /// The proofs of equivocation that the node has from its earlier processes, with valid signatures.
+  public let proofs: [Evidence]
+  /// A random number that stays the same after a restart, unless the node has lost its records.
+  public let incarnation: Statement.Hash
+  /// How long the steps that a node reserves for signing at once should last.
+  public let reservationInterval: Duration
+
+  public init(
+    by signer: any Signer, in generation: Int = 0, reserved: SigningPosition?, incarnation: Statement.Hash,
+    persistedStatements: [SignedStatement] = [], proofs: [Evidence] = [],
+    reservingEvery reservationInterval: Duration = .seconds(1)
+  ) {
+    self.signer = signer
+    self.generation = generation
+    self.reserved = reserved
+    self.incarnation = incarnation
+    self.persistedStatements = persistedStatements
+    self.proofs = proofs
+    self.reservationInterval = reservationInterval
+  }
+}

@@ -1,0 +1,129 @@
+import ByzProtocol
+import ByzRecord
+import ByzTopology
+
+/// Crashes, restarts and new generations.
+extension Simulation {
+  /// Crashes the node of a planned restart.
+  ///
+  /// Where servers can agree on generations, any number of nodes may crash if they keep their disks. Otherwise the crash
+  /// is postponed while it would exceed the declared number of faults.
+  mutating func stop(_ plan: Int) throws {
+    let restart = topology.schedule.restarts[plan]
+    let node = roster.number(restart.node)
+    guard nodes[node].condition == .running, !nodes[node].isSettled else { return }
+    if !restart.hasDisk || !configuration.quorums.hasServerMajority {
+      // Servers need each other to agree on the step from which they resume.
+      let areResuming =
+        !topology.schedule.outages.isEmpty && nodes.indices.contains { isHonest[$0] && nodes[$0].step == 0 }
+      guard mayFail(node), !areResuming else {
+        queue.insert(.stop(plan), at: now + VirtualTime(milliseconds: max(restart.after, 1)))
+        return
+      }
+      nodes[node].honestAgainAt = roster.peers(of: node).filter { isHonest[$0] }.map { nodes[$0].step }.max() ?? 0
+    }
+    try crash(node, isOrderly: restart.hasDisk ? nil : true)
+    queue.insert(.start(node, hasDisk: restart.hasDisk), at: now + VirtualTime(milliseconds: restart.after))
+  }
+
+  /// - Parameter isOrderly: whether the node can save its state; nil for half of the crashes. Some of the others lose
+  ///   the checkpoint that they saved last.
+  private mutating func crash(_ node: Int, isOrderly: Bool?) throws {
+    if isOrderly ?? (network.uniform() < 0.5) {
+      save(nodes[node].machine.checkpoints, of: node)
+    } else if let step = nodes[node].unsyncedStep, network.uniform() < 0.3 {
+      nodes[node].disk.loseCheckpoint(of: step)
+    }
+    (nodes[node].condition, nodes[node].unsyncedStep) = (.down, nil)
+    nodes[node].incarnation += 1
+    recovery.stop(node)
+    try trace(.stopped, at: node)
+  }
+
+  mutating func save(_ checkpoints: [Checkpoint], of node: Int) {
+    let schedule = topology.schedule
+    // In other runs no node reads them, and they would only take memory.
+    let mayResume = topology.faults.values.contains { $0.contains("complain") }
+    guard !schedule.outages.isEmpty || !schedule.restarts.isEmpty || mayResume else { return }
+    nodes[node].disk.save(checkpoints, savedEvery: configuration.settings.checkpointEvery)
+  }
+
+  /// Stops all nodes, also finished ones, and resumes the run under a new name.
+  mutating func stopAll(_ plan: Int) throws {
+    let outage = topology.schedule.outages[plan]
+    for node in roster.all where isHonest[node] || nodes[node].condition != .ended {
+      try crash(node, isOrderly: outage.isOrderly ? true : nil)
+      if outage.joining.contains(roster.id(node)) { nodes[node].disk = Disk() }
+      nodes[node].honestAgainAt = nil
+      (nodes[node].step, nodes[node].isSettled, nodes[node].hasLeft) = (0, false, false)
+      let delay = outage.after * (1 + Double(network.uniform()))
+      queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
+    }
+    outages += 1
+    signatures = IdealSignatures(
+      isHonest: isHonest, roster: roster, execution: outages, signsGenerations: hooks.signsGenerations)
+    for node in roster.all { nodes[node].disk = nodes[node].disk.withoutRecords }
+    unfinishedNodes = isHonest.count { $0 }
+    lastProgress = now
+    checker.resume()
+    recovery.beginExecution()
+  }
+
+  mutating func start(_ node: Int, hasDisk: Bool) throws {
+    let isRestart = nodes[node].incarnation > 0
+    if isRestart {
+      guard nodes[node].condition == .down else { return }
+      try reboot(node, hasDisk: hasDisk)
+    }
+    nodes[node].disk.generations = nodes[node].disk.generations ?? GenerationRecord()
+    try feed(.start, to: node)
+    for peer in roster.all where isRestart && peer != node && roster.areLinked(peer, node) {
+      let delay = topology.schedule.delay.upperBound
+      queue.insert(.reconnection(of: node, at: peer), at: now + VirtualTime(milliseconds: delay))
+    }
+  }
+
+  private mutating func reboot(_ node: Int, hasDisk: Bool) throws {
+    if !hasDisk {
+      nodes[node].disk = Disk()
+      nodes[node].diskLosses += 1
+    }
+    // Every other time only the process ended, and not the host.
+    if nodes[node].incarnation % 2 == 1 {
+      let disk = nodes[node].disk
+      nodes[node].disk.reserved = disk.reserved.map { min($0, disk.signed) }
+    }
+    hooks.disk(&nodes[node].disk)
+    // A supervisor always passes --resume; a person may forget it.
+    let isResuming = hasDisk || nodes[node].diskLosses % 2 == 0
+    let checkpoints = try isResuming ? savedCheckpoints(of: node) : nil
+    let generation = nodes[node].disk.generations?.entered ?? 0
+    nodes[node].machine = try newMachine(of: node, resuming: checkpoints, after: nodes[node])
+    nodes[node].session = newSession(of: node, in: generation)
+    nodes[node].condition = .running
+    (nodes[node].step, nodes[node].hasSentVector) = (0, false)
+    checker.restart(node, isResuming: isResuming)
+    for proof in nodes[node].disk.proofs { checker.note(proof, by: node) }
+    recovery.begin(generation, with: checkpoints?.map(\.step) ?? [0], by: node, at: now)
+  }
+
+  private func savedCheckpoints(of node: Int) throws -> [Checkpoint] {
+    let saved = nodes[node].disk.checkpoints
+    let initial = try topology.initialCheckpoint(of: roster.id(node), besides: saved.map(\.step))
+    return (initial.map { [$0] } ?? []) + saved
+  }
+
+  mutating func enter(_ generation: Int, saving retained: [Checkpoint], by node: Int) throws {
+    try trace(.entered(generation: generation), at: node)
+    // Links forget the vectors in flight, and nodes the statements that they have not reported.
+    if isHonest[node] { reportUnconvicted() }
+    duplicateDetector = nil
+    save(retained, of: node)
+    nodes[node].session.enter(generation: generation)
+    (nodes[node].hasSentVector, nodes[node].unsyncedStep) = (false, nil)
+    checker.enterGeneration(node)
+    let checkpoints = try savedCheckpoints(of: node).updated(with: retained)
+    recovery.begin(generation, with: checkpoints.map(\.step), by: node, at: now)
+    try feed(.restored(checkpoints), to: node)
+  }
+}
