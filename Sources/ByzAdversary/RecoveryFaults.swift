@@ -82,7 +82,7 @@ struct Rollback: Fault {
   mutating func enterGeneration() { oldest = [:] }
 
   private var vote: Message {
-    .resumption(ResumeVote(saved: Set(oldest.values), ready: Set(oldest.values), isWaiting: true))
+    .resumption(ResumeVote(saved: Set(oldest.values), ready: Set(oldest.values)))
   }
 
   func rewrite(_ action: Action) -> [Action] {

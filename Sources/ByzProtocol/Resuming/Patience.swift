@@ -7,7 +7,8 @@ struct Patience {
   private var stepTimes = RecentTimes()
   private var doublings = 0
   private var highestStep: Int
-  private var steppedAt: Duration?
+  /// When the server reached `highestStep`; nil if an earlier process did.
+  private var highestStepAt: Duration?
   /// When the present wait began.
   private(set) var since = Duration.zero
 
@@ -22,12 +23,17 @@ struct Patience {
     (self.configuration, self.highestStep) = (configuration, highestStep)
   }
 
-  mutating func restart(at time: Duration) { (since, steppedAt) = (time, nil) }
+  mutating func restart(at time: Duration) { since = time }
 
   mutating func reach(_ step: Int, at time: Duration) {
-    if let steppedAt { stepTimes.record(time - steppedAt) }
-    (since, steppedAt) = (time, time)
-    if step > highestStep { (highestStep, doublings) = (step, 0) }
+    since = time
+    guard step > highestStep else { return }
+    // A step counts with all generations that it took. Otherwise attackers could interrupt each step equally often.
+    if let highestStepAt {
+      stepTimes.record((time - highestStepAt) / (step - highestStep))
+      doublings = 0
+    }
+    (highestStep, highestStepAt) = (step, time)
   }
 
   mutating func enterGeneration(at time: Duration) {

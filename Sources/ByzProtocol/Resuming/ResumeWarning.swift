@@ -1,6 +1,6 @@
 /// What a resuming server's operator should know.
 public enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
-  /// The servers have voted, and no step has enough checkpoints. `servers` have one of `step`, the newest that an honest
+  /// The servers have voted for a while, and not agreed on a step. `servers` have one of `step`, the newest that an honest
   /// server has, and `needed` are needed.
   case waits(step: Int, servers: [NodeID], needed: Int)
   /// The run starts from step 0, although an honest server has a checkpoint of `step`.
@@ -11,8 +11,9 @@ public enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
   public var description: String {
     switch self {
     case .waits(let step, let servers, let needed):
-      "cannot resume yet: only \(servers.map(\.description).joined(separator: ", ")) offer a checkpoint of step \(step). "
-        + "A server without one needs \(needed) of them. Start the other servers, with their run directories"
+      "cannot resume yet: \(servers.count) other servers (\(servers.map(\.description).joined(separator: ", "))) offer "
+        + "a checkpoint of step \(step), and a server without one must receive \(needed). If this lasts, start the "
+        + "missing servers with their run directories"
     case .startsOver(let step):
       "starts over from step 0, since too few servers have the checkpoint of step \(step). If others that have it "
         + "return before the run reaches that step, it continues from there"

@@ -17,24 +17,36 @@ struct RecoveryChecker {
   private let steps: Int
   private let roster: Roster
   private let isHonest: [Bool]
-  private let settlingTime: VirtualTime
+  private let (settlingTime, quietTime, planEnd): (VirtualTime, VirtualTime, VirtualTime)
   private var servers: [Int: Server] = [:]
   /// The honest servers that have complained about each generation.
   private var complainers: [Int: Set<Int>] = [:]
   /// The highest generation that an honest server has entered.
-  private(set) var newestGeneration = 0
+  private var newestGeneration = 0
+  private var enteredAt = VirtualTime.start
+  private(set) var longestGeneration = VirtualTime.start
+  /// The highest step of an honest server.
+  private var front = 0
+  /// How many generations have had `quietTime` without disturbance since an honest server last passed `front`.
+  private(set) var futileGenerations = 0
 
-  /// - Parameter settlingTime: the time within which servers that have all started agree on a step.
-  init(_ configuration: ProtocolConfiguration, isHonest: [Bool], settlingTime: VirtualTime) {
+  /// - Parameters:
+  ///   - settlingTime: the time within which servers that have all started agree on a step.
+  ///   - quietTime: the time within which a run that has not stalled makes a step.
+  ///   - planEnd: the time from which no node is down and no link is cut.
+  init(
+    _ configuration: ProtocolConfiguration, isHonest: [Bool], settlingTime: VirtualTime, quietTime: VirtualTime,
+    planEnd: VirtualTime
+  ) {
     (quorums, steps) = (configuration.quorums, configuration.training.steps)
     roster = Roster(configuration.quorums)
     self.isHonest = isHonest
-    self.settlingTime = settlingTime
+    (self.settlingTime, self.quietTime, self.planEnd) = (settlingTime, quietTime, planEnd)
   }
 
   private var honestServers: Int { (0..<roster.servers).count { isHonest[$0] } }
 
-  mutating func beginExecution() { (servers, complainers, newestGeneration) = ([:], [:], 0) }
+  mutating func beginExecution() { (servers, complainers, newestGeneration, front) = ([:], [:], 0, 0) }
 
   mutating func stop(_ node: Int) { servers[node] = nil }
 
@@ -51,9 +63,7 @@ struct RecoveryChecker {
   }
 
   /// Returns the invariant that `action` violates, and how.
-  ///
-  /// - Parameter isCalm: whether no link is cut from now on.
-  mutating func performed(_ action: Action, by node: Int, at time: VirtualTime, isCalm: Bool)
+  mutating func performed(_ action: Action, by node: Int, at time: VirtualTime)
     -> (Violation.Invariant, String)?
   {
     guard isHonest[node] else { return nil }
@@ -61,10 +71,11 @@ struct RecoveryChecker {
     case .send(.generation(let vote), _) where vote.isComplaining:
       complainers[vote.record.entered, default: []].insert(node)
     case .enter(let generation, _):
-      return checkEntry(into: generation, by: node).map { (.generations, $0) }
+      return checkEntry(into: generation, by: node, at: time).map { (.generations, $0) }
     case .send(.resumption(let vote), _):
       return checkVote(vote, of: node).map { (.rollback, $0) }
-    case .report(.updated(let step, _, _, _, _)) where isCalm:
+    case .report(.updated(let step, _, _, _, _)):
+      if step > front { (front, futileGenerations) = (step, 0) }
       return checkUpdate(to: step, at: time).map { (.rollback, $0) }
     case .warn(.waits):
       servers[node]?.hasReportedWait = true
@@ -75,10 +86,12 @@ struct RecoveryChecker {
     return nil
   }
 
-  private mutating func checkEntry(into generation: Int, by node: Int) -> String? {
+  private mutating func checkEntry(into generation: Int, by node: Int, at time: VirtualTime) -> String? {
     guard generation > newestGeneration else { return nil }
     guard roster.isServer(node) else { return "entered generation \(generation) before any honest server" }
-    newestGeneration = generation
+    if time > max(enteredAt, planEnd) + quietTime { futileGenerations += 1 }
+    longestGeneration = max(longestGeneration, VirtualTime(microseconds: time.microseconds - enteredAt.microseconds))
+    (newestGeneration, enteredAt) = (generation, time)
     // With one server, it enters without sending its complaint.
     let count = complainers[generation - 1, default: []].union([node]).count
     let needed = honestServers - quorums.servers.byzantine
@@ -101,7 +114,7 @@ struct RecoveryChecker {
   private func checkUpdate(to step: Int, at time: VirtualTime) -> String? {
     let all = servers.values
     guard quorums.hasServerMajority, all.count == honestServers, let first = all.first,
-      all.allSatisfy({ $0.generation == first.generation && time > $0.since + settlingTime }),
+      all.allSatisfy({ $0.generation == first.generation && time > max($0.since, planEnd) + settlingTime }),
       let common = all.reduce(first.held, { $0.intersection($1.held) }).max(), step <= common
     else { return nil }
     return "repeats step \(step), although all honest servers had a checkpoint of step \(common)"

@@ -69,15 +69,11 @@ extension Simulation {
 
   /// Whether there was no progress for much longer than a request and its reply take.
   ///
-  /// Servers wait twice as long in each generation.
+  /// Servers wait twice as long in each generation, so a run also stalls if long generations do not get it further.
   var isStalled: Bool {
-    let time = VirtualTime(microseconds: quietTime.microseconds << min(recovery.newestGeneration, Self.maxDoublings))
-    return now > max(lastProgress, planEnd) + time || recovery.newestGeneration > Self.maxGenerations
+    let patience = VirtualTime(microseconds: 2 * recovery.longestGeneration.microseconds)
+    return now > max(lastProgress, planEnd) + quietTime + patience || recovery.futileGenerations > 1
   }
-
-  private static let maxDoublings = 8
-  /// Far more than restarts and doubling times explain.
-  private static let maxGenerations = 100
 
   /// Faults that treat all receivers alike. They delay all honest nodes or none.
   private static let uniformFaults: Set<String> = ["reversed", "random", "crash", "little-is-enough"]

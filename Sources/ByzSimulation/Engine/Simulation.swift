@@ -144,9 +144,9 @@ public struct Simulation {
     checker = Checker(
       configuration, isHonest: isHonest, initialParameters: try topology.initialParameters(),
       holdsDelta: Self.holdsDelta(topology))
-    recovery = RecoveryChecker(configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration))
     quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.settings)
+    recovery = RecoveryChecker(configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime, planEnd: planEnd)
     fingerprints = Fingerprints(nodes: roster.all.count)
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
@@ -299,7 +299,7 @@ public struct Simulation {
     }
     for action in actions where nodes[node].condition == .running {
       checker.performed(action, fingerprint: fingerprints.of(action, by: node), by: node, at: now)
-      if let (invariant, flaw) = recovery.performed(action, by: node, at: now, isCalm: now > planEnd) {
+      if let (invariant, flaw) = recovery.performed(action, by: node, at: now) {
         checker.report(invariant, node, flaw)
       }
       try perform(action, of: node)
