@@ -65,9 +65,12 @@ extension RunDirectory {
   }
 
   /// The checkpoints of `node`, and what is wrong with unusable ones.
+  ///
+  /// - Throws: if a file of `node` has a format that this program cannot use.
   package func checkpoints(
     of node: NodeID, in topology: Topology
   ) throws -> (found: [Checkpoint], problems: [String]) {
+    try checkFormats(of: node)
     let steps = steps(of: .checkpoint, node, in: topology)
     var (found, problems) = ([Checkpoint](), [String]())
     do {
@@ -91,7 +94,7 @@ extension RunDirectory {
   package func archiveCheckpoints(of node: NodeID) -> String? {
     let directory = nodeDirectory(of: node)
     // Checkpoints of any step, since the new run may be shorter.
-    let checkpoints = names(of: node).filter { $0.hasPrefix("checkpoint-") || $0.hasPrefix("best-") }
+    let checkpoints = names(of: node).filter(Self.isModelFile)
     guard !checkpoints.isEmpty, let number = (1...1000).first(where: { mkdir("\(directory)/former-\($0)", 0o777) == 0 })
     else { return nil }
     for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/former-\(number)/\(name)") }
@@ -121,9 +124,9 @@ extension RunDirectory {
     return try Safetensors.File(contents(of: path, atMost: file.limit(in: topology)), path: path)
   }
 
-  /// Identifies a checkpoint's node and run.
+  /// Identifies a checkpoint's node, run and format.
   func notes(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
-    ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)"]
+    ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)", FileFormat.key: FileFormat.version]
   }
 
   /// Deletes the files of one kind, except those of `steps`. No other thread may be writing that kind.

@@ -92,6 +92,29 @@ enum Safetensors {
   /// Three times what the names and shapes of any model take.
   private static let maxHeaderBytes = 32 << 20
 
+  /// The part of a header that all versions of `FileFormat` have in common.
+  private struct VersionedHeader: Decodable {
+    let notes: [String: String]
+
+    enum CodingKeys: String, CodingKey { case notes = "__metadata__" }
+  }
+
+  /// The version in the header of `file`, whatever its tensors are; nil if there is none, or the header is damaged.
+  static func formatVersion(of file: UntrustedFile) -> String? {
+    guard let length = (try? file.part(from: 0, atMost: 8)).map(headerLength), length <= maxHeaderBytes,
+      let header = try? file.part(from: 8, atMost: Int(length))
+    else { return nil }
+    return formatVersion(inHeader: header)
+  }
+
+  private static func formatVersion(inHeader header: Data) -> String? {
+    (try? JSONDecoder().decode(VersionedHeader.self, from: header))?.notes[FileFormat.key]
+  }
+
+  private static func headerLength(in data: Data) -> UInt64 {
+    data.prefix(8).enumerated().reduce(UInt64(0)) { $0 | UInt64($1.element) << (8 * UInt64($1.offset)) }
+  }
+
   struct File {
     let path: String
     let notes: [String: String]
@@ -103,12 +126,15 @@ enum Safetensors {
       func malformed(_ reason: String) -> Malformed { Malformed(path: path, reason: reason) }
       self.path = path
       guard data.count >= 8 else { throw malformed("it is too short") }
-      let length = data.prefix(8).enumerated().reduce(UInt64(0)) { $0 | UInt64($1.element) << (8 * UInt64($1.offset)) }
+      let length = headerLength(in: data)
       guard length <= UInt64(data.count - 8) else { throw malformed("its header is cut off") }
       guard length <= maxHeaderBytes else { throw malformed("its header is longer than that of any model") }
       elements = data.dropFirst(8 + Int(length))
-      guard let header = try? JSONDecoder().decode([String: Entry].self, from: data.dropFirst(8).prefix(Int(length)))
-      else { throw malformed("its header cannot be read") }
+      let text = data.dropFirst(8).prefix(Int(length))
+      try FileFormat.check(formatVersion(inHeader: text), of: path)
+      guard let header = try? JSONDecoder().decode([String: Entry].self, from: text) else {
+        throw malformed("its header cannot be read")
+      }
       if case .notes(let notes)? = header[notesKey] { self.notes = notes } else { notes = [:] }
       tensors = header.compactMapValues { if case .tensor(let tensor) = $0 { tensor } else { nil } }
       guard tensors.values.compactMap(\.dataOffsets.last).max() ?? 0 == elements.count else {
