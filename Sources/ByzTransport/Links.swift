@@ -48,6 +48,9 @@ public enum LinkStatus: Codable, Sendable {
   case reconnected(NodeID)
   /// A peer's topology has another digest, `theirs`. Reported once for each peer; nil stands for nodes outside the run.
   case differingTopology(of: NodeID?, theirs: [UInt8])
+  /// A peer uses the version `theirs` of the wire format. `name` is its node, or its address on links without keys.
+  /// Reported once for each peer, and for a limited number of addresses.
+  case differingVersion(name: String, theirs: UInt16)
   /// A connection was rejected because of its key, which belongs to a node that does not connect to this one, or to no
   /// node (nil). Reported once for each key and address, up to a limit.
   case rejected(LinkKey, of: NodeID?, address: String)

@@ -35,12 +35,11 @@ public final class Transport: Links {
   private var nextHeartbeat: ContinuousClock.Instant?
   private var session: Session
   private var reportedTopologies: Set<NodeID?> = []
+  private var versions = PeerVersions()
   private var reportedRejections: Set<String> = []
   private var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
 
   private static let maxReportedRejections = 32
-
-  private static let messagesPerTurn = 16
 
   /// Opens the links of `codec.node`.
   ///
@@ -118,11 +117,12 @@ extension Transport {
     let start = ContinuousClock.now - time
     func isSilent(_ peer: NodeID) -> Bool { lastReceived[peer].map { $0 < start } ?? true }
     let servers = dialed.filter { $0.peer < codec.node && isSilent($0.peer) }.map {
-      LinkReport.SilentPeer(peer: $0.peer, reason: $0.status)
+      LinkReport.SilentPeer(peer: $0.peer, reason: versions.problem(of: $0.peer) ?? $0.status)
     }
     let others = listener == nil ? [] : codec.connectingPeers
     let clients = others.filter(isSilent).map {
-      LinkReport.SilentPeer(peer: $0, reason: lastReceived[$0] == nil ? "has not connected" : "sends nothing")
+      let silence = lastReceived[$0] == nil ? "has not connected" : "sends nothing"
+      return LinkReport.SilentPeer(peer: $0, reason: versions.problem(of: $0) ?? silence)
     }
     return LinkReport(
       counters: counters, silentPeers: servers + clients,
@@ -303,7 +303,7 @@ extension Transport {
 
   private func serve(_ link: DialedLink, _ handle: LinkHandler) throws {
     try link.flush()
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try link.socket.receive(atMost: 3) else { return }
       let connection = Connection(socket: link.socket, owner: link.peer, isShared: link.isShared)
       let sender = try deliver(frames, over: connection, handle)
@@ -316,7 +316,7 @@ extension Transport {
   }
 
   private func serveAccepted(_ listener: Listener, at now: ContinuousClock.Instant, _ handle: LinkHandler) throws {
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try listener.socket.receive(atMost: 4) else { return }
       guard let route = frames.first.map({ Array($0.bytes) }) else { continue }
       // On protected links, the authenticator identifies the sender.
@@ -327,11 +327,11 @@ extension Transport {
       }
       let message = Array(frames.dropFirst())
       let connection = Connection(socket: listener.socket, route: route, owner: owner, isShared: listener.isShared)
-      let sender = try deliver(message, over: connection, handle)
+      let sender = try deliver(message, over: connection, handle) ?? owner
       // The connection may have opened after the last update.
       try updateConnections(of: listener, at: now)
-      if listener.connections.received(message, from: sender), let sender {
-        authenticator?.noteValidMessage(from: sender)
+      if listener.connections.received(message, from: sender, over: route), let sender {
+        authenticator?.noteFirstMessage(from: sender)
       }
       // A peer that sends probably reads as well.
       if let peer = accepted.peer(over: route) { try flush(toAccepted: peer) }
@@ -339,7 +339,7 @@ extension Transport {
   }
 
   private func serveBus(_ socket: ZeroMQSocket, _ handle: LinkHandler) throws {
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try socket.receive(atMost: 3) else { return }
       let frame = withExtendedLifetime(frames) {
         frames.last.flatMap { try? codec.decode(frames.map(\.bytes), owner: $0) }
@@ -362,7 +362,7 @@ extension Transport {
 
   /// Decodes a message and passes it to `handle`, or counts and drops it.
   ///
-  /// - Returns: the sender, if it is known and the message is valid or of another topology.
+  /// - Returns: the sender, if it is known and the message is valid.
   private func deliver(
     _ frames: [ReceivedFrame], over connection: Connection, _ handle: LinkHandler
   ) throws -> NodeID? {
@@ -401,9 +401,6 @@ extension Transport {
         let refusal = try OutgoingMessage(header: codec.refusalHeader, payload: SharedBytes(theirs))
         _ = try connection.socket.send(refusal, route: connection.route)
         try reportTopology(of: peer ?? claimed, theirs: theirs, handle)
-        // The peer counts as the sender of a valid message. Otherwise `ConnectionRate` would lock it out, even after
-        // its topology is corrected.
-        return peer
       case .refusal(let claimed, let theirs, let seen):
         countDropped(from: peer, "refusal")
         // A refusal counts only if the peer has another topology, and answers a message with this one.
@@ -413,6 +410,7 @@ extension Transport {
       }
     } catch let error as WireError {
       countDropped(from: peer, error.name)
+      if case .version(let theirs) = error { try reject(version: theirs, in: last, over: connection, handle) }
     }
     return nil
   }
@@ -430,6 +428,7 @@ extension Transport {
       countDropped(from: connection.owner, "impostor")
       return nil
     }
+    versions.forget(peer)
     // A heartbeat shows only that the server's links run.
     if message == nil && connection.route == nil { return peer }
     if message != nil, receiving.note(peer, overDialedLink: connection.route == nil) {
@@ -453,6 +452,16 @@ extension Transport {
     if isValid { lastReceived[peer] = .now }
     if hasReconnected { try handle(.status(.reconnected(peer))) }
     return isValid ? peer : nil
+  }
+
+  private func reject(
+    version theirs: UInt16, in frame: ReceivedFrame, over connection: Connection, _ handle: LinkHandler
+  ) throws {
+    if let route = connection.route {
+      _ = try connection.socket.send(OutgoingMessage(header: codec.hello), route: route)
+    }
+    guard let name = versions.note(theirs, of: connection.owner, at: frame.property("Peer-Address")) else { return }
+    try handle(.status(.differingVersion(name: name, theirs: theirs)))
   }
 
   private func reportTopology(of peer: NodeID?, theirs: [UInt8], _ handle: LinkHandler) throws {

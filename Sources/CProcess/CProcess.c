@@ -49,6 +49,17 @@ int64_t byz_bytes_read(int descriptor) {
   return (int64_t)info.tcpi_bytes_received - waiting;
 }
 
+int64_t byz_bytes_written(int descriptor) {
+  int waiting = 0;
+  struct tcp_info info = {0};
+  socklen_t length = sizeof info;
+  // Read the waiting bytes last: those that are acknowledged in between then do not count twice.
+  if (getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &length) != 0) return -1;
+  if (length < offsetof(struct tcp_info, tcpi_bytes_acked) + sizeof info.tcpi_bytes_acked) return -1;
+  if (ioctl(descriptor, SIOCOUTQ, &waiting) != 0) return -1;
+  return (int64_t)info.tcpi_bytes_acked + waiting;
+}
+
 int byz_peer_address(int descriptor, char *text, size_t length) {
   struct sockaddr_storage address;
   socklen_t size = sizeof address;

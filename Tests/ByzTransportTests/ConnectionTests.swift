@@ -60,12 +60,12 @@ import Testing
     #expect(connections.check(at: start + .seconds(38)).map(\.violation) == [.silent])
   }
 
-  @Test mutating func theOldestOfTooManyUnknownOnesAreCut() throws {
+  @Test mutating func tooManyUnknownOnesAreCut() throws {
     let pairs = try (0..<Connections.maxUnknown + 5).map { _ in try Pair() }
     for pair in pairs { connections.opened(pair.here, at: start) }
     #expect(
       connections.check(at: start).map(\.violation) == [Connections.Violation](repeating: .tooManyUnknown, count: 5))
-    #expect(pairs.prefix(5).allSatisfy(\.isCut) && !pairs.dropFirst(5).contains(where: \.isCut))
+    #expect(pairs.count(where: \.isCut) == 5)
   }
 
   /// As at the start of a run.
@@ -96,6 +96,21 @@ import Testing
     #expect(connections.check(at: start + .seconds(60)).isEmpty && !pair.isCut)
   }
 
+  /// Or an attacker could have an honest connection closed as its own, and counted as one without a message.
+  @Test mutating func messagesOfAClosedConnectionDoNotCountForTheNextWithItsDescriptor() throws {
+    let pair = try Pair()
+    connections.opened(pair.here, at: start)
+    _ = connections.received(bytes: 66, on: pair.here, from: .worker(1), over: [1])
+    _ = connections.closed(pair.here)
+    connections.opened(pair.here, at: start)
+    for _ in 0...Connections.maxMessages {
+      _ = connections.received(bytes: 66, on: pair.here, from: .worker(1), over: [1])
+    }
+    let isFirst = connections.received(bytes: 66, on: pair.here, from: .worker(2), over: [2])
+    #expect(isFirst && connections.isConnected(to: .worker(2)) && !connections.isConnected(to: .worker(1)))
+    #expect(connections.check(at: start).isEmpty)
+  }
+
   /// Each check costs system calls.
   @Test mutating func checksHaveAPause() throws {
     let pair = try Pair()
@@ -109,10 +124,12 @@ import Testing
   @Test func connectionRateIsLimited() {
     var visits = ConnectionRate()
     #expect((0..<100).count { _ in visits.admits(at: start) } == 8)
-    #expect(!visits.admits(at: start + .seconds(599)) && visits.admits(at: start + .seconds(601)))
+    // Whoever cut these connections cannot keep the peer out for long, nor can the peer open many more.
+    #expect((0..<100).count { _ in visits.admits(at: start + .seconds(29)) } == 0)
+    #expect((0..<100).count { _ in visits.admits(at: start + .seconds(31)) } == 1)
     var talking = ConnectionRate()
     let admitted = (0..<100).count { _ in
-      defer { talking.noteValidMessage() }
+      defer { talking.noteFirstMessage() }
       return talking.admits(at: start)
     }
     #expect(admitted == 30)

@@ -53,6 +53,39 @@ import Testing
     #expect(worker.transport.counters.dropped.isEmpty)
   }
 
+  /// A relay delays the hello of a worker that has shown its key, while outsiders connect from the same address.
+  @Test func aFloodDoesNotCloseAnAuthenticatedConnection() throws {
+    let entrance = try TCPSocket(listeningOn: 0)
+    let network = try TestNetwork(.tcp, hasKeys: true, relay: entrance.port())
+    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let bind = try #require(network.endpoints[.server(0)]?.bind?.split(separator: ":").last.flatMap { UInt16($0) })
+    var pair: (near: TCPSocket, far: TCPSocket)?
+    var answers: [UInt8] = []
+    #expect(
+      try run(server, worker) {
+        if let near = try entrance.accepted() { pair = (near, try TCPSocket(connectingTo: bind)) }
+        guard let (near, far) = pair else { return false }
+        far.send(near.takeAll())
+        let answer = far.takeAll()
+        near.send(answer)
+        answers += answer
+        return answers.contains(Array("\u{5}READY".utf8))
+      })
+    let far = try #require(pair).far
+    var flood: [TCPSocket] = []
+    // Only on a very busy host does the worker's time for a hello pass first.
+    var isLate: Bool { server.refused("silent") > 0 }
+    while server.refused("tooManyUnknown") < 1_000, !isLate {
+      flood.removeAll { $0.hasEnded() }
+      for _ in flood.count..<400 {
+        flood.append(try TCPSocket(connectingTo: bind))
+        flood.last?.send([0xFF])
+      }
+      try server.poll()
+    }
+    #expect(!far.hasEnded() || isLate)
+  }
+
   /// libzmq does not bound the frames of a message.
   @Test func aMessageThatNeverEndsIsCutOff() throws {
     let network = try TestNetwork(.tcp)

@@ -142,6 +142,13 @@ final class RawPeer {
     zmq_ctx_term(context)
   }
 
+  /// Up to 1,000 bytes of the next frame; nil if there is none. Never blocks.
+  func receive() -> [UInt8]? {
+    var bytes = [UInt8](repeating: 0, count: 1_000)
+    let count = zmq_recv(socket, &bytes, bytes.count, ZMQ_DONTWAIT)
+    return count < 0 ? nil : Array(bytes.prefix(Int(count)))
+  }
+
   /// Queues one message. Returns whether there is a peer. Never blocks.
   @discardableResult func send(_ frames: [UInt8]...) -> Bool {
     for (index, frame) in frames.enumerated() {

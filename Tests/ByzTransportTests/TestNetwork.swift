@@ -110,6 +110,7 @@ final class TestNode {
   private(set) var reconnected: [NodeID] = []
   private(set) var overheard: [(message: Message, sender: NodeID)] = []
   private(set) var differing: [(peer: NodeID?, theirs: [UInt8])] = []
+  private(set) var versions: [(name: String, theirs: UInt16)] = []
   private(set) var restarts = 0
   private(set) var refused: [(key: LinkKey, owner: NodeID?, address: String)] = []
 
@@ -138,6 +139,7 @@ final class TestNode {
     switch status {
     case .reconnected(let peer): reconnected.append(peer)
     case .differingTopology(let peer, let theirs): differing.append((peer, theirs))
+    case .differingVersion(let name, let theirs): versions.append((name, theirs))
     case .rejected(let key, let owner, let address): refused.append((key, owner, address))
     case .restarted: restarts += 1
     }

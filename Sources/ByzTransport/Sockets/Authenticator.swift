@@ -12,7 +12,7 @@ final class Authenticator {
       case unknownKey
       /// The key belongs to a node that should not connect to this one.
       case unexpectedKey
-      /// The key's owner connects too often, or sends no valid messages.
+      /// The key's owner connects too often, or sends nothing.
       case tooOften
     }
 
@@ -56,7 +56,7 @@ final class Authenticator {
     }
   }
 
-  func noteValidMessage(from peer: NodeID) { connectionRates[peer]?.noteValidMessage() }
+  func noteFirstMessage(from peer: NodeID) { connectionRates[peer]?.noteFirstMessage() }
 
   private func rejectionReason(
     of owner: NodeID?, at domain: ZAPDomain?, _ now: ContinuousClock.Instant
@@ -89,26 +89,30 @@ final class Authenticator {
 /// Limits how often a peer connects to this node. An honest peer connects once, and again after a restart or a lost
 /// link, and sends a message immediately.
 ///
-/// This bounds a memory leak: libzmq keeps the messages of a connection that claims another's routing ID.
+/// This slows a memory leak: libzmq never delivers or frees the messages of a connection that claims another's routing
+/// ID. The network can cut an honest peer's connections before their first message, too, so the wait is short.
 struct ConnectionRate {
   private static let limit = (count: 30, within: Duration.seconds(10))
-  private static let silentLimit = (count: 8, within: Duration.seconds(600))
+  /// Connections that deliver no message: so many at once, and then one after each pause.
+  private static let silentLimit = (count: 8, pause: Duration.seconds(30))
 
   private var all: [ContinuousClock.Instant] = []
-  /// When connections without a valid message were admitted.
-  private var silent: [ContinuousClock.Instant] = []
+  /// When the pauses of all connections without a message will have passed, one after the other.
+  private var forgivenAt: ContinuousClock.Instant?
 
   mutating func admits(at now: ContinuousClock.Instant) -> Bool {
     all.removeAll { now - $0 > Self.limit.within }
-    silent.removeAll { now - $0 > Self.silentLimit.within }
-    guard all.count < Self.limit.count, silent.count < Self.silentLimit.count else { return false }
+    let end = max(forgivenAt ?? now, now) + Self.silentLimit.pause
+    guard all.count < Self.limit.count, end - now <= Self.silentLimit.pause * Self.silentLimit.count else {
+      return false
+    }
     all.append(now)
-    silent.append(now)
+    forgivenAt = end
     return true
   }
 
-  /// Call this for the first valid message of a connection.
-  mutating func noteValidMessage() { _ = silent.popLast() }
+  /// Call this for the first message of a connection, valid or not.
+  mutating func noteFirstMessage() { forgivenAt = forgivenAt?.advanced(by: .zero - Self.silentLimit.pause) }
 }
 
 extension ReceivedFrame {

@@ -6,10 +6,11 @@ import Glibc
 ///
 /// libzmq bounds frames, handshakes and sometimes (`SocketLimits`) queued messages, but neither the frames of an
 /// unfinished message nor the number of connections. So this closes connections
-/// - with more undelivered bytes than an honest peer has in flight;
+/// - with an unfinished message that is larger than any valid one;
 /// - with messages at a higher rate than any node needs;
-/// - without a valid message so far, if they are silent for long, or too many, or use the most memory of these;
-/// - of a peer that has newer ones. A restarted node connects again while its old connection still seems open.
+/// - of a peer that has newer ones, or more undelivered bytes than an honest peer has in flight. A restarted node
+///   connects again while its old connection still seems open;
+/// - without a known peer, if they are silent for long, or too many, or use too much memory together.
 ///
 /// The number of received bytes is known only for TCP.
 struct Connections {
@@ -26,11 +27,21 @@ struct Connections {
     let address: String?
     let port: Int32
     var peer: NodeID?
+    /// The routing ID, if the peer has dialed this node.
+    var route: [UInt8]?
+    /// Whether the authenticator has admitted the connection. Only its first message tells for which peer.
+    var isAuthenticated = false
     /// Bytes delivered as messages, including protocol overhead; at most `receivedBytes`.
     var consumedBytes: UInt64 = 0
+    /// Since the last check.
     var messages = 0
+    /// At how many checks in a row it held more than a message, and had delivered none.
+    var stuckChecks = 0
     /// Whether the other end answers, but has no room for more bytes.
     var isBackedUp = false
+
+    /// The undelivered bytes that libzmq held at the last check; 0 if unknown.
+    var heldBytes: UInt64 { UInt64(receivedBytes) - min(consumedBytes, UInt64(receivedBytes)) }
   }
 
   static let maxUnknown = 256
@@ -38,16 +49,28 @@ struct Connections {
   static let timeout = Duration.seconds(10)
   /// The most messages of a connection between two checks. The fastest runs need a tenth.
   static let maxMessages = 2_000
-  /// The most bytes per second of a peer's ZMTP heartbeats. Nodes of this program send none.
-  private static let idleRate: UInt64 = 32
+  /// How many routing IDs of a peer are remembered. `ConnectionRate` admits so many connections in 20 s.
+  private static let maxRoutes = 60
+  /// Four times what a peer sends in a CURVE handshake.
+  private static let maxHandshakeBytes: Int64 = 2_400
+  /// A CURVE server writes a greeting of 64 bytes and a WELCOME of 170 to anyone. Then it writes an ERROR of 12 bytes,
+  /// or, if the authenticator admits the key, a READY of 67 (ZeroMQ RFC 26). libzmq has no event that names the
+  /// descriptor of an admitted connection.
+  private static let maxBytesToOutsider: Int64 = 64 + 170 + 32
 
-  /// The most connections without a valid message. In large runs, all peers connect together at the start.
+  /// The most connections without a known peer: before authentication, and again after it. In large runs, all peers
+  /// connect together at the start.
   private let unknownLimit: Int
+  /// The most bytes of one unfinished message, with the handshake and libzmq's buffer.
+  private let maxUnfinishedBytes: UInt64
+  /// The most undelivered bytes of all connections of a peer.
   private let maxHeldBytes: UInt64
-  /// The most undelivered bytes of all connections without a valid message.
+  /// The most undelivered bytes of all connections without a known peer.
   private let maxHeldBytesOfUnknown: UInt64
-  /// The bytes that CURVE adds to a frame: a command name, a nonce, flags and an authenticator.
-  private let boxBytes: Int
+  private let isProtected: Bool
+  private var crowd = Crowd()
+  /// The routing IDs of each peer's last connections, open or not.
+  private var routes: [NodeID: [[UInt8]]] = [:]
   private var connections: [Int32: Connection] = [:]
   private var opened = 0
   private var checked: ContinuousClock.Instant?
@@ -58,11 +81,12 @@ struct Connections {
   init(under limits: SocketLimits, from peerCount: Int) {
     unknownLimit = max(Self.maxUnknown, 2 * peerCount)
     let message = UInt64(limits.largestFrame) + 1024
+    maxUnfinishedBytes = message + 65_536
     // Twice what an honest peer has in flight: libzmq's thread receives bytes that this one has not counted yet.
     maxHeldBytes = 2 * UInt64(limits.queuedMessages + 2) * message + 65_536
     // A hello and two vectors of each peer may arrive before the first check.
     maxHeldBytesOfUnknown = UInt64(peerCount) * (2 * message + 65_536)
-    boxBytes = limits.isProtected ? 33 : 0
+    isProtected = limits.isProtected
   }
 
   mutating func opened(_ descriptor: Int32, of peer: NodeID? = nil, at now: ContinuousClock.Instant) {
@@ -71,7 +95,7 @@ struct Connections {
     connections[descriptor] = Connection(serial: opened, lastActivityAt: now, address: address, port: port, peer: peer)
   }
 
-  /// Returns the connection if it never delivered a valid message, and was not closed by `check`.
+  /// Returns the connection if its peer never became known, and it was not closed by `check`.
   mutating func closed(_ descriptor: Int32) -> Connection? {
     connections.removeValue(forKey: descriptor).flatMap { $0.peer == nil ? $0 : nil }
   }
@@ -86,41 +110,51 @@ struct Connections {
     connections.values.filter { $0.receivedBytes > 0 }.map(\.lastActivityAt).max()
   }
 
-  /// Counts a message, whose sender is nil if it is invalid. Returns whether it is the connection's first valid one.
-  mutating func received(_ frames: [ReceivedFrame], from peer: NodeID?) -> Bool {
-    guard let descriptor = frames.first?.descriptor, var connection = connections[descriptor] else { return false }
-    let isFirst = connection.peer == nil && peer != nil
-    connection.consumedBytes += frames.reduce(0) { $0 + bytesOnWire($1.bytes.count) }
-    connection.messages += 1
-    connection.peer = connection.peer ?? peer
-    connections[descriptor] = connection
+  /// Counts a message, whose sender is nil if it is not known.
+  ///
+  /// - Parameter route: the routing ID, if the peer has dialed this node.
+  /// - Returns: whether the message is the first of its sender over `route`.
+  mutating func received(_ frames: [ReceivedFrame], from peer: NodeID?, over route: [UInt8]? = nil) -> Bool {
+    guard let descriptor = frames.first?.descriptor else { return false }
+    let bytes = frames.reduce(0) { $0 + bytesOnWire($1.bytes.count) }
+    return received(bytes: bytes, on: descriptor, from: peer, over: route)
+  }
+
+  mutating func received(bytes: UInt64, on descriptor: Int32, from peer: NodeID?, over route: [UInt8]?) -> Bool {
+    var isFirst = false
+    if let peer, let route, connections[descriptor]?.route != route {
+      // Messages outlive their connection, and another peer's connection may have the descriptor by now.
+      guard routes[peer]?.contains(route) != true else { return false }
+      routes[peer] = routes[peer, default: []].suffix(Self.maxRoutes - 1) + [route]
+      connections[descriptor]?.peer = peer
+      connections[descriptor]?.route = route
+      if let address = connections[descriptor]?.address { crowd.note(peer, at: address) }
+      isFirst = true
+    }
+    connections[descriptor]?.consumedBytes += bytes
+    connections[descriptor]?.messages += 1
     return isFirst
   }
 
   private func bytesOnWire(_ count: Int) -> UInt64 {
-    let body = count + boxBytes
+    // CURVE adds a command name, a nonce, flags and an authenticator.
+    let body = count + (isProtected ? 33 : 0)
     return UInt64(body + (body > 255 ? 9 : 2))
   }
 
   /// Closes and returns the connections that violate a limit. Does nothing if the last check was recent.
+  ///
+  /// Between two calls, the caller must read `messagesPerTurn` messages of the socket, if so many wait.
   mutating func check(at now: ContinuousClock.Instant) -> [(peer: NodeID?, address: String?, violation: Violation)] {
-    let last = checked ?? now - Self.checkInterval
-    guard now - last >= Self.checkInterval else { return [] }
-    let idle = UInt64((now - last) / .milliseconds(1)) * Self.idleRate / 1000
+    guard checked.map({ now - $0 >= Self.checkInterval }) ?? true else { return [] }
     checked = now
-    let held = Dictionary(uniqueKeysWithValues: connections.keys.map { ($0, heldBytes($0, besides: idle, at: now)) })
-    var violations = violationsOfUnknown(at: now, holding: held)
-    for (descriptor, connection) in connections {
-      if held[descriptor, default: 0] > maxHeldBytes { violations[descriptor] = .endlessMessage }
-      if connection.messages > Self.maxMessages { violations[descriptor] = .flood }
-      connections[descriptor]?.messages = 0
-      if connection.address != nil { adaptTimeout(of: descriptor) }
+    for descriptor in Array(connections.keys) { measure(descriptor, at: now) }
+    var violations = violationsOfSingles(at: now)
+    let rest = connections.filter { violations[$0.key] == nil }.sorted { $0.value.serial > $1.value.serial }
+    for (peer, owned) in Dictionary(grouping: rest, by: \.value.peer) {
+      violations.merge(peer == nil ? violationsOfUnknown(owned) : violationsOfPeer(owned)) { first, _ in first }
     }
-    for (peer, owned) in Dictionary(grouping: connections, by: \.value.peer) where peer != nil {
-      for (descriptor, _) in owned.sorted(by: { $0.value.serial > $1.value.serial }).dropFirst(Self.maxPerPeer) {
-        violations[descriptor] = .tooManyOfOne
-      }
-    }
+    for descriptor in Array(connections.keys) { connections[descriptor]?.messages = 0 }
     return violations.map { descriptor, violation in
       let connection = connections.removeValue(forKey: descriptor)
       // libzmq notices the shutdown and closes the descriptor. If it already has, another file may have the number.
@@ -133,6 +167,83 @@ struct Connections {
 
   static let checkInterval = Duration.milliseconds(checkMilliseconds)
   static let checkMilliseconds = 50
+  static let messagesPerTurn = 16
+}
+
+// MARK: - Limits
+
+extension Connections {
+  /// Connections with their descriptors, the newest first.
+  private typealias Entries = [(key: Int32, value: Connection)]
+
+  private func violationsOfSingles(at now: ContinuousClock.Instant) -> [Int32: Violation] {
+    // libzmq delivers the messages of all connections in turn. So by then, a complete one would have been read.
+    let maxStuckChecks = 3 + 2 * connections.values.count { !isInHandshake($0) } / Self.messagesPerTurn
+    return connections.compactMapValues { connection in
+      if connection.messages > Self.maxMessages { return .flood }
+      if connection.heldBytes > maxHeldBytes || connection.stuckChecks > maxStuckChecks { return .endlessMessage }
+      if isInHandshake(connection), connection.receivedBytes > Self.maxHandshakeBytes { return .endlessMessage }
+      return connection.peer == nil && now - connection.lastActivityAt > Self.timeout ? .silent : nil
+    }
+  }
+
+  private func violationsOfPeer(_ owned: Entries) -> [Int32: Violation] {
+    let surplus = owned.dropFirst(Self.maxPerPeer).map(\.key) + exceeding(maxHeldBytes, of: owned)
+    return Dictionary(surplus.map { ($0, .tooManyOfOne) }) { first, _ in first }
+  }
+
+  /// Outsiders compete only with connections that are not authenticated yet. Among the others the oldest lose, since
+  /// `ConnectionRate` lets no attacker open new ones at will.
+  private func violationsOfUnknown(_ unknown: Entries) -> [Int32: Violation] {
+    let strangers = unknown.filter { !$0.value.isAuthenticated }.map {
+      Crowd.Member(descriptor: $0.key, address: $0.value.address, hasSent: $0.value.receivedBytes > 0)
+    }
+    var generator = SystemRandomNumberGenerator()
+    var surplus = crowd.surplus(of: strangers, over: unknownLimit, using: &generator)
+    surplus += unknown.filter(\.value.isAuthenticated).dropFirst(unknownLimit).map(\.key)
+    let senders = unknown.filter { !isInHandshake($0.value) }
+    let modestFirst =
+      senders.filter { !holdsMoreThanAMessage($0.value) } + senders.filter { holdsMoreThanAMessage($0.value) }
+    surplus += exceeding(maxHeldBytesOfUnknown, of: modestFirst)
+    return Dictionary(surplus.map { ($0, .tooManyUnknown) }) { first, _ in first }
+  }
+
+  /// The connections whose undelivered bytes do not fit into `limit`, if earlier ones have precedence.
+  private func exceeding(_ limit: UInt64, of entries: Entries) -> [Int32] {
+    var room = limit
+    return entries.compactMap { descriptor, connection in
+      guard connection.heldBytes <= room else { return descriptor }
+      room -= connection.heldBytes
+      return nil
+    }
+  }
+
+  private func isInHandshake(_ connection: Connection) -> Bool {
+    isProtected && connection.peer == nil && !connection.isAuthenticated
+  }
+
+  private func holdsMoreThanAMessage(_ connection: Connection) -> Bool { connection.heldBytes > maxUnfinishedBytes }
+}
+
+// MARK: - The kernel's view
+
+extension Connections {
+  private mutating func measure(_ descriptor: Int32, at now: ContinuousClock.Instant) {
+    guard var connection = connections[descriptor] else { return }
+    let receivedBytes = byz_bytes_read(descriptor)
+    guard receivedBytes >= 0 else { return }
+    if receivedBytes > connection.receivedBytes { connection.lastActivityAt = now }
+    connection.receivedBytes = receivedBytes
+    connection.consumedBytes = min(connection.consumedBytes, UInt64(receivedBytes))
+    // Measured second: a peer sends more than a handshake only after this is true.
+    if isInHandshake(connection) {
+      connection.isAuthenticated = byz_bytes_written(descriptor) > Self.maxBytesToOutsider
+    }
+    let isStuck = connection.messages == 0 && holdsMoreThanAMessage(connection)
+    connection.stuckChecks = isStuck ? connection.stuckChecks + 1 : 0
+    connections[descriptor] = connection
+    adaptTimeout(of: descriptor)
+  }
 
   /// Gives a connection two minutes while the other end has no room.
   ///
@@ -146,39 +257,6 @@ struct Connections {
     connections[descriptor]?.isBackedUp = isBackedUp
     var milliseconds = isBackedUp ? 120_000 : SocketLimits.unacknowledgedMilliseconds
     setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &milliseconds, 4)
-  }
-
-  private func violationsOfUnknown(
-    at now: ContinuousClock.Instant, holding held: [Int32: UInt64]
-  ) -> [Int32: Violation] {
-    let unknown = connections.filter { $0.value.peer == nil }.sorted { $0.value.serial > $1.value.serial }
-    var violations: [Int32: Violation] = [:]
-    for (descriptor, connection) in unknown where now - connection.lastActivityAt > Self.timeout {
-      violations[descriptor] = .silent
-    }
-    for (descriptor, _) in unknown.dropFirst(unknownLimit) { violations[descriptor] = .tooManyUnknown }
-    // Closes the connections for which libzmq holds the most bytes.
-    var total: UInt64 = 0
-    for (descriptor, bytes) in unknown.map({ ($0.key, held[$0.key, default: 0]) }).sorted(by: { $0.1 < $1.1 }) {
-      total += bytes
-      if total > maxHeldBytesOfUnknown { violations[descriptor] = .tooManyUnknown }
-    }
-    return violations
-  }
-
-  /// How many undelivered bytes of a connection libzmq holds; 0 if unknown.
-  private mutating func heldBytes(
-    _ descriptor: Int32, besides idle: UInt64, at now: ContinuousClock.Instant
-  ) -> UInt64 {
-    guard var connection = connections[descriptor] else { return 0 }
-    let receivedBytes = byz_bytes_read(descriptor)
-    guard receivedBytes >= 0 else { return 0 }
-    if receivedBytes > connection.receivedBytes {
-      (connection.receivedBytes, connection.lastActivityAt) = (receivedBytes, now)
-    }
-    connection.consumedBytes = min(connection.consumedBytes + idle, UInt64(receivedBytes))
-    connections[descriptor] = connection
-    return UInt64(receivedBytes) - connection.consumedBytes
   }
 
   /// Nil and 0 for a local socket.

@@ -38,7 +38,7 @@ final class Listener {
     rejected[address, default: 0] += 1
   }
 
-  /// Calls `failed` with the address, if known, of each connection that ended without a valid message.
+  /// Calls `failed` with the address, if known, of each connection that ended before its peer was known.
   func updateConnections(at now: ContinuousClock.Instant, _ failed: (String?) -> Void) throws {
     while let event = try monitor.next() {
       switch event.number {

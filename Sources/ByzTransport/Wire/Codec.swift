@@ -143,6 +143,7 @@ extension Codec {
   ///   - owner: keeps the memory alive. A vector borrows its elements from the second frame.
   /// - Throws: `WireError` for the first invalid part.
   public func decode(_ frames: [UnsafeRawBufferPointer], owner: AnyObject) throws(WireError) -> Frame {
+    if let first = frames.first { try WireFormat.checkVersion(of: first) }
     guard (1...2).contains(frames.count) else { throw .frameCount(frames.count) }
     let fields = try HeaderFields(frames[0])
     let claimed = sender(of: fields)
@@ -316,8 +317,7 @@ private struct HeaderFields {
   init(_ bytes: UnsafeRawBufferPointer) throws(WireError) {
     guard bytes.count == WireFormat.headerLength else { throw .headerLength(bytes.count) }
     guard bytes[0..<4].elementsEqual(WireFormat.magic) else { throw .magic }
-    let version = UInt16(littleEndian: bytes.loadUnaligned(fromByteOffset: 4, as: UInt16.self))
-    guard version == WireFormat.version else { throw .version(version) }
+    try WireFormat.checkVersion(of: bytes)
     guard let kind = WireFormat.Kind(rawValue: bytes[6]) else { throw .kind(bytes[6]) }
     guard kind.hasNumber || bytes.loadUnaligned(fromByteOffset: 12, as: UInt32.self) == 0 else { throw .reserved }
     self.kind = kind

@@ -24,6 +24,9 @@ int byz_open_memory(void);
 // How many bytes of a TCP connection this process has read; -1 if the kernel does not report that.
 int64_t byz_bytes_read(int descriptor);
 
+// At least how many bytes this process has written to a TCP connection; -1 if the kernel does not report that.
+int64_t byz_bytes_written(int descriptor);
+
 // The offset of the next written bytes of a file, at `offset` or later: files may have holes. Returns the end of the
 // file if there are none, and `offset` if the file system does not report that.
 off_t byz_next_data(int descriptor, off_t offset);

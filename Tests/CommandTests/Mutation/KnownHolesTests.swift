@@ -122,6 +122,14 @@ import Testing
     withExtendedLifetime(peers) {}
   }
 
+  /// A few vectors, as an honest peer may have in flight, but in one message that never ends.
+  @Test func vectorsCannotBeParkedInAnUnfinishedMessage() throws {
+    let peer = try dialWithRetries(1, as: .worker(5))
+    peer.connection.send(peer.message(victims.codec.with(node: .worker(5)).hello))
+    for _ in 0..<3 { peer.connection.send(peer.message([UInt8](repeating: 0, count: 80_000), flags: 1)) }
+    #expect(peer.connection.ends(withinSeconds: 60))
+  }
+
   /// A frame of one byte can keep its receive buffer of 8 kB.
   @Test func smallFramesOneByOne() throws {
     let peer = try dialWithRetries(1, as: .worker(5))

@@ -98,7 +98,7 @@ final class Victims {
 extension Victims {
   private static let timeout = Duration.seconds(60)
   private static let maxMegabytes = 300
-  /// 256 connections may be open without a valid message.
+  /// 256 connections may be open without a key.
   private static let maxOpenFiles = 600
 
   /// Waits until all nodes have ended. Returns those that have not completed the run, with their last output.
