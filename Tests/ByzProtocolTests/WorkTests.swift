@@ -14,6 +14,15 @@ import Testing
     #expect(WorkSize(batch: 1, localSteps: 100).reduced(to: 0.29) == WorkSize(batch: 1, localSteps: 29))
   }
 
+  @Test(arguments: [WorkSize(batch: 32, localSteps: 10), WorkSize(batch: 1, localSteps: 7), WorkSize(batch: 32)])
+  func theNextShareGivesMoreWork(full: WorkSize) {
+    for share in stride(from: 0.001, to: 1, by: 0.007) {
+      let next = full.share(after: share)
+      #expect(full.reduced(to: next).share(of: full) == next && next > share)
+      #expect(full.reduced(to: next - 1e-4) == full.reduced(to: share))
+    }
+  }
+
   @Test func arrivalsAreEncoded() {
     for timing in Arrival.Timing.allCases {
       let arrival = Arrival(timing, quorumMicroseconds: .max)
@@ -37,12 +46,19 @@ import Testing
     }
 
     /// The batch after `steps` steps in which the first servers report `timings`. Times are in milliseconds.
-    mutating func batch(after steps: Int, _ timings: [Arrival.Timing], full: Int = 300, link: Int = 0) -> Int {
+    ///
+    /// - Parameters:
+    ///   - fixed: the time that a step takes in addition to its share of `full`.
+    ///   - lags: how long before the end of the computation each server reports; 0 if missing.
+    mutating func batch(
+      after steps: Int, _ timings: [Arrival.Timing], full: Int = 300, fixed: Int = 0, link: Int = 0, lags: [Int] = []
+    ) -> Int {
       for _ in 0..<steps {
-        now += .milliseconds(full) * policy.currentShare
+        now += .milliseconds(fixed) + .milliseconds(full) * policy.currentShare
         policy.endStep(at: now)
         for (server, timing) in timings.enumerated() {
-          policy.note(Arrival(timing, quorumMicroseconds: 100_000), from: .server(server))
+          let time = now - .milliseconds(server < lags.count ? lags[server] : 0)
+          policy.note(Arrival(timing, quorumMicroseconds: 100_000), from: .server(server), at: time)
         }
         now += .milliseconds(link)
         policy.beginStep(at: now)
@@ -52,24 +68,67 @@ import Testing
   }
 
   private let late: [Arrival.Timing] = [.late, .late, .late]
+  private let grace: [Arrival.Timing] = [.grace, .grace, .grace]
   private let early: [Arrival.Timing] = [.early, .early, .early]
 
   @Test func aLateWorkerReducesItsWorkAndRecovers() {
     var worker = Worker()
     #expect(worker.batch(after: 7, late) == 100)
-    #expect(worker.batch(after: 1, late) == 15)
+    #expect(worker.batch(after: 1, late, lags: [80, 80, 80]) == 15)
     #expect(worker.batch(after: 1, early) == 30)
     #expect(worker.batch(after: 7, early) == 33)
+    #expect(worker.batch(after: 8, early) == 36)
     // 112.5 of 300 ms.
-    #expect(worker.batch(after: 80, early) == 37)
+    #expect(worker.batch(after: 8, early) == 37)
     #expect(worker.batch(after: 96, early, full: 100) == 100)
   }
 
-  @Test(arguments: [(125, 1, 72), (125, 0, 100), (99, 5, 100)])
+  @Test(arguments: [(125, 1, 80), (125, 0, 100), (110, 5, 100)])
   func aWorkerThatIsSometimesLateReducesItsWorkIfItIsSlow(full: Int, lateSteps: Int, batch: Int) {
     var worker = Worker()
     _ = worker.batch(after: lateSteps, late, full: full)
-    #expect(worker.batch(after: 8 - lateSteps, [.grace, .grace, .grace], full: full) == batch)
+    #expect(worker.batch(after: 8 - lateSteps, grace, full: full) == batch)
+  }
+
+  @Test(arguments: [([15, 15, 15], 25), ([900, 15, 15], 25), ([900, 0, 0], 30), ([900, 900, 900], 15)])
+  func aLateWorkerLeavesOutWhatAMajoritySaysThatItLost(lags: [Int], batch: Int) {
+    var worker = Worker()
+    #expect(worker.batch(after: 9, late, lags: lags) == batch)
+  }
+
+  /// Equally slow workers of which a quorum needs one are early in turns.
+  @Test func aWorkerThatIsSometimesEarlyRaisesItsWork() {
+    var worker = Worker()
+    _ = worker.batch(after: 8, late)
+    #expect(worker.batch(after: 8, [.early, .grace, .grace]) == 30)
+    _ = worker.batch(after: 2, early)
+    #expect(worker.batch(after: 6, grace) == 33)
+  }
+
+  @Test func aRiseThatQuorumsDoNotFollowIsUndoneAndRarelyRepeated() {
+    var worker = Worker()
+    _ = worker.batch(after: 8, late)
+    #expect(worker.batch(after: 16, early) == 36)
+    #expect(worker.batch(after: 31, grace) == 36)
+    #expect(worker.batch(after: 1, grace) == 33)
+    #expect(worker.batch(after: 511, early) == 33)
+    #expect(worker.batch(after: 1, early) == 36)
+  }
+
+  /// An example takes 15 ms, and a tenth more is less than one.
+  @Test func aSmallBatchRisesByOneExample() {
+    var worker = Worker()
+    #expect(worker.batch(after: 8, late, full: 1500) == 6)
+    #expect(worker.batch(after: 8, early, full: 1500) == 7)
+    #expect(worker.batch(after: 8, early, full: 1500) == 8)
+  }
+
+  @Test func aReductionThatSavesNoTimeIsUndone() {
+    var worker = Worker()
+    #expect(worker.batch(after: 8, late, full: 10, fixed: 110) == 75)
+    #expect(worker.batch(after: 8, grace, full: 10, fixed: 110) == 100)
+    #expect(worker.batch(after: 512, late, full: 10, fixed: 110) == 100)
+    #expect(worker.batch(after: 8, late, full: 10, fixed: 110) == 75)
   }
 
   @Test func timeOnTheLinkIsNotAvailable() {
@@ -92,7 +151,7 @@ import Testing
 
   @Test func withoutReportsTheWorkReturnsToItsLimit() {
     var worker = Worker(limit: 0.5)
-    #expect(worker.batch(after: 8, late) == 15)
+    #expect(worker.batch(after: 8, late) == 30)
     #expect(worker.batch(after: 32, []) == 50)
     #expect(worker.batch(after: 32, early, full: 60) == 50)
   }

@@ -207,7 +207,7 @@ public struct WorkerMachine: Machine {
       counts[sender] = received
       return reportCounts()
     case .arrival(let arrival):
-      workPolicy.note(arrival, from: sender)
+      workPolicy.note(arrival, from: sender, at: now)
       return []
     case .resumption, .forwarded, .statements:
       // `rejection` drops votes and forwarded vectors, which only servers get. `SigningMachine` handles statements.
