@@ -212,7 +212,7 @@ public struct CodeConsent: Sendable {
 }
 
 extension Topology {
-  /// The same run with the Python files that may run.
+  /// The same run with the Python files that may run. From now on, this process can execute them (`PermittedCode`).
   ///
   /// - Parameters:
   ///   - consent: what may run here.
@@ -228,6 +228,7 @@ extension Topology {
       let arguments = refused.contains { model.sources.contains($0.path) } ? argumentLines(of: nodes) : []
       throw TopologyError(problems: (refused.map(consent.objection) + arguments).map { "\(path): \($0)" })
     }
+    PermittedCode.add(running.values)
     return movingCode { running[$0] ?? $0 }
   }
 }

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ByzTopology
+@testable import ByzWorkload
 
 /// Python files that an untrusted topology may run.
 @Suite final class CodeConsentTests {
@@ -154,6 +155,15 @@ import Testing
     let error = #expect(throws: TopologyError.self) { try topology.running(by: beside, for: [.worker(1)], from: path) }
     #expect(error?.description.contains("add --code \(root)/elsewhere/rules.py") == true)
     #expect(throws: Never.self) { try topology.running(by: beside, for: [.worker(0), .worker(2)], from: path) }
+  }
+
+  /// worker-0 is not expected to call the rule, so the topology is accepted for it.
+  @Test func aFileThatNoNodeHereShouldNeedStaysRefused() throws {
+    let topology = try topology("model.py", set: ["training.aggregation=python:../elsewhere/rules.py:f"])
+    #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/own/model.py") }
+    _ = try topology.running(by: CodeConsent(beside: path), for: [.worker(0)], from: path)
+    try PermittedCode.check("\(root)/own/model.py")
+    #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/elsewhere/rules.py") }
   }
 
   /// `pickle.loads` would execute a peer's vector.

@@ -20,6 +20,8 @@ import Testing
     return facts
   }()
 
+  init() { PermittedCode.add([path]) }
+
   private func call(_ name: String, _ parameters: [String: Double] = [:], in text: String) throws -> Vector {
     try text.write(toFile: path, atomically: true, encoding: .utf8)
     defer { try? FileManager.default.removeItem(atPath: path) }
@@ -75,6 +77,7 @@ import Testing
         ("utils", "name = '\(name)'"), ("later", "name = '\(name)'"),
         ("rules", "import utils\ndef reported(vectors):\n  import later\n  return [ord(utils.name), ord(later.name)]"),
       ] { try text.write(toFile: "\(directory)/\(name)/\(file).py", atomically: true, encoding: .utf8) }
+      PermittedCode.add(["\(directory)/\(name)/rules.py"])
       return try #require(CustomFunction(Specification(name: "python:\(directory)/\(name)/rules.py:reported")))
     }
     for _ in 0..<2 {

@@ -18,6 +18,7 @@ import Testing
   private func model(_ text: String) throws -> PythonModel {
     let path = "\(directory)/program.py"
     try text.write(toFile: path, atomically: true, encoding: .utf8)
+    PermittedCode.add([path])
     return PythonModel(program: PythonProgram(path), dataPath: directory, description: nil)
   }
 

@@ -34,6 +34,8 @@ package struct Preflight {
   package func run() throws {
     let order = try hostDirectory.enter(orderAt: hostDirectory.preflightOrder)
     let topology = try Topology(file: hostDirectory.preflightTopology)
+    // The launcher has written this topology, with files to which its user has consented.
+    PermittedCode.add(topology.code(of: order.nodes).map(\.path))
     var report = PreflightReport(problems: topology.missingData(for: order.nodes))
     report.busyPorts = order.nodes.filter { $0.role == .server }.compactMap { node in
       topology.nodes[node].flatMap { $0.bind ?? $0.address }.flatMap(busyPort)

@@ -30,7 +30,16 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     /// The number of vectors in the first argument, and the number of elements of each.
     let count, length: Int
     /// The arguments whose vectors follow these in the shared memory.
-    var further: [Rows] = []
+    let further: [Rows]
+
+    /// - Throws: if the function's file may not run.
+    init(_ function: CustomFunction, _ facts: CustomFunction.Facts, count: Int, length: Int, further: [Rows] = [])
+      throws
+    {
+      if function.isInFile { try PermittedCode.check(function.location) }
+      (place, name, parameters) = (function.location, function.name, function.parameters)
+      (self.facts, self.count, self.length, self.further) = (Facts(facts), count, length, further)
+    }
 
     struct Rows: Encodable {
       let name: String
@@ -82,9 +91,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       let process = try started()
       for function in functions {
         let _: PythonAcknowledgement = try process.ask(
-          Request(
-            place: function.location, name: function.name, parameters: function.parameters,
-            facts: Facts(CustomFunction.Facts(n: 0, f: 0, seed: 0)), count: 0, length: 0))
+          Request(function, CustomFunction.Facts(n: 0, f: 0, seed: 0), count: 0, length: 0))
       }
       return nil
     } catch {
@@ -128,9 +135,8 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     }
     let _: PythonAcknowledgement = try process.ask(
       Request(
-        place: function.location, name: function.name, parameters: function.parameters, facts: Facts(facts),
-        count: count,
-        length: length, further: further.map { Request.Rows(name: $0.name, count: $0.rows.count) }))
+        function, facts, count: count, length: length,
+        further: further.map { Request.Rows(name: $0.name, count: $0.rows.count) }))
     return shared.withUnsafeBufferPointer { Vector($0[(size - length)..<size]) }
   }
 }

@@ -34,6 +34,14 @@ public struct PythonModel: Hashable, Sendable {
     return model
   }
 
+  /// The same model with the program that the user has named on the command line, and has thereby permitted.
+  ///
+  /// - Parameter path: an absolute path.
+  package func running(permitted path: String) -> PythonModel {
+    PermittedCode.add([path])
+    return running(path)
+  }
+
   /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
   package func started(with options: ProgramOptions) -> PythonModel {
     var model = self

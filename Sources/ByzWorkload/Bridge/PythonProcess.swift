@@ -37,6 +37,7 @@ final class PythonProcess {
   static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (
     PythonProcess, PythonDescription
   ) {
+    try PermittedCode.check(path)
     let process = try PythonProcess(path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }

@@ -40,6 +40,6 @@ struct EvaluateCommand: Command {
     }
     let path = try unwrap(program, "name the Python program of this model")
     announceArguments(of: [topology])
-    return try own.running(RunDirectory.absolute(path)).evaluator(in: run)
+    return try own.running(permitted: RunDirectory.absolute(path)).evaluator(in: run)
   }
 }

@@ -52,7 +52,7 @@ struct ExportCommand: Command {
       let own = try unwrap(
         topology.model as? PythonModel, "\(program): the model of this run is not a Python model")
       announceArguments(of: [topology])
-      try own.running(RunDirectory.absolute(program)).save(
+      try own.running(permitted: RunDirectory.absolute(program)).save(
         model.parameters, seed: topology.seed, to: RunDirectory.absolute(file))
     } else {
       try checkingUsage { try directory.export(model.parameters, of: topology, to: file) }

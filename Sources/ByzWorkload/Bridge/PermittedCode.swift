@@ -1,0 +1,25 @@
+import ByzText
+import Synchronization
+
+/// The Python files that this process may execute.
+///
+/// The bridge asks here whenever it passes a file to Python, and a file is refused unless it was permitted. So no
+/// mistake about which node needs which file can execute code without consent.
+package enum PermittedCode {
+  /// Paths as bytes: equal strings can name different files.
+  private static let paths = Mutex<Set<[UInt8]>>([])
+
+  /// Records that the user has consented to the files at `paths`, which are absolute. Never pass a path merely because
+  /// a topology names it: `Topology.running(by:for:from:)` decides on those.
+  package static func add(_ paths: some Sequence<String>) {
+    let added = paths.map { Array($0.utf8) }
+    Self.paths.withLock { $0.formUnion(added) }
+  }
+
+  /// - Throws: if the file at `path` was not permitted.
+  static func check(_ path: String) throws(PythonError) {
+    if paths.withLock({ $0.contains(Array(path.utf8)) }) { return }
+    throw PythonError(
+      program: path.shown(atMost: 1000), problem: "may not run without your consent: read it, then name it with --code")
+  }
+}
