@@ -79,6 +79,7 @@ extension Topology {
     let trusting = Quorums(servers: (1, 0), workers: (quorums.workers.count, 0))
     return varied(name: "undefended") { topology in
       topology.quorums = trusting
+      topology.settings.signatures = nil
       topology.nodes = topology.nodes.filter { trusting.contains($0.key) }
       topology.training.mode = .asynchronous
       topology.rule = Average()

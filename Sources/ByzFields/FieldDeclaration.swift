@@ -18,6 +18,7 @@ package struct FieldDeclaration<Owner>: Sendable {
   package var isAgreed: Bool { agreement != .none }
   fileprivate let agreement: FieldAgreement
   fileprivate let schema: JSONValue
+  fileprivate let hasFixedDefault: Bool
   fileprivate let read: @Sendable (Field, inout Owner) -> Void
   /// The value in YAML; nil omits the field.
   fileprivate let yaml: @Sendable (Owner) -> String?
@@ -28,11 +29,13 @@ package struct FieldDeclaration<Owner>: Sendable {
   ///
   /// - Parameters:
   ///   - schema: the accepted values, as a part of a JSON Schema.
+  ///   - hasFixedDefault: false if the default depends on other fields, and `meaning` states it.
   ///   - yaml: writes the value; nil omits the field.
   ///   - digest: writes the value for the digest, if not as in YAML; nil if another field covers it.
   ///   - read: sets the property from the field, or reports errors.
   package init(
     _ key: String, agreed agreement: FieldAgreement = .none, _ meaning: String, schema: JSONValue,
+    hasFixedDefault: Bool = true,
     yaml: @escaping @Sendable (Owner) -> String?, digest: (@Sendable (Owner) -> String?)? = nil,
     read: @escaping @Sendable (Field, inout Owner) -> Void
   ) {
@@ -40,6 +43,7 @@ package struct FieldDeclaration<Owner>: Sendable {
     self.meaning = meaning
     self.agreement = agreement
     self.schema = schema
+    self.hasFixedDefault = hasFixedDefault
     self.read = read
     self.yaml = yaml
     self.digest = digest ?? yaml
@@ -126,7 +130,7 @@ extension Array {
   package func schema<Owner>(defaultValue: Owner) -> [JSONValue.Member] where Element == FieldDeclaration<Owner> {
     map { declaration in
       let meaning = declaration.meaning + (declaration.isAgreed ? FieldAgreement.sentence : "")
-      let value = declaration.yaml(defaultValue).map(JSONValue.init(yaml:))
+      let value = declaration.hasFixedDefault ? declaration.yaml(defaultValue).map(JSONValue.init(yaml:)) : nil
       return JSONValue.Member(name: declaration.key, value: declaration.schema.described(meaning, defaultValue: value))
     }
   }

@@ -201,10 +201,14 @@ extension Topology {
 
   /// Why signatures are impossible in a real run; nil if they are possible or not needed.
   package var signatureProblem: String? {
-    settings.areVectorsSigned && security == .none
-      ? "quorum.signatures: nodes need keys to sign: make them with byzsgd keys, or start all nodes on this host with "
-        + "byzsgd launch"
-      : nil
+    guard settings.areVectorsSigned, security == .none else { return nil }
+    let problem =
+      "quorum.signatures: nodes need keys to sign: make them with byzsgd keys, or start all nodes on this host with "
+      + "byzsgd launch"
+    guard quorums.needsSignatures(in: training.mode) else { return problem }
+    return problem
+      + "; nodes sign by default because q_ps = \(quorums.servers.quorum) is below 3 f_ps + 1: with quorum: "
+      + "{signatures: false} they need no keys, but Byzantine servers can stall the run"
   }
 
   package func computing(with model: any Workload) -> Topology {

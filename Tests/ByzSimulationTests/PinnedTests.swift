@@ -37,8 +37,8 @@ import Testing
   }
 
   /// Nodes keep the signed models of the two faulty servers, and forward them.
-  @Test func signedModelsPreventTheKnownStall() throws {
-    let (topology, result) = try Self.run("known-stall", set: ["quorum.signatures=true"])
+  @Test(arguments: ["true", "null"]) func signedModelsPreventTheKnownStall(signatures: String) throws {
+    let (topology, result) = try Self.run("known-stall", set: ["quorum.signatures=\(signatures)"])
     #expect(result.violations.isEmpty, "\(result.violations)")
     #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
     #expect(!topology.warnings.contains { $0.contains("q_ps") })

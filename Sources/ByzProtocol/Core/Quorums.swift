@@ -58,6 +58,12 @@ public struct Quorums: Hashable, Sendable {
   /// Whether the run relies on one trusted server, as in the RESAM and momentum papers.
   public var hasTrustedServer: Bool { servers.count == 1 && servers.byzantine == 0 }
 
+  /// Whether Byzantine servers can leave too few honest ones ahead for the others to catch up: q_ps < 3 f_ps + 1.
+  private var canStall: Bool { servers.quorum < 3 * servers.byzantine + 1 }
+
+  /// Whether Byzantine servers can stall a run in `mode` without signatures, and cannot with them.
+  public func needsSignatures(in mode: TrainingMode) -> Bool { canStall && !mode.isSynchronous }
+
   /// All servers, in order.
   public var serverIDs: [NodeID] { (0..<servers.count).map(NodeID.server) }
 
@@ -232,11 +238,12 @@ extension Quorums {
         "one server with f_ps = 0 is a trusted server: if it fails or is Byzantine, the run is lost"
           + (workers.quorum > workers.count - workers.byzantine
             ? "; it waits for \(workers.quorum) of \(workers.count) workers, so silent ones can stall it" : ""))
-    } else if servers.quorum < 3 * servers.byzantine + 1, !settings.areVectorsSigned || mode.isSynchronous {
+    } else if canStall, !settings.areVectorsSigned || mode.isSynchronous {
       found.append(
         "q_ps = \(servers.quorum) is below 3 f_ps + 1 = \(3 * servers.byzantine + 1): if honest servers fall "
           + "behind\(mode.isSynchronous ? " by more than Delta" : "") and Byzantine ones then stop sending, the run "
-          + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")")
+          + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")"
+          + (needsSignatures(in: mode) ? "; quorum.signatures: true prevents that" : ""))
     }
     if mode.isSynchronous { found += synchronyWarnings(settings) }
     if rule is Average {

@@ -334,8 +334,9 @@ extension ProtocolSettings {
     FieldDeclaration(
       "signatures", agreed: .neededUnlessDefault,
       "Whether nodes [sign their vectors](../concepts/signatures.md), which exposes equivocation and prevents stalls: "
-        + "`true`, `false`, or a name for this run. `launch` chooses a new name each time.",
-      schema: ["type": ["boolean", "string", "null"]], yaml: { $0.signatures ?? "false" },
+        + "`true`, `false`, or a name for this run. `launch` chooses a new name each time. Default: `true` in an "
+        + "asynchronous run with q_ps < 3 f_ps + 1, which Byzantine servers could otherwise stall; else `false`.",
+      schema: ["type": ["boolean", "string", "null"]], hasFixedDefault: false, yaml: { $0.signatures ?? "false" },
       read: { field, settings in
         guard let name = field.text() else { return }
         let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }

@@ -3,7 +3,7 @@ import ByzProtocol
 
 struct QuorumValues {
   private let section: Section<String>
-  private(set) var settings = ProtocolSettings()
+  private var settings = ProtocolSettings()
 
   init(_ field: Field, checkpoint: Field) {
     section = Section(field, known: ["servers", "workers"] + ProtocolSettings.fields.map(\.key))
@@ -19,6 +19,14 @@ struct QuorumValues {
     return Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine),
       serverQuorum: given("servers"), workerQuorum: given("workers"), in: mode, signed: settings.areVectorsSigned)
+  }
+
+  /// The settings of a run with `quorums`. Unless the topology decides, nodes sign where only that prevents a stall.
+  func settings(for quorums: Quorums, in mode: TrainingMode) -> ProtocolSettings {
+    var settings = settings
+    // This changes no quorum: only that of a trusted server depends on signatures.
+    if section["signatures"].value == nil, quorums.needsSignatures(in: mode) { settings.signatures = "true" }
+    return settings
   }
 }
 

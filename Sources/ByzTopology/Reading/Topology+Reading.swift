@@ -103,7 +103,7 @@ extension Topology {
     if model.workload.isDescribed { parameters.setDefaultMomentum(movingParameters: model.workload.hasOwnOptimizer) }
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,
-      settings: quorum.settings, security: chosenSecurity,
+      settings: quorum.settings(for: quorums, in: parameters.mode), security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel

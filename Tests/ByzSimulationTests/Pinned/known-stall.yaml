@@ -23,6 +23,7 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 3
+  signatures: false
 faults:
   server-2: "arbitrary:share=0.5"
   server-3: "arbitrary:share=1"

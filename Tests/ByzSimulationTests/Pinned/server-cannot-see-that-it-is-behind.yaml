@@ -23,6 +23,7 @@ quorum:
   retry_ms: 60
   linger_ms: 10000000
   retained_steps: 2
+  signatures: false
 faults:
   worker-13: "random:scale=0.01"
   worker-18: "arbitrary:share=0"
