@@ -48,6 +48,7 @@ import Testing
 
     byzsgd.train(Model, lambda output, y: nn.functional.cross_entropy(output[0], y) * output[1], data)
     """.write(toFile: program, atomically: true, encoding: .utf8)
+    PermittedCode.add([program])
     let read = try Topology(
       yaml: """
         model: {python: \(program)}
