@@ -1,7 +1,7 @@
 /// Remembers whether quorums followed a rise of a worker's share.
 ///
 /// A worker that completes the quorum cannot tell whether the workers just behind it could compute more, too. So it
-/// tries. If they follow, it is soon early again. If not, it only prolongs each step, and returns to its previous share.
+/// tries. If they follow, it is soon early again. If not, it only prolongs each step, and takes the rise back.
 struct WorkTrial {
   /// How many decisions the other workers have to follow.
   private static let patience = 4
