@@ -190,7 +190,7 @@ let package = Package(
       name: "ByzSimulationTests",
       dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzFields", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzSimulation", "ByzSystem", "ByzTopology", "ByzWorkload", "TestSupport",
+        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
       ], exclude: ["Pinned"]),
     .testTarget(
       name: "ByzSweepTests",

@@ -3,8 +3,8 @@ import ByzSystem
 import Foundation
 
 /// A file with what a node must not forget of a run: its generations, and up to which position it may have signed
-/// vectors, so that it never signs two for one step. There is one file for each run, locked by the process that uses
-/// it. It is beside the secret key if vectors are signed, and else in the node's directory.
+/// vectors, so that it never signs two for one step. There is one file for each run. It is beside the secret key if vectors
+/// are signed, and else in the node's directory.
 ///
 /// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted.
 /// - Line 2: the generation that the node has entered, and that for which it is ready.
@@ -34,10 +34,11 @@ public final class RestartRecord {
   /// - Parameters:
   ///   - directory: the directory of the node's records; created if missing.
   ///   - run: the digest of the run's topology, in hexadecimal digits.
+  ///   - locks: whether to lock the record for this process. The node's directory has a lock of its own.
   ///   - uptime: the host's boot ID.
   /// - Throws: if it cannot be written, or another process has locked it.
   public init(
-    in directory: String, run: String,
+    in directory: String, run: String, locks: Bool = true,
     uptime: String? = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8)
   ) throws {
     path = "\(directory)/\(run)"
@@ -45,7 +46,7 @@ public final class RestartRecord {
     guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw Self.failure(at: directory) }
     let lock = FileLock(path: path, isAlwaysClaimed: true)
     // A killed process holds the lock until the kernel has removed it.
-    guard try lock.take(timeout: .seconds(2)) else {
+    guard try !locks || lock.take(timeout: .seconds(2)) else {
       let process =
         lock.holder.flatMap { $0 > 0 ? "process \($0)" : nil } ?? "a process on another host or in a container"
       throw Failure(
@@ -54,7 +55,7 @@ public final class RestartRecord {
           + "both"
       )
     }
-    descriptor = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC)
+    descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw Self.failure(at: path) }
     let lines = Self.lines(of: descriptor)
     let isDamaged = !lines[2].isEmpty && Self.pair(in: lines[2], of: Self.reserving) == nil

@@ -13,21 +13,34 @@ import Testing
     let record = try RestartRecord(in: directory, run: "ab12")
     #expect(record.reserved == nil)
     for step in [3, 1_000_000, 40] {
-      try record.reserve(below: step)
-      #expect(record.reserved == step)
-      #expect(try RestartRecord(in: directory, run: "ab12").reserved == step)
+      try record.reserve(below: SigningPosition(step: step))
+      #expect(record.reserved?.step == step)
+      #expect(try RestartRecord(in: directory, run: "ab12").reserved?.step == step)
     }
+  }
+
+  @Test func generationsPersist() throws {
+    func open() throws -> RestartRecord { try RestartRecord(in: directory, run: "ab12", uptime: "monday") }
+    let record = try open()
+    #expect(try record.previousGenerations == nil && open().previousGenerations == GenerationRecord())
+    try record.reserve(below: SigningPosition(step: 500))
+    try record.note(signing: SigningPosition(step: 499))
+    try record.promise(GenerationRecord(entered: 1, ready: 2))
+    #expect(try open().previousGenerations == GenerationRecord(entered: 1, ready: 2))
+    try record.reserve(below: SigningPosition(generation: 1, step: 408))
+    try record.note(signing: SigningPosition(generation: 1, step: 400))
+    #expect(try open().reserved == SigningPosition(generation: 1, step: 401))
   }
 
   /// Runs are distinguished by the digests of their topologies. A later run does not overwrite the record of an earlier
   /// one.
   @Test func eachRunHasItsOwnRecord() throws {
     let first = try RestartRecord(in: directory, run: "ab12")
-    try first.reserve(below: 7)
+    try first.reserve(below: SigningPosition(step: 7))
     let second = try RestartRecord(in: directory, run: "cd34")
     #expect(second.reserved == nil && second.incarnation != first.incarnation)
-    try second.reserve(below: 3)
-    #expect(try RestartRecord(in: directory, run: "ab12").reserved == 7)
+    try second.reserve(below: SigningPosition(step: 3))
+    #expect(try RestartRecord(in: directory, run: "ab12").reserved?.step == 7)
   }
 
   /// With another incarnation, the other nodes would conclude that the node has lost its records.
@@ -44,31 +57,31 @@ import Testing
       try RestartRecord(in: directory, run: "ab12", uptime: uptime)
     }
     let record = try open("monday")
-    try record.reserve(below: 64)
-    #expect(try open("monday").reserved == 64)
+    try record.reserve(below: SigningPosition(step: 64))
+    #expect(try open("monday").reserved?.step == 64)
     for (step, signed) in [(7, 8), (7, 8), (3, 8), (20, 21)] {
-      try record.note(signing: step)
-      #expect(try open("monday").reserved == signed)
-      #expect(try open("tuesday").reserved == 64 && open(nil).reserved == 64)
+      try record.note(signing: SigningPosition(step: step))
+      #expect(try open("monday").reserved?.step == signed)
+      #expect(try open("tuesday").reserved?.step == 64 && open(nil).reserved?.step == 64)
     }
     // The next reservation starts from the last signed step, so it can be lower than the previous one.
-    try open("monday").reserve(below: 22)
-    #expect(try open("monday").reserved == 21 && open("tuesday").reserved == 22)
+    try open("monday").reserve(below: SigningPosition(step: 22))
+    #expect(try open("monday").reserved?.step == 21 && open("tuesday").reserved?.step == 22)
   }
 
   /// A host can stop during a write.
   @Test func incompleteLinesAreIgnored() throws {
     let record = try RestartRecord(in: directory, run: "ab12")
-    try record.reserve(below: 900)
+    try record.reserve(below: SigningPosition(step: 900))
     let path = "\(directory)/ab12"
     let old = try Data(contentsOf: URL(filePath: path))
-    try record.reserve(below: 1111)
+    try record.reserve(below: SigningPosition(step: 1111))
     let new = try Data(contentsOf: URL(filePath: path))
     #expect(old.count == new.count)
     for length in 0...new.count {
       try (new.prefix(length) + old.dropFirst(length)).write(to: URL(filePath: path))
       let found = try RestartRecord(in: directory, run: "ab12")
-      #expect([900, 1111, nil].contains(found.reserved))
+      #expect([900, 1111, nil].contains(found.reserved?.step))
       // A node that has lost its reservation needs a new incarnation.
       #expect((found.reserved == nil) == (found.incarnation != record.incarnation), "\(length)")
     }
@@ -88,11 +101,11 @@ import Testing
     let file = try FileHandle(forUpdating: URL(filePath: "\(directory)/ab12"))
     try file.seekToEnd()
     try file.write(contentsOf: Data([1, 2, 3]))
-    try open().reserve(below: 40)
+    try open().reserve(below: SigningPosition(step: 40))
     for statement in statements.suffix(2) { try open().persist(statement) }
     let record = try open()
     #expect(record.persistedStatements(in: quorums, steps: 10) == statements)
-    #expect(record.incarnation == incarnation && record.reserved == 40)
+    #expect(record.incarnation == incarnation && record.reserved?.step == 40)
   }
 
   @Test func writeErrorsAreReported() {

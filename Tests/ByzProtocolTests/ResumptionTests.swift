@@ -4,7 +4,7 @@ import Testing
 
 @testable import ByzProtocol
 
-/// The steps whose checkpoints a server requests after all servers were stopped, if vectors are signed.
+/// The steps whose checkpoints a server requests in order to resume.
 @Suite struct ResumptionTests {
   private let configuration = ProtocolConfiguration(
     quorums: Quorums(servers: (5, 1), workers: (4, 1)),
@@ -20,19 +20,27 @@ import Testing
   }
 
   @Test func aStepThatOneServerClaimsIsNotRequested() {
-    #expect(resumption(others: []).wanted == nil)
-    #expect(resumption(others: [[0, 20], [0], [0]]).wanted == 0)
+    var resumption = resumption(others: [[0, 20], [0], [0]])
+    for _ in 0..<50 {
+      resumption.noteRetry()
+      #expect(resumption.wanted == nil)
+    }
   }
 
-  @Test func anOlderStepIsRequestedOnlyAfterTheNewestFailed() {
+  @Test func stepsWithFewClaimsAreRequestedOnlyAfterAWhile() {
     var resumption = resumption(others: [[0, 5, 10], [0, 5, 10], [0, 5]])
-    let requested = (0..<26).map { _ in
-      let step = resumption.wanted ?? -1
-      resumption.noteRequest(for: step)
-      return step
+    let requested = (0..<24).map { _ in
+      defer { resumption.noteRetry() }
+      return resumption.wanted
     }
-    // Only two servers claim step 10, which is enough only if their checkpoints are equal. Three claim the other steps.
-    #expect(requested == Array(repeating: 10, count: 20) + [10, 5, 0, 10, 5, 0])
+    // Only two servers claim step 10, which is enough only if their checkpoints are equal.
+    #expect(requested == Array(repeating: 5, count: 20) + [10, 5, 10, 5])
+  }
+
+  @Test func checkpointsOfAnEarlierGenerationEvictNoNewOnes() {
+    let abandoned = [60, 70, 80, 90, 97, 98, 99]
+    #expect(Checkpoint.kept(of: abandoned + [10, 20], savedEvery: 10, at: 20) == Set(abandoned + [10, 20]))
+    #expect(Checkpoint.kept(of: abandoned + [10, 20, 100], savedEvery: 10, at: 100) == [70, 80, 90, 97, 98, 99, 100])
   }
 
   /// The checkpoint of step 20 that one of 8 servers (f_ps = 2) serves in the end, if it has one of step `own`, and
@@ -44,8 +52,8 @@ import Testing
     let zeros = Vector([0, 0])
     var machine = ServerMachine(0, configuration, model: zeros, resuming: [Checkpoint(step: own, model: zeros)])
     var actions = machine.handle(.start, at: .zero)
-    for index in models.indices {
-      _ = machine.handle(.received(.resumption(ResumeVote(saved: [20])), from: .server(index + 1)), at: .zero)
+    for index in 0..<5 {
+      _ = machine.handle(.received(.resumption(ResumeVote(saved: index < models.count ? [20] : [])), from: .server(index + 1)), at: .zero)
     }
     for _ in 0..<2 * Resumption.requestsForNewest {
       for case .send(.request(.checkpoint, 20), _) in actions {
@@ -54,7 +62,7 @@ import Testing
             .received(.vector(.checkpoint, step: 20, Vector(model)), from: .server(index + 1)), at: .zero)
         }
       }
-      actions = machine.handle(.timer(.retry(.model, step: 0)), at: .zero)
+      actions = machine.handle(.timer(.resume), at: .zero)
     }
     return machine.resumption[20]?.model
   }
@@ -80,31 +88,5 @@ import Testing
     #expect(resumption.delaysStart)
     resumption.noteRetry()
     #expect(!resumption.delaysStart)
-  }
-
-  /// On a slow link a checkpoint can take longer than 20 requests. Older ones would only delay the run.
-  @Test func noOlderCheckpointIsRequestedWhileTheNewestIsInFlight() {
-    let saved = [0, 5, 10].map { Checkpoint(step: $0, model: Vector([1])) }
-    var machine = ServerMachine(0, configuration, model: Vector([1]), resuming: saved)
-    _ = machine.handle(.start, at: .zero)
-    for server in 1...4 {
-      _ = machine.handle(.received(.resumption(ResumeVote(saved: [0, 5, 10])), from: .server(server)), at: .zero)
-    }
-    /// The servers from which the next retries request checkpoints, by step.
-    func requested(retries: Int) -> [Int: Set<NodeID>] {
-      var found: [Int: Set<NodeID>] = [:]
-      for _ in 0..<retries {
-        for action in machine.handle(.timer(.retry(.model, step: 0)), at: .zero) {
-          guard case .send(.request(.checkpoint, let step), let servers) = action else { continue }
-          found[step, default: []].formUnion(servers)
-        }
-      }
-      return found
-    }
-    let all = Set((1...4).map(NodeID.server))
-    #expect(requested(retries: 40) == [10: all])
-    _ = machine.handle(.received(.vector(.checkpoint, step: 10, Vector([1])), from: .server(2)), at: .zero)
-    let second: Set<NodeID> = [.server(2)]
-    #expect(requested(retries: 3) == [0: second, 5: second, 10: all])
   }
 }

@@ -17,7 +17,7 @@ import Testing
   private func node(_ machine: some Machine, _ checks: StubSigner.Checks = .init()) -> SigningMachine {
     SigningMachine(
       machine, configuration,
-      Signing(by: StubSigner(checks: checks), reserved: 0, incarnation: Statement.Hash(1)))
+      Signing(by: StubSigner(checks: checks), reserved: SigningPosition(), incarnation: Statement.Hash(1)))
   }
 
   private func momentum(_ step: Int) -> Event { .gradient(step: step, draw: 0, Vector([Float(step)]), loss: 0) }

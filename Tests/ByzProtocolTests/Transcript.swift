@@ -91,6 +91,8 @@ extension Transcript {
   ///   models (of a worker: momentums) are [1] and [7]
   /// - `beginning=1` for a `SigningMachine` around a `StubMachine`, whose messages have their sender's signature.
   ///   `reserved=8` and `memory=server-1:beginning:1` are its persisted records.
+  /// - `generations=first` or `generations=1/2` for a `GenerationMachine` around a `StubMachine`, which is new, or was
+  ///   restarted in generation 1 while it was ready for 2
   private static func parse(node line: String) throws -> any Machine {
     let parts = line.split(separator: ":", maxSplits: 1).map(String.init)
     guard parts.count == 2, parts[0].hasPrefix("node "), let id = NodeID(parts[0].dropFirst(5)) else {
@@ -103,12 +105,19 @@ extension Transcript {
       settings[pair[0]] = pair[1]
     }
     let configuration = try configuration(settings, line: line)
+    var stub: any Machine = StubMachine(id: id)
+    if let numbers = settings["generations"]?.split(separator: "/").compactMap({ Int($0) }) {
+      let start: GenerationMachine.Start =
+        numbers.isEmpty ? .first : .restart(GenerationRecord(entered: numbers[0], ready: numbers[1]))
+      stub = GenerationMachine(stub, configuration, start: start) { _ in StubMachine(id: id) }
+      if settings["beginning"] == nil { return stub }
+    }
     if let beginning = settings["beginning"].flatMap({ UInt64($0) }) {
       let memory = (settings["memory"] ?? "").split(separator: ",").compactMap { SignedStatement(String($0)) }
       let signing = Signing(
-        by: StubSigner(), reserved: settings["reserved"].flatMap { Int($0) },
+        by: StubSigner(), reserved: settings["reserved"].flatMap { Int($0) }.map { SigningPosition(step: $0) },
         incarnation: Statement.Hash(beginning), persistedStatements: memory)
-      return SigningMachine(StubMachine(id: id), configuration, signing)
+      return SigningMachine(stub, configuration, signing)
     }
     let theta = Float(settings["theta"] ?? "0") ?? 0
     let saved: [Checkpoint]? = try settings["saved"]?.split(separator: ",").map { text in
@@ -179,6 +188,14 @@ extension Transcript {
     case "digest":
       let message = Message.digest(step: try words.next { Int($0) }, try words.next(digest))
       return .received(message, from: try words.sender())
+    case "restored": return .restored([])
+    case "generation":
+      let record = GenerationRecord(entered: try words.next { Int($0) }, ready: try words.next { Int($0) })
+      let flags = try words.next()
+      let vote = GenerationVote(
+        record, isRestarted: flags.contains("restarted"), isComplaining: flags.contains("complaining"),
+        isWaiting: flags.contains("waiting"))
+      return .received(.generation(vote), from: try words.sender())
     case "vote":
       let (saved, ready) = (try words.next(steps), try words.next(steps))
       let isWaiting = try words.next() == "waiting"
@@ -202,6 +219,8 @@ extension Transcript {
     case "grace": .grace(try words.next(kind), step: try words.next { Int($0) })
     case "retry": .retry(try words.next(kind), step: try words.next { Int($0) })
     case "pull": .pull(step: try words.next { Int($0) }, attempt: try words.next { Int($0) })
+    case "resume": .resume
+    case "generation": .generation
     default: .linger
     }
   }
@@ -266,7 +285,11 @@ extension Transcript {
     case .report(.counted(let step, let counts)):
       "counted \(step): "
         + counts.sorted { $0.key < $1.key }.map { "\($0.key) \(describe($0.value))" }.joined(separator: ", ")
-    case .reserve(let step): "reserve below \(step)"
+    case .reserve(let position):
+      "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
+    case .warn(let warning): "warn \("\(warning)".prefix { $0 != "," && $0 != ":" })"
+    case .promise(let record): "promise \(record.entered) \(record.ready)"
+    case .enter(let generation, _): "enter \(generation)"
     case .forward(let message, _, let receivers): "forward \(describe(message)) to \(list(receivers))"
     case .persist(let signed): "persist \(signed.text)"
     case .convict(let evidence): "convict \(evidence.author)"
@@ -287,12 +310,18 @@ extension Transcript {
     case .digest(let step, let digest): "digest \(step) \(digest)"
     case .resumption(let word):
       "vote saved=\(steps(word.saved)) ready=\(steps(word.ready)) \(word.isWaiting ? "waiting" : "running")"
+    case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .counts(let counts): "counts \(describe(counts))"
     case .arrival(let arrival): "arrival \(arrival.timing)"
     case .left(let step): "left \(step)"
     case .done: "done"
     }
+  }
+
+  private static func flags(of vote: GenerationVote) -> String {
+    let flags = [(vote.isRestarted, "restarted"), (vote.isComplaining, "complaining"), (vote.isWaiting, "waiting")]
+    return flags.contains(where: \.0) ? flags.filter(\.0).map(\.1).joined(separator: ",") : "-"
   }
 
   /// For example `9 early 1 late of 10`.
@@ -306,6 +335,8 @@ extension Transcript {
     case .grace(let kind, let step): "grace \(kind) \(step)"
     case .retry(let kind, let step): "retry \(kind) \(step)"
     case .pull(let step, let attempt): "pull \(step) \(attempt)"
+    case .resume: "resume"
+    case .generation: "generation"
     case .linger: "linger"
     case .fault(let number): "fault \(number)"
     }

@@ -106,7 +106,7 @@ import Testing
     _ message: Message, _ signature: [UInt8], from peer: NodeID, _ signer: KeySigner, in network: TestNetwork
   ) -> Bool {
     var session = Session(of: .server(0), in: network.configuration, signingBy: signer, isHonest: true)
-    let envelope = Envelope(message, signature: signature, sentBy: peer, number: 1)
+    let envelope = Envelope(message, signature: signature, sentBy: peer, number: 1, generation: 0)
     if case .success = session.receive(envelope, from: peer) { return true }
     return false
   }

@@ -88,6 +88,7 @@ import Testing
     case .resumption(let word):
       let steps = word.saved.union(word.ready)
       return steps.allSatisfy((0..<100).contains) && max(word.saved.count, word.ready.count) <= ResumeVote.maxSteps
+    case .generation(let vote): return vote.record.entered <= vote.record.ready
     case .counts(let counts): return counts.isPossible(in: 100)
     case .arrival, .done: return true
     }

@@ -50,6 +50,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   case .vector(_, _, let vector), .forwarded(_, _, let vector, _): return [header, bytes(of: vector)]
   case .digest(_, let digest): return [header, digest.bytes]
   case .resumption(let word): return [header, word.bytes]
+  case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .counts(let counts): return [header, counts.bytes]
   case .request, .arrival, .left, .done: return [header]
@@ -81,6 +82,10 @@ extension SeededGenerator {
       counts.used = index(below: counts.early + 1)
       counts.neededMicroseconds = index(below: 1 << 30)
       return .counts(counts)
+    case 6 where index(below: 2) == 0:
+      let record = GenerationRecord(entered: index(below: 300), ready: index(below: 300))
+      return .generation(
+        GenerationVote(record, isRestarted: step % 2 == 0, isComplaining: step % 3 == 0, isWaiting: step % 5 == 0))
     case 6:
       let steps = (0..<index(below: 20)).map { _ in index(below: configuration.training.steps) }
       return .resumption(

@@ -256,7 +256,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var lingerMilliseconds: Int
   /// R: the number of recent steps whose vectors a node keeps for others.
   public var retainedSteps: Int
-  /// The name of the run in signed statements; nil if vectors are not signed. With a new name for each execution,
+  /// The name of the run in signed statements; nil if vectors are not signed. With a new name for each run,
   /// earlier signatures are useless.
   public var signatures: String?
   /// The number of steps between checkpoints; 0 for none.

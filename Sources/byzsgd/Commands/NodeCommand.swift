@@ -18,8 +18,8 @@ struct NodeCommand: Command {
     commandName: "node", abstract: "Run one node of a topology.",
     discussion: """
       The topology must have an address for every server. The one that launch writes to its run directory has. Nodes \
-      can start in any order. With --resume, any number of them can be restarted at any time. If the topology has public keys, the secret key of the node is \
-      read from the directory --keys.
+      can start in any order. With --resume, any number of them can be restarted at any time. If the topology has \
+      public keys, the secret key of the node is read from the directory --keys.
       """)
 
   @Argument(help: "The node, such as server-0 or worker-3.")

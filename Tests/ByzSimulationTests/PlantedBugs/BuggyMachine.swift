@@ -22,6 +22,7 @@ struct BuggyMachine: Machine {
   private var echo: SignedStatement?
   private var step = 0
   private var dimension = 0
+  private var hasResumed = false
   private var skippedSteps: Set<Int> = []
 
   private static let earlyDistance = 32
@@ -41,6 +42,7 @@ struct BuggyMachine: Machine {
     for event in alteredEvents(event) { actions += machine.handle(event, at: time) }
     for case .report(let report) in actions {
       if case .adopted = report { skippedSteps.formUnion(step + 1..<max(step + 1, report.step)) }
+      if case .resumed = report { hasResumed = true }
       step = max(step, report.step)
     }
     for case .computeGradient(_, _, _, _, let parameters) in actions { dimension = parameters.count }
@@ -55,6 +57,10 @@ struct BuggyMachine: Machine {
       return [.received(.vector(kind, step: step, vector), from: credited ?? sender, signed: signed)]
     case (.staleMomentum, .received(.vector(.momentum, let step, let vector), let sender, let signed)):
       return [event, .received(.vector(.momentum, step: step + 1, vector), from: sender, signed: signed)]
+    case (.firstAgreedStep, .restored):
+      hasResumed = false
+    case (.firstAgreedStep, .received(.resumption, _, _)) where hasResumed:
+      return []
     case (.zerosAfterLoop, .left(let step)):
       return [.gradient(step: step, draw: 0, Vector(repeating: 0, count: dimension), loss: 0)]
     case (.echoedStatement, .received(_, _, let signed?)) where signed.statement.author == id:

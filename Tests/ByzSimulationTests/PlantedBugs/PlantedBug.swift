@@ -45,6 +45,14 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case sentTwice = "sent-twice"
   /// A restarted node signs immediately, without knowing what it signed before.
   case earlySigning = "early-signing"
+  /// Signatures do not cover the generation.
+  case unsignedGeneration = "unsigned-generation"
+  /// A restarted node has forgotten its generation, and in which one it has signed.
+  case forgottenGeneration = "forgotten-generation"
+  /// A node believes what f_ps servers say about generations.
+  case hastyGeneration = "hasty-generation"
+  /// A server that has resumed ignores further votes.
+  case firstAgreedStep = "first-agreed-step"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
   /// A worker whose training loop has ended sends zeros instead of leaving.
@@ -67,7 +75,14 @@ extension PlantedBug {
         configuration.quorums = Quorums(servers: few, workers: configuration.quorums.workers)
       }
     case .uncheckedSignatures: hooks.signer = { UncheckedSigner(signer: $0) }
-    case .earlySigning: hooks.reserved = 0
+    case .earlySigning: hooks.disk = { $0.reserved = SigningPosition() }
+    case .unsignedGeneration: hooks.signsGenerations = false
+    case .forgottenGeneration:
+      hooks.disk = { disk in
+        disk.generations = disk.generations.map { _ in GenerationRecord() }
+        disk.reserved?.generation = 0
+      }
+    case .hastyGeneration: hooks.configure = { $0.generationQuorum = $0.quorums.servers.byzantine }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

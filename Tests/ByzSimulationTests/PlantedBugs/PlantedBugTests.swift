@@ -39,6 +39,9 @@ import Testing
     Case(.earlySigning, .consistency, seed: 6_005, steps: 40, .signed),
     Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .signed),
     Case(.echoedStatement, .liveness, seed: 8_134, steps: 20, .signed),
+    Case(.unsignedGeneration, .accountability, seed: 5_000, steps: 20, .signed),
+    Case(.forgottenGeneration, .consistency, seed: 5_000, steps: 20, .signed),
+    Case(.hastyGeneration, .generations, seed: 5_000, steps: 20, .asynchronous),
     Case(.creditedForwarder, .quorum, seed: 9_335, steps: 6, .signed),
   ]
 

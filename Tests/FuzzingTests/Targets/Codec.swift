@@ -44,6 +44,7 @@ extension FuzzTarget {
         try demand(isHalf ? holdsHalf(payload, vector) : holds(payload, vector), "the payload is not \(vector)")
       case .digest(_, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
+      case .generation(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .statements(_, let statements):
         try demand(statements.flatMap(\.bytes).elementsEqual(payload), "the payload is not \(statements)")
       case .counts(let counts):
@@ -89,6 +90,7 @@ private enum Run {
       case .forwarded: return [[40] + header + payload]
       case .digest(_, let digest): return [[8] + header + digest.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
+      case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
       case .request, .arrival, .left, .done: return [[0] + header]
@@ -104,6 +106,7 @@ private enum Run {
     } + (ModelDigest(digest).map { frames(server, .digest(step: 5, $0)) } ?? []) + frames(worker, .left(step: 5))
       + frames(worker, .done)
       + frames(server, .counts(counts))
+      + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
       + frames(server, .resumption(ResumeVote(saved: [3, 50], ready: [3], isWaiting: true)))
       + frames(signed.with(node: .worker(2)), .forwarded(.model, step: 3, vector, of: .server(1)))
       + frames(signed.with(node: .worker(2)), .forwarded(.checkpoint, step: 3, vector, of: .server(1)))

@@ -1,0 +1,68 @@
+import ByzRecord
+import Foundation
+import TestSupport
+import Testing
+
+/// Nodes that are started by hand, always with the same command, as a supervisor does.
+@Suite(.tier(.commands), .serialized) final class RecoveryTests {
+  private let directory: TemporaryDirectory
+  private let files: RunFiles
+  /// server-4 and worker-3 never start, like attackers that are silent.
+  private let nodes = (0..<4).map { "server-\($0)" } + (0..<3).map { "worker-\($0)" }
+  private var running: [String: Running] = [:]
+
+  init() throws {
+    directory = try TemporaryDirectory()
+    files = RunFiles(path: "\(directory.path)/run")
+  }
+
+  deinit { for node in running.values where node.process.isRunning { kill(node.process.processIdentifier, SIGKILL) } }
+
+  private func start(_ names: [String]) throws {
+    for node in names {
+      running[node] = try Running([
+        "node", node, "\(directory.path)/topology.yaml", "--run-directory", files.path, "--resume", "--quiet",
+      ])
+    }
+  }
+
+  /// Kills nodes once server-2 has saved `step`, and starts them again.
+  private func reboot(_ names: [String], after step: Int) throws {
+    let own = files.nodeDirectory(of: "server-2")
+    try #require(
+      eventually(in: own) {
+        let saved = (try? FileManager.default.contentsOfDirectory(atPath: own)) ?? []
+        return saved.contains { $0.wholeMatch(of: /checkpoint-(\d+).safetensors/).flatMap { Int($0.1) } ?? 0 >= step }
+      }, "\(files.log(of: "server-2"))")
+    let dying = names.compactMap { running[$0] }
+    for node in dying { kill(node.process.processIdentifier, SIGKILL) }
+    for node in dying { _ = try node.wait() }
+    try start(names)
+  }
+
+  @Test(arguments: [false, true]) func aRunContinuesWhicheverNodesRestart(isSigned: Bool) throws {
+    let servers = (0..<5).map { "{id: server-\($0), address: \"ipc://\(directory.path)/\($0)\"}" }
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 1500}
+      servers: {count: 5, byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      workers: {count: 4, byzantine: 1}
+      quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500, signatures: \(isSigned)}
+      checkpoint: {every: 50}
+      """, to: "topology.yaml")
+    if isSigned { try #require(try Program.run("keys", topology).status == 0) }
+    try start(nodes)
+    try reboot(nodes, after: 200)
+    try reboot(nodes.filter { $0.hasPrefix("server") }, after: 400)
+    try reboot(["server-0", "server-1", "worker-0", "worker-1"], after: 600)
+    for node in nodes {
+      let hasEnded = eventually(in: files.nodeDirectory(of: node)) { running[node]?.process.isRunning == false }
+      try #require(hasEnded && running[node]?.process.terminationStatus == 0, "\(files.log(of: node))")
+      #expect(try files.summary(of: node).step == 1500 && !files.log(of: node).contains("signed two different"))
+    }
+    let log = files.log(of: "server-2")
+    let resumed = log.matches(of: /resumed from its checkpoint of step (\d+)/).compactMap { Int($0.1) }
+    #expect(resumed.count { $0 == 0 } <= 1 && resumed.last ?? 0 >= 350, "\(log)")
+  }
+}
