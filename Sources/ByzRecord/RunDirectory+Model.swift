@@ -21,7 +21,19 @@ extension RunDirectory {
   /// By step: the servers that have a model, and the kind of its file.
   typealias ModelFiles = [Int: [(server: NodeID, file: NodeFile)]]
 
-  /// The result of a run: the median model of the last step that has enough checkpoints.
+  /// The step of the run's model: the newest one of which this directory has usable checkpoints of 2 f + 1 servers.
+  /// Nil if there is none.
+  ///
+  /// It reads and checks the files, which takes as long as an export.
+  public func newestModelStep(in topology: Topology) -> Int? {
+    let files = modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }
+    return files.sorted { $0.key > $1.key }.first { step, files in
+      files.count { (try? model(of: $0.server, step: step, from: $0.file, in: topology)) != nil }
+        >= topology.modelsNeeded
+    }?.key
+  }
+
+  /// The run's model: the median of the models of `newestModelStep(in:)`.
   ///
   /// - Throws: if no step has enough models to outvote the Byzantine servers.
   public func medianModel(in topology: Topology) throws -> MedianModel {
@@ -57,8 +69,7 @@ extension RunDirectory {
     var models: [(server: NodeID, parameters: Vector)] = []
     for (server, file) in files {
       do {
-        let parameters = try readTensors(of: server, step: step, in: topology, from: file).model(topology.model.tensors)
-        if parameters.isFinite { models.append((server, parameters)) }
+        models.append((server, try model(of: server, step: step, from: file, in: topology)))
       } catch {
         problems.append("\(error)")
       }
@@ -66,6 +77,16 @@ extension RunDirectory {
     guard models.count >= topology.modelsNeeded else { return nil }
     return MedianModel(
       parameters: coordinatewiseMedian(of: models.map(\.parameters)), step: step, servers: models.map(\.server))
+  }
+
+  /// - Throws: unless the file is whole, and has finite parameters of the run's model.
+  private func model(of server: NodeID, step: Int, from kind: NodeFile, in topology: Topology) throws -> Vector {
+    let file = try readTensors(of: server, step: step, in: topology, from: kind)
+    let parameters = try file.model(topology.model.tensors)
+    guard parameters.isFinite else {
+      throw Safetensors.Malformed(path: file.path, reason: "not all of its numbers are finite")
+    }
+    return parameters
   }
 
   /// The largest distance between two of the servers' final models, divided by their mean norm; nil with fewer than two
