@@ -19,6 +19,7 @@ jobs:
           - scripts/test simulator
           - scripts/test python
           - scripts/test commands
+          - BYZSGD_STOPS=50 scripts/test commands --filter eachStopLeavesAModel
           - scripts/test guides
           - scripts/test integrations
           - scripts/test hosts

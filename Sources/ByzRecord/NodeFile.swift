@@ -70,6 +70,14 @@ extension NodeFile {
     return (file, step)
   }
 
+  /// The name of this kind's file of `step`.
+  package func name(at step: Int) -> String { name.replacing("*", with: "\(step)") }
+
+  /// The steps of this kind's files among `names`, in ascending order.
+  package func steps(among names: [String], in topology: Topology) -> [Int] {
+    names.compactMap { Self.called($0, in: topology) }.filter { $0.file.name == name }.compactMap(\.step).sorted()
+  }
+
   /// Those of the files `names` that belong to a run, without outdated checkpoints and surplus best models, in
   /// the order of `all`.
   package static func kept(of names: [String], in topology: Topology) -> [(name: String, file: NodeFile)] {

@@ -60,8 +60,7 @@ extension RunDirectory {
 
   /// The steps of the files of one kind that `node` has saved, in order.
   func steps(of file: NodeFile, _ node: NodeID, in topology: Topology) -> [Int] {
-    names(of: node).compactMap { NodeFile.called($0, in: topology) }.filter { $0.file.name == file.name }
-      .compactMap(\.step).sorted()
+    file.steps(among: names(of: node), in: topology)
   }
 
   /// The checkpoints of `node`, and what is wrong with unusable ones.
@@ -114,11 +113,9 @@ extension RunDirectory {
     return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
   }
 
-  func readTensors(of node: NodeID, step: Int, in topology: Topology, from file: NodeFile = .checkpoint) throws
-    -> Safetensors.File
-  {
-    let path = path(of: file, node, step: step)
-    return try Safetensors.File(contents(of: path, atMost: file.limit(in: topology)), path: path)
+  func readTensors(of node: NodeID, step: Int, in topology: Topology) throws -> Safetensors.File {
+    let path = checkpoint(of: node, step: step)
+    return try Safetensors.File(contents(of: path, atMost: NodeFile.checkpoint.limit(in: topology)), path: path)
   }
 
   /// Identifies a checkpoint's node and run.

@@ -1,6 +1,8 @@
 import ByzAggregation
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -28,10 +30,32 @@ extension RunDirectory {
   public func newestModelStep(in topology: Topology) -> Int? {
     let files = modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }
     return files.sorted { $0.key > $1.key }.first { step, files in
-      files.count { (try? model(of: $0.server, step: step, from: $0.file, in: topology)) != nil }
+      files.count { (try? model(at: path(of: $0.file, $0.server, step: step), $0.file, in: topology)) != nil }
         >= topology.modelsNeeded
     }?.key
   }
+
+  /// As `newestModelStep(in:)`, but by the names of the files alone. That is the same for fetched files, which were
+  /// checked when they arrived.
+  package func newestCommonStep(in topology: Topology) -> Int? {
+    modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }.keys.max()
+  }
+
+  /// Whether the file at `path`, which the host of `server` has sent, is usable. If not, the reason is kept for the
+  /// error of `medianModel(in:)`.
+  package func admitModel(at path: String, _ kind: NodeFile, of server: NodeID, in topology: Topology) -> Bool {
+    do {
+      _ = try model(at: path, kind, in: topology)
+      return true
+    } catch {
+      // Not synchronised with the disk: a host could send thousands of such files.
+      unlink(rejection(of: server))
+      try? FileHandle.appending(to: rejection(of: server)).write(contentsOf: Data("\(error)".prefix(1_000).utf8))
+      return false
+    }
+  }
+
+  private func rejection(of server: NodeID) -> String { "\(nodeDirectory(of: server))/rejected.txt" }
 
   /// The run's model: the median of the models of `newestModelStep(in:)`.
   ///
@@ -45,7 +69,32 @@ extension RunDirectory {
     for step in files.keys.sorted(by: >) {
       if let model = medianModel(of: step, files, in: topology, problems: &problems) { return model }
     }
+    for server in topology.quorums.serverIDs {
+      guard let reason = read(rejection(of: server), atMost: 1 << 16) else { continue }
+      problems.append(
+        "a file of \(server) was rejected: \(String(decoding: reason, as: UTF8.self).harmless(atMost: 1_000))")
+    }
+    if files.keys.allSatisfy({ $0 == 0 }) && !topology.quorums.serverIDs.contains(where: hasCompletedStep) {
+      problems.append("according to the files here, no server has completed a step")
+    }
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
+  }
+
+  /// Checks that `node` can resume with the steps of `topology`. It would ignore later checkpoints, and repeat the
+  /// training from an older one or from step 0.
+  ///
+  /// - Throws: if it has a checkpoint of a step after the last.
+  package func checkNoLaterCheckpoints(of node: NodeID, in topology: Topology) throws(RunDirectoryFailure) {
+    let steps = names(of: node).compactMap { name in
+      Int(name.drop { !$0.isNumber }.prefix { $0.isNumber }).flatMap {
+        NodeFile.checkpoint.name(at: $0) == name ? $0 : nil
+      }
+    }
+    guard let step = steps.max(), step > topology.training.steps else { return }
+    throw RunDirectoryFailure(
+      description:
+        "training.steps is \(topology.training.steps), but \(node) has already reached step \(step); to continue, ask "
+        + "for at least as many steps, as with --set training.steps=\(step)")
   }
 
   /// A server counts once for a step, even if it has files of several `kinds`.
@@ -69,7 +118,7 @@ extension RunDirectory {
     var models: [(server: NodeID, parameters: Vector)] = []
     for (server, file) in files {
       do {
-        models.append((server, try model(of: server, step: step, from: file, in: topology)))
+        models.append((server, try model(at: path(of: file, server, step: step), file, in: topology)))
       } catch {
         problems.append("\(error)")
       }
@@ -80,8 +129,8 @@ extension RunDirectory {
   }
 
   /// - Throws: unless the file is whole, and has finite parameters of the run's model.
-  private func model(of server: NodeID, step: Int, from kind: NodeFile, in topology: Topology) throws -> Vector {
-    let file = try readTensors(of: server, step: step, in: topology, from: kind)
+  private func model(at path: String, _ kind: NodeFile, in topology: Topology) throws -> Vector {
+    let file = try Safetensors.File(contents(of: path, atMost: kind.limit(in: topology)), path: path)
     let parameters = try file.model(topology.model.tensors)
     guard parameters.isFinite else {
       throw Safetensors.Malformed(path: file.path, reason: "not all of its numbers are finite")

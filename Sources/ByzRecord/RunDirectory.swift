@@ -33,7 +33,7 @@ public struct RunDirectory: Sendable {
   public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
 
   func path(of file: NodeFile, _ node: NodeID, step: Int) -> String {
-    "\(nodeDirectory(of: node))/\(file.name.replacing("*", with: "\(step)"))"
+    "\(nodeDirectory(of: node))/\(file.name(at: step))"
   }
 
   /// The file in which `node` has the proof that `author` equivocated.

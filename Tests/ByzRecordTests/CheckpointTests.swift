@@ -47,6 +47,17 @@ import Testing
     #expect(try steps() == [30, 38])
   }
 
+  @Test func aNodeCannotResumeWithFewerStepsThanItHasSaved() throws {
+    try directory.makeDirectory(of: .server(0))
+    try directory.write(Checkpoint(step: 30, model: Vector([1])), of: .server(0), in: topology(steps: 100))
+    try directory.checkNoLaterCheckpoints(of: .server(0), in: topology(steps: 30))
+    let shorter = try topology(steps: 29)
+    let failure = #expect(throws: RunDirectoryFailure.self) {
+      try self.directory.checkNoLaterCheckpoints(of: .server(0), in: shorter)
+    }
+    #expect(failure?.description.contains("server-0 has already reached step 30") == true)
+  }
+
   /// A new run does not continue an earlier one, whatever their lengths.
   @Test func aRunThatBeginsHasNone() throws {
     func steps(_ topology: Topology) throws -> [Int] {

@@ -23,6 +23,14 @@ import Testing
 
   private let run = WorkloadRun(seed: 5, workers: 7, batch: 4).reproducible
 
+  /// Python gets the library path of its host, without the libraries that were copied there with the program.
+  @Test(arguments: [
+    ("/a/lib", ["env", "--unset=LD_LIBRARY_PATH"]), ("/a/lib:/cuda:/mpi", ["env", "LD_LIBRARY_PATH=/cuda:/mpi"]),
+    ("/a/lib64", []), ("/cuda", []),
+  ]) func theLibraryPathIsThatOfTheHost(path: String, command: [String]) {
+    #expect(PythonProcess.command(removing: "/a/lib", fromLibraryPath: path) == command)
+  }
+
   /// Returns the fields of each request in the gradient.
   private static let reporting = """
     import byzsgd, numpy as np

@@ -80,6 +80,9 @@ import Testing
     let unfinished = "\(files.path)/nodes/server-0/checkpoint-7.safetensors.new"
     try Data("x".utf8).write(to: URL(filePath: unfinished))
 
+    let shorter = try resume("--set", "training.steps=10")
+    #expect(shorter.status == 64 && shorter.errors.contains("has already reached step"), "\(shorter.errors)")
+
     let result = try resume("--set", "training.steps=\(common + 500)")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()

@@ -13,8 +13,11 @@ struct DirectoryStream {
   private var lengths: [String: Int]
   /// The last sent version of files that are replaced as a whole.
   private var versions: [String: UntrustedFile.Version] = [:]
+  private var models: [NodeID: ModelStream] = [:]
 
-  private static let pieceSize = 1 << 18
+  static let pieceSize = 1 << 18
+  /// How long one call sends checkpoints of running servers, unless a single piece takes longer.
+  private static let sendingMilliseconds = 50
 
   /// - Parameter lengths: how many bytes of each file the launcher already has.
   init(of nodes: [NodeID], in directory: RunDirectory, _ topology: Topology, lengths: [String: Int] = [:]) {
@@ -22,53 +25,62 @@ struct DirectoryStream {
     self.topology = topology
     self.nodes = nodes
     self.lengths = lengths
+    let servers = nodes.filter { $0.role == .server }
+    for server in servers {
+      models[server] = ModelStream(of: server, in: directory, topology, lengths: lengths, serverCount: servers.count)
+    }
   }
 
-  /// Sends new contents in pieces, and each node's exit last. At most one piece belongs to a checkpoint: that takes
+  /// Notes that the launcher has the run's model of `step`, and needs no older checkpoints.
+  mutating func noteModel(of step: Int) {
+    for server in models.keys { models[server]?.modelStep = step }
+  }
+
+  /// Sends new contents in pieces, and each node's exit last. Only a few pieces belong to checkpoints: these take
   /// minutes over a slow connection, and must not delay other files.
   ///
-  /// - Returns: whether everything was sent.
-  mutating func sendChanges(_ send: (HostEvent, [UInt8]) throws -> Void) rethrows -> Bool {
-    var (isAll, checkpointPieces) = (true, 1)
+  /// - Returns: whether everything was sent, except checkpoints of running servers.
+  mutating func sendChanges(clock: () -> MonotonicTime = { .now }, _ send: (HostEvent, [UInt8]) throws -> Void) rethrows
+    -> Bool
+  {
+    var (isAll, hasSentModel, running) = (true, false, [NodeID]())
     for node in nodes {
       // Opened first: a node writes its exit last, so its other files are complete.
       let exitFile = try? directory.open(directory.ending(of: node))
+      let isRunningServer = node.role == .server && directory.lock(of: node).holder != nil
       let names = directory.names(of: node)
-      var kept = NodeFile.kept(of: names, in: topology)
-      // Models stay on their host, except the last checkpoints and the best models of a server that has ended. Servers
-      // that have not completed end at different steps, and an export needs one that enough of them have.
-      let isEndedServer = node.role == .server && names.contains(NodeFile.summary.name)
-      let outcome = isEndedServer ? directory.readSummary(of: node, in: topology)?.outcome : nil
-      let lastCheckpoints = kept.filter { $0.file.name == NodeFile.checkpoint.name }.map(\.name)
-        .suffix(outcome ?? .completed == .completed ? 1 : topology.settings.retainedSteps)
-      kept.removeAll { name, file in
-        let isResult = isEndedServer && (lastCheckpoints.contains(name) || file.name == NodeFile.best.name)
-        return file.isLarge && !isResult || file.isPrivate
-      }
-      for (name, file) in kept {
-        let isExitFile = file.name == NodeFile.ending.name
-        guard let source = isExitFile ? exitFile : (try? directory.open("\(directory.nodeDirectory(of: node))/\(name)"))
-        else {
+      let isRunning = isRunningServer && !names.contains(NodeFile.summary.name)
+      let kept = NodeFile.kept(of: names, in: topology).filter { !$0.file.isLarge && !$0.file.isPrivate }
+      for (name, file) in kept where file.grows { try sendChanges(of: name, file, node, send) }
+      if models[node]?.plan(among: names, isRunning: isRunning, now: clock()) == true {
+        if isRunning { running.append(node) }
+        if !isRunning && !hasSentModel {
+          try models[node]?.sendPiece(now: clock(), send)
+          hasSentModel = true
+        }
+        if !isRunning && models[node]?.plan(among: names, isRunning: false, now: clock()) == true {
+          isAll = false
           continue
         }
-        var pieces = file.isLarge ? checkpointPieces : .max
-        let isComplete = try sendChanges(of: name, file, node, in: source, atMost: &pieces, send)
-        if file.isLarge { checkpointPieces = pieces }
-        guard isComplete else {
-          isAll = false
-          break
-        }
       }
+      for (name, file) in kept where !file.grows && file.name != NodeFile.ending.name {
+        try sendChanges(of: name, file, node, send)
+      }
+      if let exitFile { try sendChanges(of: NodeFile.ending.name, .ending, node, in: exitFile, send) }
+    }
+    if !hasSentModel, let server = running.first {
+      let end = clock().milliseconds + Self.sendingMilliseconds
+      while try models[server]?.sendPiece(now: clock(), send) == true && clock().milliseconds < end {}
     }
     return isAll
   }
 
-  /// - Parameter pieces: how many pieces may be sent; decreased by those that are.
-  /// - Returns: whether everything was sent.
+  /// - Parameter opened: the file, if it is open already.
   private mutating func sendChanges(
-    of name: String, _ file: NodeFile, _ node: NodeID, in source: UntrustedFile, atMost pieces: inout Int,
+    of name: String, _ file: NodeFile, _ node: NodeID, in opened: UntrustedFile? = nil,
     _ send: (HostEvent, [UInt8]) throws -> Void
-  ) rethrows -> Bool {
+  ) rethrows {
+    guard let source = opened ?? (try? directory.open("\(directory.nodeDirectory(of: node))/\(name)")) else { return }
     let (key, end) = ("\(node)/\(name)", min(source.size, file.limit(in: topology)))
     var offset = lengths[key] ?? 0
     if !file.grows && versions[key] != source.version {
@@ -80,20 +92,15 @@ struct DirectoryStream {
     let head = file.isTrimmed ? FileHead(of: source) : nil
     if let head, offset > source.size || !head.matches(key, in: lengths) { (offset, lengths[key]) = (0, 0) }
     // `offset` comes from the launcher, and may have any value.
-    guard offset >= 0 else { return true }
+    guard offset >= 0 else { return }
     while offset < end {
-      guard pieces > 0 else { return false }
-      pieces -= 1
       guard let data = try? source.part(from: offset, atMost: min(Self.pieceSize, end - offset)), !data.isEmpty
       else { break }
       try send(.piece(node: "\(node)", file: name, offset: offset), Array(data))
       offset += data.count
       lengths[key] = offset
       lengths[FileHead.key(of: key)] = head?.hash(upTo: offset)
-      for outdated in NodeFile.outdated(by: file, of: node, among: lengths.keys, in: topology) {
-        (lengths[outdated], versions[outdated]) = (nil, nil)
-      }
+      models[node]?.forgetCopies(outdatedBy: file)
     }
-    return true
   }
 }

@@ -188,6 +188,7 @@ extension HostConnection {
     if now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds {
       lastSent = now
       send(.alive)
+      if files.checkpointPieceAt != nil { send(.model(step: files.modelStep)) }
     }
   }
 

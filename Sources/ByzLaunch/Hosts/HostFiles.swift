@@ -7,6 +7,9 @@ import Foundation
 
 /// Writes the files that a host sends to the local run directory. The host is not trusted: it can write only files of
 /// its own nodes, and only up to a limit.
+///
+/// A checkpoint or a best model gets its name only when it is whole and checked. So a host cannot take back its part of
+/// the run's model.
 struct HostFiles {
   private let directory: RunDirectory
   private let topology: Topology
@@ -19,23 +22,30 @@ struct HostFiles {
   private var buffered: [String: [UInt8]] = [:]
   /// Files that are no longer written, because another program has changed them or the buffer was full.
   private var abandoned: Set<String> = []
+  /// Whether a checkpoint or a best model could not be written.
+  private var lacksModel = false
 
   private static let maxBuffered = 64 << 20
 
   /// Whether all received bytes were written. If not, the next `byzsgd follow` fetches the rest.
-  var areComplete: Bool { buffered.isEmpty && abandoned.isEmpty }
+  var areComplete: Bool { buffered.isEmpty && abandoned.isEmpty && !lacksModel }
 
-  /// What a host needs to continue the files: the bytes received of each, and the hashes of `FileHead`.
+  /// The step of the run's model; 0 if there is none. The files are not read again.
+  var modelStep: Int { directory.newestCommonStep(in: topology) ?? 0 }
+
+  /// What a host needs to continue the files: the bytes received of each, the hashes of `FileHead`, and `modelStep`.
   var lengths: [String: Int] {
     var lengths = received
     for node in nodes {
-      for name in NodeFile.all.filter(\.isTrimmed).map(\.name) {
-        guard let length = received["\(node)/\(name)"],
+      for name in NodeFile.names(of: node, among: received.keys) {
+        guard let kind = kind(of: name), kind.isTrimmed || kind.isLarge, let length = received["\(node)/\(name)"],
           let file = try? directory.open("\(directory.nodeDirectory(of: node))/\(name)")
         else { continue }
-        lengths[FileHead.key(of: "\(node)/\(name)")] = FileHead(of: file).hash(upTo: length)
+        let head = kind.isLarge ? FileHead(ofModel: file) : FileHead(of: file)
+        lengths[FileHead.key(of: "\(node)/\(name)")] = head.hash(upTo: length)
       }
     }
+    if case let step = modelStep, step > 0 { lengths[ModelStream.modelStepKey] = step }
     return lengths
   }
 
@@ -46,7 +56,7 @@ struct HostFiles {
     self.nodes = nodes
     for node in nodes {
       let nodeDirectory = directory.nodeDirectory(of: node)
-      for file in directory.names(of: node) where NodeFile.called(file, in: topology) != nil {
+      for file in directory.names(of: node) where kind(of: file) != nil {
         var status = stat()
         if lstat("\(nodeDirectory)/\(file)", &status) == 0 { received["\(node)/\(file)"] = Int(status.st_size) }
       }
@@ -61,14 +71,15 @@ struct HostFiles {
     guard let node = NodeID(name), nodes.contains(node) else {
       throw Failure(description: "it sent a file of node '\(name.harmless)', which does not run there")
     }
-    guard let kind = NodeFile.called(file, in: topology)?.file else {
+    guard let kind = kind(of: file) else {
       throw Failure(description: "it sent a file '\(file.harmless)' of \(node), which nodes do not write")
     }
     // Programs load private files if the run is resumed here, so these must not come from an untrusted host.
-    guard !kind.isPrivate else {
+    guard !kind.isPrivate, !kind.isLarge || node.role == .server else {
       throw Failure(description: "it sent \(file) of \(node), which must stay on its host")
     }
-    let (key, limit) = ("\(node)/\(file)", kind.limit(in: topology))
+    let endsModel = kind.isLarge && !file.hasSuffix(ModelStream.partSuffix)
+    let (key, limit) = ("\(node)/\(file)" + (endsModel ? ModelStream.partSuffix : ""), kind.limit(in: topology))
     // Files that do not grow, or are trimmed, may be replaced, starting at offset 0.
     guard offset == received[key] ?? 0 || offset == 0 && (!kind.grows || kind.isTrimmed) else {
       throw Failure(description: "it sent \(key) from offset \(offset) instead of \(received[key] ?? 0)")
@@ -82,7 +93,32 @@ struct HostFiles {
       }
       exits[node] = nodeExit
     }
-    let path = "\(directory.nodeDirectory(of: node))/\(file)"
+    if kind.isLarge { for part in parts(of: node) where part != key { remove(part) } }
+    store(bytes, in: key, at: offset)
+    for outdated in NodeFile.outdated(by: kind, of: node, among: received.keys, in: topology) { remove(outdated) }
+    if kind.isLarge { checkpointPieceAt = .now }
+    if endsModel { adopt(key, as: file, kind, of: node) }
+    // What is unfinished then is older than the run's model.
+    if kind.name == NodeFile.ending.name && exits[node]?.isFinal == true && areComplete {
+      for part in parts(of: node) { unlink(path(of: part)) }
+    }
+  }
+
+  /// The kind of the file `name`, which may be an unfinished model; nil if it is no file of a run.
+  private func kind(of name: String) -> NodeFile? {
+    guard name.hasSuffix(ModelStream.partSuffix) else { return NodeFile.called(name, in: topology)?.file }
+    let whole = NodeFile.called(String(name.dropLast(ModelStream.partSuffix.count)), in: topology)?.file
+    return whole?.isLarge == true ? whole : nil
+  }
+
+  private func path(of key: String) -> String { "\(directory.path)/nodes/\(key)" }
+
+  private func parts(of node: NodeID) -> [String] {
+    received.keys.filter { $0.hasPrefix("\(node)/") && $0.hasSuffix(ModelStream.partSuffix) }
+  }
+
+  private mutating func store(_ bytes: [UInt8], in key: String, at offset: Int) {
+    let path = path(of: key)
     if offset == 0 {
       if received[key] ?? 0 > 0 { unlink(path) }
       abandoned.remove(key)
@@ -101,21 +137,25 @@ struct HostFiles {
       }
     }
     received[key] = offset + bytes.count
-    for outdated in NodeFile.outdated(by: kind, of: node, among: received.keys, in: topology) { remove(outdated) }
-    if kind.isLarge {
-      checkpointPieceAt = .now
-      removeOldFiles(of: node)
-    }
   }
 
-  private mutating func removeOldFiles(of node: NodeID) {
-    let names = received.keys.filter { $0.hasPrefix("\(node)/") }.map { String($0.dropFirst("\(node)/".count)) }
-    let kept = Set(NodeFile.kept(of: names, in: topology).map(\.name))
-    for name in names where !kept.contains(name) { remove("\(node)/\(name)") }
+  /// Gives the whole file `part` its `name` if it has a model of the run, and otherwise removes it.
+  private mutating func adopt(_ part: String, as name: String, _ kind: NodeFile, of server: NodeID) {
+    guard buffered[part] == nil, !abandoned.contains(part) else { return lacksModel = true }
+    defer { remove(part) }
+    guard directory.admitModel(at: path(of: part), kind, of: server, in: topology) else { return }
+    guard rename(path(of: part), path(of: "\(server)/\(name)")) == 0 else { return lacksModel = true }
+    received["\(server)/\(name)"] = received[part]
+    let names = NodeFile.names(of: server, among: received.keys)
+    let steps = kind.steps(among: names, in: topology)
+    let kept =
+      kind.name == NodeFile.best.name
+      ? Set(steps.suffix(topology.settings.keptBestModels)) : topology.keptCopies(of: steps, modelStep: modelStep)
+    for step in steps where !kept.contains(step) { remove("\(server)/\(kind.name(at: step))") }
   }
 
   private mutating func remove(_ key: String) {
-    unlink("\(directory.path)/nodes/\(key)")
+    unlink(path(of: key))
     (received[key], buffered[key]) = (nil, nil)
     abandoned.remove(key)
   }
@@ -145,9 +185,12 @@ extension NodeFile {
     -> [String]
   {
     guard file.name == metrics.name else { return [] }
+    return best.steps(among: names(of: node, among: keys), in: topology).map { "\(node)/\(best.name(at: $0))" }
+  }
+
+  /// The names of those `keys`, such as `server-0/log.txt`, that belong to `node`.
+  static func names(of node: NodeID, among keys: some Sequence<String>) -> [String] {
     let prefix = "\(node)/"
-    return keys.filter {
-      $0.hasPrefix(prefix) && called(String($0.dropFirst(prefix.count)), in: topology)?.file.name == best.name
-    }
+    return keys.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
   }
 }

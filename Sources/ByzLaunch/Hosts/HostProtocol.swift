@@ -39,6 +39,8 @@ enum HostRequest: Codable {
   /// Send the files of nodes that were started, from these lengths on. If the nodes of the launch at the time
   /// `restarting` have died with their supervisor, start them again. With `isStopping`, stop them first.
   case follow(nodes: [String], lengths: [String: Int], restarting: Double?, isStopping: Bool)
+  /// The launcher has the run's model of this step, and needs no older checkpoints.
+  case model(step: Int)
   case stop
   /// Remove the run's files. No other request follows.
   case remove
@@ -46,7 +48,7 @@ enum HostRequest: Codable {
   case alive
 
   private enum CodingKeys: String, CodingKey {
-    case order, file, start, follow, stop, remove, alive
+    case order, file, start, follow, model, stop, remove, alive
     case preflight = "trial"
   }
 }

@@ -127,6 +127,8 @@ extension HostSession {
         // A host that never got its order has nothing to stop or to send.
         if isStopping && hostDirectory.launchedAt == nil { return isOver = true }
         try follow(names, lengths: lengths, restarting: launchedAt)
+      case .model(let step):
+        stream?.noteModel(of: step)
       case .stop:
         endPreflight()
         stop()

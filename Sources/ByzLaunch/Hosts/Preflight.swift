@@ -35,6 +35,11 @@ package struct Preflight {
     let order = try hostDirectory.enter(orderAt: hostDirectory.preflightOrder)
     let topology = try Topology(file: hostDirectory.preflightTopology)
     var report = PreflightReport(problems: topology.missingData(for: order.nodes))
+    do {
+      for node in order.nodes { try hostDirectory.directory.checkNoLaterCheckpoints(of: node, in: topology) }
+    } catch {
+      report.problems.append("\(error)")
+    }
     report.busyPorts = order.nodes.filter { $0.role == .server }.compactMap { node in
       topology.nodes[node].flatMap { $0.bind ?? $0.address }.flatMap(busyPort)
     }

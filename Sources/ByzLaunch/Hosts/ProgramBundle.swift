@@ -115,10 +115,12 @@ extension ProgramBundle {
   /// The command that serves the run in `directory`. Requests the program first if the host lacks it.
   ///
   /// The program recognises its own libraries, and keeps them from Python, if LD_LIBRARY_PATH has no symbolic links.
+  /// `touch` keeps the `ProgramCache` of another version from removing this one.
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
     let script = """
       place=$HOME/\(Self.directory)/\(name)
+      touch -c "$place" 2>/dev/null
       if ! [ -x "$place/byzsgd" ]; then
         umask 022
         new=$place.$$
@@ -129,7 +131,7 @@ extension ProgramBundle {
         [ -x "$place/byzsgd" ] || exit
       fi
       place=$(cd "$place" && pwd -P) || exit
-      LD_LIBRARY_PATH=$place/lib exec "$place/byzsgd" host "$0"
+      LD_LIBRARY_PATH=$place/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$place/byzsgd" host "$0"
       """
     return ["/bin/sh", "-c", script, directory]
   }

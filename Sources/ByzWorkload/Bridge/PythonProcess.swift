@@ -102,9 +102,15 @@ final class PythonProcess {
 
   /// A command that hides from Python the libraries that were copied to this host with the executable.
   static var withoutOwnLibraries: [String] {
-    let own = (try? executableDirectory()).map { "\($0)/lib" }
-    return own != nil && ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"] == own
-      ? ["env", "--unset=LD_LIBRARY_PATH"] : []
+    guard let directory = try? executableDirectory(), let path = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]
+    else { return [] }
+    return command(removing: "\(directory)/lib", fromLibraryPath: path)
+  }
+
+  /// A command that leaves the host's own part of LD_LIBRARY_PATH, which CUDA and environment modules need.
+  static func command(removing own: String, fromLibraryPath path: String) -> [String] {
+    if path == own { return ["env", "--unset=LD_LIBRARY_PATH"] }
+    return path.hasPrefix("\(own):") ? ["env", "LD_LIBRARY_PATH=\(path.dropFirst(own.count + 1))"] : []
   }
 
   /// A command that tells the package the number of ranks. Only the topology decides it.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzLaunch
 import ByzRecord
 import ByzText
 import ByzTopology
@@ -24,6 +25,9 @@ struct ExportCommand: Command {
       Writes the coordinate-wise median of the servers' models, since no single server is trusted. The file has the \
       safetensors format and the tensor names of the model. In Python, byzsgd.load(model, path) loads it.
 
+      It also works during a run. It takes the newest step of which 2 f + 1 servers' checkpoints are in the run \
+      directory. From other hosts, launch and follow fetch them.
+
       With --best, it takes the best evaluated step instead of the last one, by the metric training.best_by.
 
       If you also name the program of a Python model, the model is saved to a directory by its method save_pretrained, \
@@ -44,6 +48,11 @@ struct ExportCommand: Command {
 
   func perform() throws -> Int32 {
     let (directory, topology) = try run.read()
+    if directory.hasLaunchRecord && !directory.isFetched {
+      note(
+        "note: the hosts may have a newer model than this directory; launch fetches it while it runs, and so does: "
+          + "byzsgd follow \(run.run.shellQuoted)")
+    }
     let found = try checkingUsage { best ? try directory.bestModel(in: topology) : nil }
     let model = try checkingUsage { try found?.model ?? directory.medianModel(in: topology) }
     for warning in found?.warnings ?? [] { note("warning: \(warning.harmless(atMost: 4_000))") }

@@ -2,6 +2,7 @@ import ArgumentParser
 import ByzCommandLine
 import ByzLaunch
 import ByzSystem
+import Dispatch
 
 /// The internal command that launch starts on a host, with its preflight and its supervisor.
 struct HostCommand: Command {
@@ -22,6 +23,8 @@ struct HostCommand: Command {
   func perform() throws -> Int32 {
     launcher.endWithParent()
     let executable = try runningProgram()
+    let cache = ProgramCache.maintain(for: executable)
+    defer { cache?.cancel() }
     if supervise {
       try Supervisor.run(in: folder, executable: executable)
     } else if isPreflight {

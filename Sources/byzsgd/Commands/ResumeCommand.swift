@@ -92,4 +92,16 @@ struct StoppedRun {
       wanted.model.tensors == topology.model.tensors,
       "the model of a run cannot be changed; omit options that set the field model, and keep it in a new topology")
   }
+
+  /// - Throws: `UsageFailure` if the run has checkpoints beyond the last step of `wanted`.
+  func checkSteps(of wanted: Topology) throws {
+    // Copies from other hosts may be false, so more than f of them are needed. The hosts check their own files.
+    var failures: [RunDirectoryFailure] = []
+    for node in topology.quorums.nodeIDs {
+      do { try directory.checkNoLaterCheckpoints(of: node, in: wanted) } catch { failures.append(error) }
+    }
+    if failures.count > (record == nil ? 0 : topology.quorums.servers.byzantine) {
+      throw UsageFailure(description: "\(failures[0])")
+    }
+  }
 }

@@ -79,6 +79,7 @@ struct RunLaunch {
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
     try previous.checkContinuation(with: topology)
+    try previous.checkSteps(of: topology)
     guard let change = MemberChange(from: previous.topology, to: topology, usesHosts: shell == .ssh) else { return }
     if let problem = change.problem {
       throw UsageFailure(

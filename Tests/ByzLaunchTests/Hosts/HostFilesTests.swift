@@ -36,6 +36,13 @@ import Testing
     try Data(bytes).write(to: URL(filePath: "\(remote.nodeDirectory(of: node))/\(file)"))
   }
 
+  private func writeModel(_ value: Float, to file: String, in other: Topology? = nil) throws {
+    let topology = other ?? topology
+    try remote.export(
+      Vector([Float](repeating: value, count: topology.model.dimension)), of: topology,
+      to: "\(remote.nodeDirectory(of: .server(0)))/\(file)")
+  }
+
   /// Returns whether everything was sent.
   @discardableResult private func pass(_ stream: inout DirectoryStream, to files: inout HostFiles) throws -> Bool {
     var copy = files
@@ -75,7 +82,7 @@ import Testing
       }
     }
     try write(Array("{}".utf8), to: "summary.json")
-    try write([UInt8](repeating: 7, count: 200), to: "checkpoint-5.safetensors")
+    try writeModel(7, to: "checkpoint-5.safetensors")
     try write(Array("exit 0\n".utf8), to: "ending")
     // This file is not sent.
     try write([1], to: ".checkpoint-5.safetensors.part")
@@ -154,7 +161,7 @@ import Testing
   @Test func checkpointsDelayNothingElse() throws {
     let topology = try Topology(
       yaml: """
-        model: {analytic: quadratic, dimension: 100000}
+        model: {analytic: quadratic, dimension: 250000}
         training: {steps: 5}
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
@@ -163,7 +170,7 @@ import Testing
       for file in ["summary.json", "ending"] { try write(Array("exit 0\n".utf8), to: file, of: node) }
     }
     // Four pieces.
-    try write([UInt8](repeating: 7, count: 1_000_000), to: "checkpoint-5.safetensors")
+    try writeModel(7, to: "checkpoint-5.safetensors", in: topology)
     var files = HostFiles(of: nodes, in: directory, topology)
     var stream = DirectoryStream(of: nodes, in: remote, topology)
     let isAllAtOnce = try pass(&stream, to: &files)
@@ -199,6 +206,8 @@ import Testing
     ("server-0", "checkpoint-05.safetensors", 0), ("server-0", "checkpoint-/../x.safetensors", 0),
     ("server-0", "log.txt", 1), ("server-0", "log.txt", -1), ("server-0", "log.txt", Int.max),
     ("server-0", "log.txt", Int.min), ("server-0", "ending", 0), ("server-0", "log.txt\u{0}", 0),
+    ("worker-3", "checkpoint-5.safetensors", 0), ("server-0", "checkpoint-5.safetensors.part.part", 0),
+    ("server-0", "checkpoint-5.safetensors", 1), ("server-0", "checkpoint-5.safetensors.sending", 0),
   ]) func violationsAreRejected(node: String, file: String, offset: Int) throws {
     var files = HostFiles(of: nodes, in: directory, topology)
     let before = try FileManager.default.subpathsOfDirectory(atPath: rootPath)
@@ -208,8 +217,9 @@ import Testing
   }
 
   @Test func filesAreBounded() throws {
-    for file in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
-      let limit = try #require(NodeFile.called(file, in: topology)).file.limit(in: topology)
+    for name in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
+      let kind = try #require(NodeFile.called(name, in: topology)).file
+      let (file, limit) = (name + (kind.isLarge ? ModelStream.partSuffix : ""), kind.limit(in: topology))
       var files = HostFiles(of: nodes, in: directory, topology)
       #expect(throws: Failure.self) {
         try files.write([UInt8](repeating: 1, count: limit + 1), node: "server-0", file: file, offset: 0)
@@ -270,20 +280,11 @@ import Testing
     #expect(FileManager.default.contents(atPath: log) == Data())
   }
 
-  /// The last checkpoints are kept, and those that all nodes save.
-  @Test func oldCheckpointsAreRemoved() throws {
-    var files = HostFiles(of: nodes, in: directory, topology)
-    for step in 0...5 { try files.write([1], node: "server-0", file: "checkpoint-\(step).safetensors", offset: 0) }
-    let names = try FileManager.default.contentsOfDirectory(atPath: directory.nodeDirectory(of: .server(0)))
-    #expect(names.sorted() == ([0] + (2...5)).map { "checkpoint-\($0).safetensors" })
-    #expect(files.lengths.count == 5)
-  }
-
   /// The second execution writes a model of the same step and size, keeps another, and deletes the third.
   @Test(arguments: [false, true]) func bestModelsAreThoseOfTheLastEnd(reconnects: Bool) throws {
     var files = HostFiles(of: nodes, in: directory, topology)
     var stream = DirectoryStream(of: nodes, in: remote, topology)
-    for step in 2...4 { try write([1], to: "best-\(step).safetensors") }
+    for step in 2...4 { try writeModel(1, to: "best-\(step).safetensors") }
     try write([1], to: "metrics.jsonl")
     try pass(&stream, to: &files)
     #expect(try contents(directory).count == 1)
@@ -292,7 +293,7 @@ import Testing
     #expect(try contents(directory) == contents(remote))
 
     try write([1, 2], to: "metrics.jsonl")
-    for step in [1, 3] { try write([2], to: "best-\(step).safetensors") }
+    for step in [1, 3] { try writeModel(2, to: "best-\(step).safetensors") }
     unlink("\(remote.nodeDirectory(of: .server(0)))/best-4.safetensors")
     if reconnects {
       files = HostFiles(of: nodes, in: directory, topology)
@@ -304,7 +305,9 @@ import Testing
 
   @Test func aHostCannotFillTheDiskWithBestModels() throws {
     var files = HostFiles(of: nodes, in: directory, topology)
-    for step in 0...5 { try files.write([1], node: "server-0", file: "best-\(step).safetensors", offset: 0) }
+    try writeModel(1, to: "model")
+    let model = Array(try #require(try contents(remote)["server-0/model"]))
+    for step in 0...5 { try files.write(model, node: "server-0", file: "best-\(step).safetensors", offset: 0) }
     #expect(try contents(directory).count == topology.settings.keptBestModels)
   }
 

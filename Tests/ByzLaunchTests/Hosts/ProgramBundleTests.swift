@@ -20,10 +20,41 @@ import Testing
     #expect(said == "\(ProgramBundle.request)alike\n")
   }
 
+  @Test func theLibraryPathOfTheHostIsKept() throws {
+    let said = try said(by: "echo \"${LD_LIBRARY_PATH#*/lib}\"", setting: ["LD_LIBRARY_PATH=/opt/cuda"]) { $0 }
+    #expect(said == "\(ProgramBundle.request):/opt/cuda\n")
+  }
+
+  @Test func versionsThatNothingUsesAreRemoved() throws {
+    let manager = FileManager.default
+    let cache = URL(filePath: NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)").resolvingSymlinksInPath()
+    defer { try? manager.removeItem(at: cache) }
+    func digest(_ digit: Character) -> String { String(repeating: digit, count: 16) }
+    let now = Date()
+    let (running, marked, arriving) = (digest("a"), digest("b"), digest("c") + ".12")
+    let hours = [running: 2.0, marked: 0.5, arriving: 2, "settings": 99, digest("d"): 2, digest("e") + ".13": 25]
+    for (name, age) in hours {
+      let path = "\(cache.path)/\(name)"
+      try manager.createDirectory(atPath: path, withIntermediateDirectories: true)
+      // Another process copies it: a child of this one could inherit the open file, which then cannot be executed.
+      try run(["cp", "/bin/sh", "\(path)/byzsgd"], in: path)
+      try manager.setAttributes([.modificationDate: now - age * 3_600], ofItemAtPath: path)
+    }
+    let (process, input) = (Process(), Pipe())
+    (process.executableURL, process.standardInput) = (cache.appending(path: "\(running)/byzsgd"), input)
+    try process.run()
+    ProgramCache(directory: cache).removeUnused(now: now)
+    kill(process.processIdentifier, SIGKILL)
+    process.waitUntilExit()
+    #expect(try manager.contentsOfDirectory(atPath: cache.path).sorted() == [running, marked, arriving, "settings"])
+  }
+
   /// The output of a host on which `script` stands in for the program.
   ///
   /// - Parameter relocate: returns the home directory there, from the one of the test.
-  private func said(by script: String, in relocate: (String) throws -> String) throws -> String {
+  private func said(by script: String, setting variables: [String] = [], in relocate: (String) throws -> String) throws
+    -> String
+  {
     let home = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString.prefix(8))"
     defer { try? FileManager.default.removeItem(atPath: home) }
     try FileManager.default.createDirectory(atPath: "\(home)/packed", withIntermediateDirectories: true)
@@ -32,7 +63,7 @@ import Testing
     try run(
       ["tar", "-czf", "\(home)/archive", "--owner=1234", "--group=1234", "-C", "\(home)/packed", "byzsgd"], in: home)
     let bundle = ProgramBundle(name: "x", archive: try Data(contentsOf: URL(filePath: "\(home)/archive")))
-    return try run(bundle.command(serving: "run"), in: relocate(home), input: "\(home)/archive")
+    return try run(variables + bundle.command(serving: "run"), in: relocate(home), input: "\(home)/archive")
   }
 
   @discardableResult

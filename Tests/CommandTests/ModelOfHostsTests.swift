@@ -1,0 +1,59 @@
+import ByzNumerics
+import Foundation
+import TestSupport
+import Testing
+
+/// A run on other hosts leaves a model to export.
+@Suite(.tier(.commands), .serialized) struct ModelOfHostsTests {
+  private static let environment = ProcessInfo.processInfo.environment
+  private let endless = "training.steps=1000000"
+
+  private func export(_ hosts: Hosts) throws -> Program.Result {
+    try Program.run("export", hosts.files.path, "\(hosts.directory.path)/model")
+  }
+
+  /// BYZSGD_STOPS is the number of stops. The moments are drawn from the seeds, which a failure prints, and
+  /// BYZSGD_STOP_SEED is the first seed. Before some stops, a server is killed.
+  @Test(arguments: 0..<(environment["BYZSGD_STOPS"].flatMap { UInt64($0) } ?? 2))
+  func eachStopLeavesAModel(number: UInt64) throws {
+    let seed =
+      Self.environment["BYZSGD_STOP_SEED"].flatMap { UInt64($0) }.map { $0 + number } ?? .random(in: 0..<1 << 32)
+    var generator = SeededGenerator(seed: seed)
+    let hosts = try Hosts()
+    defer { hosts.cleanUp() }
+    let every = [1, 7, 100][generator.index(below: 3)]
+    let run = try hosts.launch("--set", endless, "--set", "checkpoint.every=\(every)")
+    func lines() -> Int {
+      let metrics = FileManager.default.contents(atPath: "\(hosts.files.nodeDirectory(of: "server-0"))/metrics.jsonl")
+      return metrics?.count { $0 == UInt8(ascii: "\n") } ?? 0
+    }
+    try #require(run.waits(for: "Ctrl-C stops the run"), "\(run.seen)")
+    let moment = 1 + generator.index(below: 1 << generator.index(below: 9))
+    #expect(eventually(in: hosts.files.nodeDirectory(of: "server-0")) { lines() >= moment }, "seed \(seed)")
+    if generator.index(below: 3) == 0, let process = hosts.files.process(of: "server-0") { kill(process, SIGKILL) }
+    run.process.interrupt()
+    let (stopped, exported) = (try run.wait(), try export(hosts))
+    #expect(
+      exported.status == 0 || exported.errors.contains("no server has completed a step"),
+      "seed \(seed): \(stopped.errors)\(exported.errors)")
+  }
+
+  /// Afterwards all processes are killed, so that the run has no summary.
+  @Test func aRunningRunIsExportedAndNotResumedWithFewerSteps() throws {
+    let hosts = try Hosts()
+    defer { hosts.cleanUp() }
+    let run = try hosts.launch("--set", endless, "--set", "checkpoint.every=10")
+    try #require(run.waits(for: "steps/s"))
+    #expect(try eventually(in: hosts.directory.path + "/run") { try export(hosts).status == 0 })
+    #expect(try run.process.isRunning && export(hosts).errors.contains("the hosts may have a newer model"))
+    hosts.cleanUp()
+    _ = try run.wait()
+    let resume = ["resume", hosts.files.path, "--set", "training.steps=5"]
+    let here = try Running(resume).wait()
+    #expect(here.status == 64 && here.errors.contains("has already reached step"), "\(here.errors)")
+    // Without the copies, the hosts refuse.
+    try FileManager.default.removeItem(atPath: "\(hosts.files.path)/nodes")
+    let there = try Running(resume).wait()
+    #expect(there.status == 64 && there.errors.contains("has already reached step"), "\(there.errors)")
+  }
+}
