@@ -47,7 +47,7 @@ public final class Launcher {
     return try conclude()
   }
 
-  func start() throws {
+  private func start() throws {
     do {
       try nodeGroup.start()
     } catch {
@@ -73,6 +73,8 @@ public final class Launcher {
       unreachable: nodeGroup.unreachable)
     for message in messages { display.show(message) }
     if let message = checkpoints.newFailures() { display.show(message) }
+    progress.sight = RunStall.Sight(
+      launchedAt: launchedAt, down: Set(nodeGroup.exits.keys), unreachable: nodeGroup.unreachable)
     progress.show(on: display)
     return nodes.verdict != nil
   }

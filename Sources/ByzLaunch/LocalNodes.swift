@@ -18,6 +18,7 @@ package final class LocalNodes: NodeGroup {
     _ topology: Topology, in directory: RunDirectory, executable: String, keys: KeyDirectory? = nil, policy: StartPolicy
   ) throws {
     try directory.makeDirectories(for: topology)
+    try directory.forgetGenerations(of: topology.quorums.nodeIDs)
     sockets = try SocketDirectory()
     self.topology = topology.placing(sockets.addresses(for: topology))
     processes = NodeProcesses(

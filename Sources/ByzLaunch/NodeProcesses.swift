@@ -30,6 +30,7 @@ public struct StartPolicy: Codable, Sendable {
 /// Nodes as child processes. Their exits are written to the run directory.
 ///
 /// A killed node is restarted with exponential backoff, but not a node that exits by itself: it would exit again.
+/// After a restart of the host it may not, since data may appear later than the SSH server.
 /// Nodes that users start by hand are watched, too.
 final class NodeProcesses {
   private let directory: RunDirectory
@@ -54,11 +55,20 @@ final class NodeProcesses {
     private static let stableLife = 10_000
     /// `stableLife` before the first step: large models start slowly on a busy host.
     private static let stableStart = 600_000
+    /// For how long after a restart of the host a node is started again whenever it ends early, in milliseconds.
+    private static let bootTime = 600_000
 
     private var startedAt = MonotonicTime.now
+    /// Until when the host may still be starting; nil once the node has run.
+    private var bootEnd: MonotonicTime?
     private var earlyEnds = 0
     private(set) var nextStart: MonotonicTime?
     private(set) var signal: Int32?
+
+    /// - Parameter reboot: when the node was found dead with its host; nil for its first start.
+    init(after reboot: MonotonicTime? = nil) {
+      bootEnd = reboot.map { MonotonicTime(milliseconds: $0.milliseconds + Self.bootTime) }
+    }
 
     mutating func begin(at now: MonotonicTime = .now) { (startedAt, nextStart) = (now, nil) }
 
@@ -69,6 +79,13 @@ final class NodeProcesses {
     mutating func plan(after signal: Int32?, hasCompletedStep: Bool, at now: MonotonicTime = .now) -> Bool {
       let life = now.milliseconds - startedAt.milliseconds
       let isEarly = life < Self.stableLife || !hasCompletedStep && life < Self.stableStart
+      if !isEarly { bootEnd = nil }
+      if let bootEnd, now < bootEnd {
+        // The pauses stay at 4 s, so that the run continues soon after the host is ready.
+        earlyEnds = min(earlyEnds + 1, 4)
+        postpone(at: now)
+        return true
+      }
       // After a kill, a restart may fail for a temporary reason, such as a full disk or a used address.
       guard signal != nil || isEarly && earlyEnds > 0, !isEarly || earlyEnds < Self.maxEarlyEnds else { return false }
       self.signal = signal ?? self.signal
@@ -99,6 +116,7 @@ final class NodeProcesses {
   func start(_ nodes: [NodeID], again: Bool = false) throws {
     for node in nodes {
       if again { directory.write(.restarted, of: node) } else { unlink(directory.ending(of: node)) }
+      restarts[node] = Restarts(after: again ? .now : nil)
       try start(node, again ? ["--resume"] : policy.isResuming ? ["--resume", "--with-others"] : [])
     }
   }
@@ -185,5 +203,14 @@ final class NodeProcesses {
     update()
     while areRunning && MonotonicTime.now.milliseconds < deadline { wait(milliseconds: 50) }
     childWatch.cancel()
+  }
+}
+
+extension RunDirectory {
+  /// Removes the nodes' records of their generations. They must survive restarts, but a new launch begins at the first.
+  func forgetGenerations(of nodes: [NodeID]) throws {
+    for node in nodes where names(of: node).contains("generations") {
+      try FileManager.default.removeItem(atPath: "\(nodeDirectory(of: node))/generations")
+    }
   }
 }

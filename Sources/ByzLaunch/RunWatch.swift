@@ -49,7 +49,7 @@ struct RunWatch {
   /// - Parameters:
   ///   - finished: servers that have completed their last step.
   ///   - transferring: see `NodeGroup`.
-  ///   - unreachable: see `NodeGroup`. They get the time of two more attempts to connect.
+  ///   - unreachable: see `NodeGroup`. They get the time of two more attempts to connect, whatever they were doing.
   mutating func note(
     _ exits: [NodeID: NodeExit], at step: Int, finished: Set<NodeID> = [], transferring: Set<NodeID> = [],
     unreachable: Set<NodeID> = [], now: MonotonicTime = .now
@@ -81,8 +81,8 @@ struct RunWatch {
       for node in topology.quorums.nodeIDs where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
         let isBusy = finished.subtracting(killedAtEnd).union(transferring).contains(node)
         // A worker's own program may still measure and save its model.
-        let maySave = topology.model.hasOwnLoop && directory.hasCompletedStep(node)
-        let timeout = isBusy || maySave ? longTimeout : timeout + (unreachable.contains(node) ? 40_000 : 0)
+        let maySave = node.role == .worker && topology.model.hasOwnLoop && directory.hasCompletedStep(node)
+        let timeout = unreachable.contains(node) ? timeout + 40_000 : isBusy || maySave ? longTimeout : timeout
         guard now.milliseconds - completion.milliseconds > timeout else { continue }
         late.insert(node)
         nodeOutcomes[node] = NodeOutcome(.lost(nil))

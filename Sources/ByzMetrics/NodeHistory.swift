@@ -37,6 +37,8 @@ package struct NodeHistory: Sendable {
   // MARK: Of a server
 
   package private(set) var steps: Downsampled<Step>
+  /// The times of the last steps that have a line, in seconds since the run's start.
+  package private(set) var lastSteps: [(step: Int, time: Double)] = []
   package private(set) var evaluations: Downsampled<Evaluation>
   /// By step and worker: the seconds from sending a model to the arrival of the worker's momentum; nil if unknown.
   package private(set) var needed: Downsampled<[Double?]>
@@ -101,6 +103,7 @@ package struct NodeHistory: Sendable {
       if let accuracy, 0...1 ~= accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
     case .updated(let step, _, _, let projection, let noise) where role == .server && metrics.steps ~= step:
       count(event, at: step)
+      lastSteps = lastSteps.suffix(7) + [(step, time)]
       guard steps.keeps(step) || step == metrics.steps.upperBound else { return }
       steps[step] = Step(
         time: time,

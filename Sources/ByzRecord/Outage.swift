@@ -32,7 +32,7 @@ public struct Outage: Codable, Equatable, Sendable {
 }
 
 /// `seconds` since 1970 as local time, in a `format` of `strftime`.
-func localTime(_ seconds: time_t, format: String) -> String {
+package func localTime(_ seconds: time_t, format: String) -> String {
   var (seconds, local) = (seconds, tm())
   localtime_r(&seconds, &local)
   var text = [CChar](repeating: 0, count: 32)

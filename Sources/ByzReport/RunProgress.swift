@@ -10,6 +10,9 @@ package struct RunProgress {
   private let created = MonotonicTime.now
   private var began: (time: MonotonicTime, step: Int)?
   private var hasShownSpeed = false
+  private var stall = RunStall()
+  /// Nil in a simulation, whose time is not that of the clock.
+  package var sight: RunStall.Sight?
 
   package init(of topology: Topology, in directory: RunDirectory) { run = RunHistory(of: topology, in: directory) }
 
@@ -28,10 +31,13 @@ package struct RunProgress {
     display.show(progress: line, isMilestone: isFirstSpeed, view: view)
   }
 
-  mutating func update() {
+  /// - Parameter now: in seconds since 1970.
+  mutating func update(now: Double = Date().timeIntervalSince1970) {
     // A launcher must watch its nodes and hosts while it reads the history of a long run.
     run.update(portion: 2 << 20)
-    if step > 0, step < began?.step ?? .max { began = (.now, step) }
+    if let sight { stall.update(run, sight, now: now) }
+    // The speed is measured anew after a stall.
+    if step > 0, stall.text != nil || step < began?.step ?? .max { began = (.now, step) }
   }
 
   /// The median of the honest servers' steps, so that lost or fast servers don't matter.
@@ -73,6 +79,9 @@ package struct RunProgress {
       parts.append(startingText)
     } else if step == total {
       parts.append("finishing")
+    } else if let text = stall.text {
+      // A terminal cuts off the end of a long line.
+      parts = [parts[0], text]
     } else if let began, step > began.step {
       let seconds = Double(MonotonicTime.now.milliseconds - began.time.milliseconds) / 1000
       let rate = Double(step - began.step) / max(seconds, 0.001)

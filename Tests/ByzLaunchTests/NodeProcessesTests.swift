@@ -37,6 +37,20 @@ import Testing
     #expect(restarts(afterMilliseconds: 60_000, hasCompletedStep: true, signal: nil) == 1)
   }
 
+  /// Data may appear minutes after the SSH server.
+  @Test func afterARestartOfTheHostANodeThatFailsIsTriedForTenMinutes() throws {
+    var now = MonotonicTime(milliseconds: 0)
+    var restarts = NodeProcesses.Restarts(after: now)
+    restarts.begin(at: now)
+    while restarts.plan(after: nil, hasCompletedStep: false, at: now) && now.milliseconds < 3_600_000 {
+      let next = try #require(restarts.nextStart)
+      #expect(now.milliseconds >= 600_000 || next.milliseconds - now.milliseconds <= 4_000)
+      now = next
+      restarts.begin(at: now)
+    }
+    #expect(600_000..<720_000 ~= now.milliseconds)
+  }
+
   @Test func onlyStepsOfTheLastProcessCount() throws {
     let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
     defer { try? FileManager.default.removeItem(atPath: rootPath) }

@@ -1,6 +1,7 @@
 import ByzMetrics
 import ByzProtocol
 import ByzTopology
+import Foundation
 import Testing
 
 @testable import ByzRecord
@@ -51,6 +52,41 @@ import Testing
     var progress = RunProgress(of: fixture.topology, in: fixture.directory)
     progress.update()
     #expect(progress.line.contains("training loss 0.5"), "\(progress.line)")
+  }
+
+  /// Steps took 1 s or 60 s. The last one was the tenth, and the launcher starts to look at the time 2000.
+  @Test(arguments: [(1, 10), (60, 240)]) func aStallIsShownWithItsTimeAndItsCause(step: Int, patience: Int) throws {
+    let fixture = try TemporaryRunDirectory(Topology(yaml: TemporaryRunDirectory.text(), file: "drawn.yaml"))
+    func write(steps: Int) throws {
+      for node in fixture.topology.quorums.nodeIDs {
+        var text = ""
+        for event in [MetricsEvent.started(at: 1_000), .ready] {
+          MetricsLine(seconds: 0, event: event).write(to: &text)
+        }
+        for number in 1...steps where node.role == .server {
+          MetricsLine(seconds: Double(number * step), event: .updated(step: number, workers: [], selected: []))
+            .write(to: &text)
+        }
+        try Data(text.utf8).write(to: URL(filePath: fixture.directory.metrics(of: node)))
+      }
+    }
+    try write(steps: 10)
+    // One server alone is not believed.
+    for (index, silent) in ["worker-1 (no answer), worker-2 (no answer)", "worker-1 (no answer)"].enumerated() {
+      try Data("stalled at step 10 for 10 s: needs 5 of 7 workers; silent: \(silent)\n".utf8)
+        .write(to: URL(filePath: fixture.directory.log(of: .server(index))))
+    }
+    var progress = RunProgress(of: fixture.topology, in: fixture.directory)
+    progress.sight = RunStall.Sight(launchedAt: 1_000, down: [.worker(0)], unreachable: [.server(3), .server(4)])
+    for time in [0, patience - 1] { progress.update(now: Double(2_000 + time)) }
+    #expect(!progress.line.contains("stalled"))
+    progress.update(now: Double(2_000 + patience))
+    #expect(
+      progress.line == "step 10/40  stalled since \(localTime(1_000 + 10 * step, format: "%H:%M:%S")), waiting for "
+        + "server-3, server-4 (unreachable); worker-0 (not running); worker-1 (silent)")
+    try write(steps: 11)
+    progress.update(now: 3_000)
+    #expect(progress.line.contains("steps/s"), "\(progress.line)")
   }
 
   @Test func everyNodeHasARow() throws {

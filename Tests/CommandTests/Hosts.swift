@@ -64,6 +64,11 @@ struct Hosts {
 
   static func host(of node: String) -> String { names[(Int(node.split(separator: "-")[1]) ?? 0) % names.count] }
 
+  /// A shell command that prints the greeting, and a frame with this `header` of less than 256 bytes.
+  static func saying(_ header: String) -> String {
+    #"printf '\nbyzsgd host 1\n\\#(String(header.utf8.count, radix: 8))\0\0\0\0\0\0\0%s\n' '\#(header)'"#
+  }
+
   /// The script, quoted for a shell.
   var quotedSSH: String { "'\(ssh)'" }
 

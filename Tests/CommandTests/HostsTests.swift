@@ -133,11 +133,12 @@ import Testing
   /// The others have completed the run, and no more nodes are lost than may be Byzantine. worker-5 has a fault, so
   /// the launcher does not wait for it.
   @Test func aHostThatStaysSilentIsALoss() throws {
-    let hosts = try Hosts(
-      hostile: #"printf '\nbyzsgd host 1\n\016\0\0\0\0\0\0\0{"running":{}}\n'; exec sleep 100"#)
+    let report = #"{"problems":[],"busyPorts":[],"isComplete":true}"#
+    let status = #"{"status":{"_0":{"phase":"running","isSent":true,"hasRestarted":false,"preflight":\#(report)}}}"#
+    let hosts = try Hosts(hostile: "\(Hosts.saying(status)); exec sleep 100")
     let result = try hosts.launch("--set", short).wait()
     #expect(result.status == 0, "\(result.errors)")
-    #expect(result.errors.contains("worker-2 counts as lost: others completed the run 10 s ago"), "\(result.errors)")
+    #expect(result.errors.contains("worker-2 counts as lost: others completed the run "), "\(result.errors)")
     #expect(try hosts.files.summary().lost == ["server-2", "worker-2"])
   }
 

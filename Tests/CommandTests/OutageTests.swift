@@ -86,7 +86,7 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     let run = try launchEndless(hosts)
-    let mark = "\(try hosts.remoteDirectory("alpha"))/launched"
+    let mark = "\(try hosts.remoteDirectory("alpha"))/launch.json"
     rename(mark, "\(mark).away")
     try hosts.unplug("alpha")
     hosts.plugIn("alpha")

@@ -173,7 +173,7 @@ import Testing
     let blind = try Running([
       "resume", hosts.files.path, "--ssh", "false", "--program", Program.path, "--set", "training.steps=2000000",
     ]).wait()
-    #expect(blind.status != 0 && blind.errors.contains("none of the run's hosts can be reached"), "\(blind.errors)")
+    #expect(blind.status != 0 && blind.errors.contains("which cannot be reached"), "\(blind.errors)")
     #expect(FileManager.default.contents(atPath: topology) == before)
     let stopped = try hosts.follow("--stop").wait()
     #expect(stopped.status == 130, "\(stopped.errors)")

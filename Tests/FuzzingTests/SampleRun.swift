@@ -68,9 +68,10 @@ enum SampleRun {
       try HostFrame.encode(HostEvent.piece(node: "server-0", file: file, offset: offset), Array(text.utf8))
     }
     let frames = [
-      try piece("log.txt", 0, "one\n"), try piece("log.txt", 4, "two\n"), try HostFrame.encode(HostEvent.running),
+      try piece("log.txt", 0, "one\n"), try piece("log.txt", 4, "two\n"),
+      try HostFrame.encode(HostEvent.status(HostStatus(phase: .running))),
       try piece("checkpoint-3.safetensors", 0, "model"), try piece("ending", 0, "exit 0\n"),
-      try HostFrame.encode(HostEvent.refused("no")), try HostFrame.encode(HostEvent.over),
+      try HostFrame.encode(HostEvent.refused("no")), try HostFrame.encode(HostEvent.status(HostStatus(phase: .ended))),
     ]
     return Array("Welcome!\(HostFrame.greeting)".utf8) + frames.joined()
   }

@@ -4,17 +4,10 @@ import ByzSystem
 import ByzText
 import Foundation
 
-/// A launcher's connection to a host, through ssh or srun.
+/// A launcher's connection to a host, through ssh or srun. It has no timeouts; `LaunchMachine` has them.
 final class HostConnection {
   enum State: Equatable {
-    /// The greeting has not arrived.
-    case connecting
-    /// The host has answered, and is starting its nodes.
-    case working
-    /// All nodes run. Their files so far were received.
-    case running
-    /// All nodes have ended. Their files were received.
-    case finished
+    case open
     /// The connection has failed for this reason. Another one may succeed.
     case lost(String)
     /// The host has reported that it cannot do what it was told.
@@ -24,7 +17,7 @@ final class HostConnection {
   }
 
   let host: RemoteHost
-  private(set) var state = State.connecting
+  private(set) var state = State.open
   private(set) var files: HostFiles
   private let shownCommand: String
   private let log: ErrorLog
@@ -41,30 +34,19 @@ final class HostConnection {
   /// Later requests that are not sent yet.
   private var outbox = Data()
   private var isInputClosed = false
-  private let waitsForever: Bool
-  /// The result of the host's preflight; nil until it has arrived.
-  private(set) var preflight: PreflightReport?
-  /// Whether the host has started nodes again that had died.
-  private(set) var hasRestarted = false
-  private var isRestartTaken = false
-  /// When the current timeout began: first for the greeting, then for running nodes.
-  private var requestedAt = MonotonicTime.now
+  /// The last status; nil until one has arrived.
+  private(set) var status: HostStatus?
   private var lastSent = MonotonicTime.now
-  private var lastReceived = MonotonicTime.now
-  /// `lastReceived` in seconds since 1970, a clock that also runs while this host is suspended.
-  private(set) var heardAt = Date().timeIntervalSince1970
 
   /// - Parameters:
   ///   - command: connects to the host. `shown` is its form for messages.
   ///   - requests: the first frames.
   ///   - archive: the program, for a host that lacks it.
   ///   - log: the file for standard error.
-  ///   - waitsForever: whether the connection stays open if a host with running nodes is silent.
   init(
     _ host: RemoteHost, command: (arguments: [String], shown: String), sending requests: [Data],
-    archive: Data?, files: HostFiles, log: String, waitsForever: Bool = false
+    archive: Data?, files: HostFiles, log: String
   ) throws {
-    self.waitsForever = waitsForever
     self.archive = archive
     self.host = host
     shownCommand = command.shown
@@ -88,29 +70,7 @@ final class HostConnection {
 
   var hasAnswered: Bool { !events.awaitsGreeting }
 
-  var isOpen: Bool {
-    switch state {
-    case .connecting, .working, .running: true
-    case .finished, .lost, .refused, .failed: false
-    }
-  }
-
-  /// Why the connection has ended; nil while it is open, and if the host has finished.
-  var failure: String? {
-    switch state {
-    case .lost(let reason), .failed(let reason): reason
-    case .refused(let reason): "it reported: \(reason)"
-    case .connecting, .working, .running, .finished: nil
-    }
-  }
-
-  func isSilent(at now: MonotonicTime) -> Bool { now.milliseconds - lastReceived.milliseconds >= Heartbeat.silence }
-
-  /// Returns true once if `hasRestarted`.
-  func takeRestart() -> Bool {
-    defer { isRestartTaken = hasRestarted }
-    return hasRestarted && !isRestartTaken
-  }
+  var isOpen: Bool { state == .open }
 
   /// Whether a piece of a checkpoint arrived recently. Checkpoints delay all other files over a slow connection.
   var isSendingCheckpoints: Bool {
@@ -128,11 +88,12 @@ final class HostConnection {
   /// Before the greeting, only the program can be sent.
   private var hasOutput: Bool { !inFlight.isEmpty || hasAnswered && !(firstCommands.isEmpty && outbox.isEmpty) }
 
-  /// Whether nodes that were told to end at `start` may still be saving their state. The host sends heartbeats
-  /// meanwhile.
-  func isEnding(since start: MonotonicTime, now: MonotonicTime = .now) -> Bool {
-    isOpen && now.milliseconds - max(start, lastReceived).milliseconds < Heartbeat.silence
-      && now.milliseconds - start.milliseconds < ChildProcess.saveTimeout + Heartbeat.silence
+  func apply(_ desire: HostDesire) {
+    // Small files that are replaced as a whole are sent again: another version may have the same length.
+    let lengths = files.lengths.filter { key, _ in
+      ![NodeFile.summary, .ending].contains { key.hasSuffix("/\($0.name)") }
+    }
+    send(.apply(desire, nodes: host.nodes.map(\.description), lengths: lengths))
   }
 
   func send(_ request: HostRequest) {
@@ -162,76 +123,56 @@ final class HostConnection {
 // MARK: - Input and output
 
 extension HostConnection {
-  func work(at now: MonotonicTime = .now) {
-    guard isOpen else { return }
+  /// Reads and writes without waiting. Returns whether the host has shown life: it has sent more than the text of a
+  /// login, or has taken a part of the program.
+  func work() -> Bool {
+    guard isOpen else { return false }
     log.work()
+    var isActive = false
     do {
-      if try !read() { return end(as: .lost(exitText)) }
+      isActive = try read() && hasAnswered
     } catch {
-      return end(as: .failed("\(error); the connection was closed"))
+      isActive = hasAnswered
+      end(as: .failed("\(error); the connection was closed"))
     }
-    if isOpen { checkHeartbeat(at: now) }
-    if isOpen && hasOutput { write() }
-  }
-
-  private func checkHeartbeat(at now: MonotonicTime) {
-    let waited = now.milliseconds - requestedAt.milliseconds
-    if state == .connecting {
-      if waited > Heartbeat.timeout {
-        return end(as: .lost("it did not answer within \(Heartbeat.timeout / 1000) s (\(shownCommand))"))
-      }
-    } else if now.milliseconds - lastReceived.milliseconds > Heartbeat.timeout && !(waitsForever && state == .running) {
-      return end(as: .lost("it has been silent for \(Heartbeat.timeout / 1000) s"))
-    } else if state == .working, case let limit = Preflight.milliseconds + 2 * Heartbeat.timeout, waited > limit {
-      return end(as: .lost("it did not start its nodes within \(limit / 1000) s (\(shownCommand))"))
-    }
-    if now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds {
-      lastSent = now
+    if MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds {
+      lastSent = .now
       send(.alive)
       if files.checkpointPieceAt != nil { send(.model(step: files.modelStep)) }
     }
+    let unsent = inFlight.count
+    if isOpen && hasOutput { write() }
+    return isActive || !hasAnswered && inFlight.count < unsent
   }
 
-  /// Returns false at the end of the output.
+  /// Returns whether bytes have arrived.
   private func read() throws -> Bool {
     var bytes = [UInt8](repeating: 0, count: 1 << 18)
     let count = Glibc.read(output, &bytes, bytes.count)
-    guard count > 0 else { return count < 0 && (errno == EAGAIN || errno == EINTR) }
-    (lastReceived, heardAt) = (.now, Date().timeIntervalSince1970)
+    guard count > 0 else {
+      if count == 0 || errno != EAGAIN && errno != EINTR { end(as: .lost(exitText)) }
+      return false
+    }
     events.append(bytes.prefix(count))
     if let archive, events.takeRequest(ProgramBundle.request) { (inFlight, self.archive) = (archive, nil) }
     while isOpen, let (event, bytes) = try events.next() { try note(event, bytes) }
-    if state == .connecting && !events.awaitsGreeting {
-      state = .working
-      requestedAt = .now
-    }
     return true
   }
 
   private func note(_ event: HostEvent, _ bytes: [UInt8]) throws {
     switch event {
-    case .piece(let node, let file, let offset):
-      try files.write(bytes, node: node, file: file, offset: offset)
-      // A host that is sending files has not timed out.
-      requestedAt = .now
-    case .tried(let report): preflight = report
-    case .restarted: hasRestarted = true
-    case .running: state = .running
+    case .piece(let node, let file, let offset): try files.write(bytes, node: node, file: file, offset: offset)
+    case .status(let status): self.status = status
     case .refused(let reason):
       let lines = reason.split(separator: "\n").prefix(10).map { String($0).harmless }
       end(as: .refused(lines.joined(separator: "\n")))
-    case .over: end(as: .finished)
-    case .alive: break
     }
   }
 
   private func write() {
     if inFlight.isEmpty, let next = firstCommands.popFirst() { inFlight = next }
     guard !inFlight.isEmpty else { return outbox = unwritten(of: outbox) }
-    let rest = unwritten(of: inFlight)
-    // Sending the program or its files over a slow connection may take longer than the timeout.
-    if rest.count < inFlight.count { requestedAt = .now }
-    inFlight = rest
+    inFlight = unwritten(of: inFlight)
     if isInputClosed { (firstCommands, outbox) = ([], Data()) }
   }
 

@@ -9,13 +9,20 @@ import Foundation
 
 /// A run's directory on a host.
 ///
-/// | `order` | `lock` | the nodes |
+/// | `order` | `lock` | phase |
 /// | --- | --- | --- |
-/// | exists | held | run |
-/// | exists | free | have died with their supervisor, and the next launcher starts them again |
-/// | missing | held | are being stopped |
-/// | missing | free | have ended for good |
+/// | exists | held | `starting`, then `running` |
+/// | exists | free | `down` |
+/// | missing | held | `stopping` |
+/// | missing | free | `ended` |
 struct HostDirectory {
+  /// The last launch. Unlike its order, it has no secrets, and stays.
+  struct Launch: Codable {
+    let launchedAt: Double
+    /// Whether all nodes were started once.
+    var wasStarted = false
+  }
+
   /// An absolute path.
   let path: String
 
@@ -24,10 +31,7 @@ struct HostDirectory {
   var lock: FileLock { FileLock(path: "\(path)/supervisor.lock") }
   /// The `HostOrder` of the nodes, for as long as they should run.
   var order: String { "\(path)/order.json" }
-  /// The time that identifies the last launch.
-  var launchMark: String { "\(path)/launched" }
-  /// A file that exists once all nodes of the last launch were started.
-  var startedMark: String { "\(path)/started" }
+  private var launchFile: String { "\(path)/launch.json" }
   var log: String { "\(path)/supervisor.log" }
   /// The copies of the files of the user's program.
   var files: String { "\(path)/\(Self.filesName)" }
@@ -39,8 +43,26 @@ struct HostDirectory {
   var preflightLog: String { "\(path)/trial.log" }
 
   var hasOrder: Bool { access(order, F_OK) == 0 }
-  var wasStarted: Bool { access(startedMark, F_OK) == 0 }
-  var launchedAt: Double? { (try? String(contentsOfFile: launchMark, encoding: .utf8)).flatMap { Double($0) } }
+  var launch: Launch? {
+    FileManager.default.contents(atPath: launchFile).flatMap { try? JSON.value(Launch.self, in: $0) }
+  }
+
+  func write(_ launch: Launch) throws { try JSON.write(launch, to: launchFile) }
+
+  /// - Parameter isStarting: whether a supervisor runs that may not hold the lock yet.
+  func status(isStarting: Bool) -> HostStatus {
+    guard access(path, F_OK) == 0 else { return HostStatus(phase: .absent) }
+    // A supervisor removes the order before it ends, so the lock is read first.
+    let (isHeld, launch) = (lock.holder != nil, launch)
+    let phase: HostStatus.Phase =
+      switch (hasOrder, isHeld || isStarting) {
+      case (true, true): isHeld && launch?.wasStarted == true ? .running : .starting
+      case (true, false): .down
+      case (false, true): .stopping
+      case (false, false): .ended
+      }
+    return HostStatus(launchedAt: launch?.launchedAt, phase: phase)
+  }
 
   func readPreflightReport() -> PreflightReport? {
     FileManager.default.contents(atPath: preflightReport).flatMap { try? JSON.value(PreflightReport.self, in: $0) }
@@ -78,9 +100,6 @@ struct HostDirectory {
     if isExecutable { chmod(target, 0o700) }
   }
 
-  /// The process that runs the nodes; nil until it has started all of them, and after it has ended.
-  var supervisor: pid_t? { wasStarted ? lock.holder : nil }
-
   /// Creates the directory unless it exists. Only this user can open it.
   func make() throws(RunDirectoryFailure) {
     var reason = makeDirectories(parentDirectory(of: path))
@@ -88,11 +107,29 @@ struct HostDirectory {
     if let reason { throw RunDirectoryFailure(description: "cannot make the directory \(path): \(reason)") }
   }
 
+  /// Replaces the last launch by that of `order`, whose nodes are then down.
+  ///
+  /// - Parameter lengths: those of the launcher's copies of the nodes' files.
+  func prepare(_ order: HostOrder, topology: Data, keys secrets: [String: String], lengths: [String: Int]) throws {
+    if order.policy.isResuming { try reopen(for: order.nodes) }
+    removeSecrets()
+    try directory.forgetGenerations(of: order.nodes)
+    try replaceFile(at: directory.topology, with: topology)
+    if order.policy.isResuming { try extendFiles(of: order.nodes, to: lengths, in: directory.readTopology()) }
+    for (name, text) in secrets {
+      guard let node = NodeID(name), let key = SecretKey(text) else {
+        throw Failure(description: "the launcher sent an invalid secret key")
+      }
+      try keys.write(key, of: "\(node)")
+    }
+    try write(order, to: self.order)
+    try write(Launch(launchedAt: order.launchedAt))
+  }
+
   /// Prepares the directory of a stopped run to resume `nodes`. On a shared file system their files may be in the
   /// directory of another host, and are moved here.
   func reopen(for nodes: [NodeID]) throws(RunDirectoryFailure) {
     try directory.reopen()
-    unlink(startedMark)
     let parent = URL(filePath: path).deletingLastPathComponent().path
     let others = (try? FileManager.default.contentsOfDirectory(atPath: parent)) ?? []
     for node in nodes where access(directory.nodeDirectory(of: node), F_OK) != 0 {

@@ -24,9 +24,9 @@ struct HostOrder: Codable {
 ///
 /// | connection | requests |
 /// | --- | --- |
-/// | before a launch | `order`, `file`..., `preflight` |
-/// | a launch | `order`, `start`; with `file` and `preflight` between them if the host was unreachable before |
-/// | all later ones | `follow` |
+/// | before a launch | `order`, `file`..., `preflight`, `keys`, `apply` |
+/// | a launch | `order`, `keys`, `apply`; with `file` and `preflight` if the host was unreachable before |
+/// | all later ones | `apply` |
 enum HostRequest: Codable {
   /// Payload: the topology.
   case order(HostOrder)
@@ -34,21 +34,17 @@ enum HostRequest: Codable {
   case file(path: String, offset: Int, isExecutable: Bool)
   /// Check that the nodes can run.
   case preflight
-  /// Start the nodes with these secret keys, and send their files from these lengths on.
-  case start(keys: [String: String], lengths: [String: Int])
-  /// Send the files of nodes that were started, from these lengths on. If the nodes of the launch at the time
-  /// `restarting` have died with their supervisor, start them again. With `isStopping`, stop them first.
-  case follow(nodes: [String], lengths: [String: Int], restarting: Double?, isStopping: Bool)
+  /// The secret keys of the order's nodes, by name.
+  case keys([String: String])
+  /// Bring the run to this state, and keep it there. Send the status, and the files of `nodes` from `lengths` on.
+  case apply(HostDesire, nodes: [String], lengths: [String: Int])
   /// The launcher has the run's model of this step, and needs no older checkpoints.
   case model(step: Int)
-  case stop
-  /// Remove the run's files. No other request follows.
-  case remove
   /// A heartbeat.
   case alive
 
   private enum CodingKeys: String, CodingKey {
-    case order, file, start, follow, model, stop, remove, alive
+    case order, file, keys, apply, model, alive
     case preflight = "trial"
   }
 }
@@ -57,16 +53,9 @@ enum HostRequest: Codable {
 enum HostEvent: Codable {
   /// Payload: the next bytes of a node's file.
   case piece(node: String, file: String, offset: Int)
-  case tried(PreflightReport)
-  /// The nodes had died with their supervisor, and are started again.
-  case restarted
-  /// All nodes run, and their files so far were sent.
-  case running
+  /// Sent when it changes, and as a heartbeat.
+  case status(HostStatus)
   case refused(String)
-  /// The nodes have ended for good, and their files were sent.
-  case over
-  /// A heartbeat.
-  case alive
 }
 
 /// Times in milliseconds.
@@ -75,6 +64,6 @@ enum Heartbeat {
   static let milliseconds = 5_000
   /// After this time without any, a host counts as unreachable.
   static let silence = 15_000
-  /// After this time without any, the connection is closed.
+  /// The time for a login, and for a host whose nodes do not run yet.
   static let timeout = 60_000
 }

@@ -7,23 +7,27 @@ import ByzTopology
 import Foundation
 
 /// A host's side of the connection to a launcher, on standard input and output.
+///
+/// It repeats the steps of the launcher's `HostDesire`, and sends its status, until the connection ends.
 package final class HostSession {
   private let hostDirectory: HostDirectory
   private let executable: String
   private var requests = HostFrameReader<HostRequest>(awaitsGreeting: false)
   /// What the launcher has sent; nil if it only follows the nodes.
   private var order: (order: HostOrder, topology: Data)?
+  private var keys: [String: String] = [:]
+  private var request: (desire: HostDesire, nodes: [NodeID], lengths: [String: Int])?
   private var preflight: (process: ChildProcess, start: MonotonicTime)?
-  /// A request `start` that waits for the preflight.
-  private var deferred: HostRequest?
+  private var preflightReport: PreflightReport?
   private var stream: DirectoryStream?
   /// The supervisor of this session. Nodes that are not detached end when `pipe` closes.
   private var supervisor: (process: ChildProcess, pipe: Int32?)?
-  private var hasSentRunning = false
+  /// The last status that was sent.
+  private var sent: HostStatus?
+  private var hasRestarted = false
   private var hasMoreToSend = false
-  private var isStopping = false
-  /// Whether nothing is left to do.
-  private var isOver = false
+  /// Whether the nodes have ended for good. The session may outlive its launcher, and must not touch a later launch.
+  private var hasEnded = false
   private var (lastReceived, lastSent) = (MonotonicTime.now, MonotonicTime.now)
 
   private enum SessionEnd: Error {
@@ -44,12 +48,14 @@ package final class HostSession {
   }
 
   /// Whether nodes end with this session. It then has no timeouts: Slurm decides when a host is gone.
-  private var holdsNodes: Bool { supervisor?.pipe != nil }
+  private var holdsNodes: Bool { supervisor?.pipe != nil && !isDone }
 
-  /// Whether an earlier connection has brought the same order, and started the nodes.
-  private var isRepeated: Bool { order != nil && hostDirectory.launchedAt == order?.order.launchedAt }
+  private var isDone: Bool { sent?.isIdle == true && sent?.isSent == true }
 
-  /// Returns true once all nodes have ended, and false if the connection is lost or nodes cannot be started.
+  /// Whether an earlier connection has brought the same order.
+  private var isRepeated: Bool { order != nil && hostDirectory.launch?.launchedAt == order?.order.launchedAt }
+
+  /// Returns whether no node runs, and the launcher has their files.
   package func run() -> Bool {
     // All processes are signalled when the time in Slurm is over. The nodes need this one until they have ended.
     let interruption = Interruption()
@@ -60,24 +66,24 @@ package final class HostSession {
     }
     do {
       try write(Array(HostFrame.greeting.utf8))
-      while true {
-        try receiveCommands()
-        if interruption.isRaised && !isStopping {
-          guard holdsNodes else { return false }
-          stop()
-        }
-        try watchPreflight()
-        if try sendChanges() { return true }
-        if MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds { try send(.alive) }
+      while !interruption.isRaised || holdsNodes {
+        try receiveRequests()
+        if interruption.isRaised && holdsNodes { request?.desire.goal = .stopped }
+        watchPreflight()
+        try work()
       }
+    } catch SessionEnd.disconnected {
+      // The launcher connects again if it needs to.
     } catch SessionEnd.rejected(let reason) {
       try? send(.refused(reason))
-    } catch {}
-    return false
+    } catch {
+      try? send(.refused("\(error)"))
+    }
+    return isDone
   }
 
   private func endAttached() {
-    guard let supervisor, let pipe = supervisor.pipe else { return }
+    guard let supervisor, let pipe = supervisor.pipe, !hasEnded else { return }
     close(pipe)
     ChildProcess.end(
       [supervisor.process], signal: SIGTERM, timeout: ChildProcess.saveTimeout + 10_000,
@@ -86,10 +92,10 @@ package final class HostSession {
   }
 }
 
-// MARK: - Commands
+// MARK: - Requests
 
 extension HostSession {
-  private func receiveCommands() throws {
+  private func receiveRequests() throws {
     var descriptor = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
     if poll(&descriptor, 1, hasMoreToSend ? 0 : Self.tickMilliseconds) > 0 {
       var bytes = [UInt8](repeating: 0, count: 1 << 16)
@@ -105,104 +111,110 @@ extension HostSession {
     }
   }
 
-  private func execute(_ request: HostRequest, _ bytes: [UInt8] = []) throws {
-    do {
-      switch request {
-      case .order(let received):
-        order = (received, Data(bytes))
-        try hostDirectory.make()
-        if !isRepeated { try endEarlierLaunch(before: received) }
-      case .file(let path, let offset, let isExecutable):
-        if !isRepeated { try hostDirectory.write(bytes, of: path, at: offset, isExecutable: isExecutable) }
-      case .preflight:
-        if !isRepeated { try startPreflight() }
-      case .start where preflight != nil:
-        deferred = request
-      case .start(let keys, let lengths):
-        guard let (order, topology) = order else { throw SessionEnd.rejected("the launcher sent no order") }
-        if !isRepeated { try prepare(order, topology, keys: keys, lengths: lengths) }
-        try follow(order.nodeNames, lengths: lengths, restarting: order.launchedAt)
-      case .follow(let names, let lengths, let launchedAt, let isStopping):
-        if isStopping { stop() }
-        // A host that never got its order has nothing to stop or to send.
-        if isStopping && hostDirectory.launchedAt == nil { return isOver = true }
-        try follow(names, lengths: lengths, restarting: launchedAt)
-      case .model(let step):
-        stream?.noteModel(of: step)
-      case .stop:
-        endPreflight()
-        stop()
-        if stream == nil { throw SessionEnd.rejected("it was stopped before it had started its nodes") }
-      case .remove:
-        endPreflight()
-        try hostDirectory.remove()
-        isOver = true
-      case .alive:
-        break
-      }
-    } catch let end as SessionEnd {
-      throw end
-    } catch {
-      throw SessionEnd.rejected("\(error)")
+  private func execute(_ request: HostRequest, _ bytes: [UInt8]) throws {
+    switch request {
+    case .order(let received):
+      order = (received, Data(bytes))
+      try hostDirectory.make()
+      if !isRepeated { try endEarlierLaunch(before: received) }
+    case .file(let path, let offset, let isExecutable):
+      if !isRepeated { try hostDirectory.write(bytes, of: path, at: offset, isExecutable: isExecutable) }
+    case .preflight:
+      if !isRepeated { try startPreflight() }
+    case .keys(let received):
+      keys = received
+    case .apply(let desire, let names, let lengths):
+      self.request = (desire, names.compactMap { NodeID($0) }, lengths)
+      if desire.goal == .stopped || desire.goal == .removed { endPreflight() }
+    case .model(let step):
+      stream?.noteModel(of: step)
+    case .alive:
+      break
     }
   }
 
-  /// Stops nodes that were unreachable when their run was stopped. The run is resumed now.
+  /// Stops nodes that were unreachable when their run was stopped, before their files are replaced.
   private func endEarlierLaunch(before order: HostOrder) throws {
-    if hostDirectory.lock.holder != nil && hostDirectory.launchedAt ?? 0 > order.previousLaunch ?? 0 {
-      throw SessionEnd.rejected("the run was resumed from another copy of its directory, and its nodes are running")
+    let own = hostDirectory.launch?.launchedAt ?? 0
+    if own > order.launchedAt || hostDirectory.lock.holder != nil && own > order.previousLaunch ?? 0 {
+      throw SessionEnd.rejected("the run was resumed from another copy of its directory; use that copy")
     }
     let deadline = MonotonicTime.now.milliseconds + ChildProcess.saveTimeout + 10_000
     stop()
-    isStopping = false
-    while hostDirectory.lock.holder != nil && MonotonicTime.now.milliseconds < deadline {
-      try send(.alive)
+    while hostDirectory.lock.holder != nil {
+      guard MonotonicTime.now.milliseconds < deadline else {
+        throw SessionEnd.rejected("the nodes of the last launch in \(hostDirectory.path) do not end")
+      }
+      try report(hostDirectory.status(isStarting: false))
       usleep(200_000)
     }
   }
+}
 
-  private func prepare(_ order: HostOrder, _ topology: Data, keys: [String: String], lengths: [String: Int]) throws {
-    if order.policy.isResuming { try hostDirectory.reopen(for: order.nodes) }
-    hostDirectory.removeSecrets()
-    try replaceFile(at: hostDirectory.directory.topology, with: topology)
-    if order.policy.isResuming {
-      try hostDirectory.extendFiles(of: order.nodes, to: lengths, in: hostDirectory.directory.readTopology())
-    }
-    for (name, text) in keys {
-      guard let node = NodeID(name), let key = SecretKey(text) else {
-        throw SessionEnd.rejected("the launcher sent an invalid secret key")
+// MARK: - Steps
+
+extension HostSession {
+  /// Takes one step towards the desire, and sends what has changed.
+  private func work() throws {
+    supervisor?.process.reap()
+    // Read before files are sent: once the supervisor has ended, the files of the nodes are complete.
+    var status = hostDirectory.status(isStarting: supervisor?.process.isRunning == true)
+    (status.hasRestarted, status.preflight, hasMoreToSend) = (hasRestarted, preflightReport, false)
+    guard let desire = request?.desire else { return try report(status) }
+    let step = hasEnded && desire.goal != .removed ? .nothing : desire.step(on: status, hasOrder: order != nil)
+    try take(step)
+    let hasLaunch = desire.goal == .stopped || desire.goal == .running && status.launchedAt == desire.launchedAt
+    if hasLaunch && status.launchedAt != nil && !desire.isSuperseded(on: status) {
+      if status.isIdle && !hasEnded {
+        hasEnded = true
+        hostDirectory.removeSecrets()
       }
-      try hostDirectory.keys.write(key, of: "\(node)")
+      if step != .start { try sendFiles() }
     }
-    try hostDirectory.write(order, to: hostDirectory.order)
-    try replaceFile(at: hostDirectory.launchMark, with: Data("\(order.launchedAt)".utf8))
+    // Nodes that run may write faster than the connection carries.
+    status.isSent = step == .nothing && (!hasMoreToSend || status.phase == .running && sent?.isSent == true)
+    try report(status)
   }
 
-  /// - Parameter launchedAt: the launch whose nodes are started if they should run and do not; nil for none.
-  private func follow(_ names: [String], lengths: [String: Int], restarting launchedAt: Double?) throws {
-    guard let own = hostDirectory.launchedAt, own >= launchedAt ?? own else {
-      // It was unreachable during the launch. Nodes of an earlier launch must not take part.
-      if launchedAt != nil && hostDirectory.launchedAt != nil { stop() }
+  private func take(_ step: HostDesire.Step) throws {
+    switch step {
+    case .nothing: break
+    case .prepare: try prepare()
+    case .start: try startSupervisor()
+    case .stop: stop()
+    case .remove: try hostDirectory.remove()
+    case .refuse:
       throw SessionEnd.rejected("the nodes have not been started in \(hostDirectory.path); stop the run and resume it")
     }
-    let topology = try hostDirectory.directory.readTopology()
-    let nodes = names.compactMap { NodeID($0) }.filter(topology.quorums.contains)
-    stream = DirectoryStream(of: nodes, in: hostDirectory.directory, topology, lengths: lengths)
-    guard own == launchedAt, hostDirectory.hasOrder, hostDirectory.lock.holder == nil else { return }
+  }
+
+  private func prepare() throws {
+    guard preflight == nil, let (order, topology) = order, let lengths = request?.lengths else { return }
+    if let problems = preflightReport?.allProblems, !problems.isEmpty {
+      throw SessionEnd.rejected(problems.joined(separator: "\n"))
+    }
+    try hostDirectory.prepare(order, topology: topology, keys: keys, lengths: lengths)
+  }
+
+  private func startSupervisor() throws {
     let order = try hostDirectory.readOrder(at: hostDirectory.order)
-    guard order.mayRestart || !hostDirectory.wasStarted else { return hostDirectory.removeSecrets() }
-    if hostDirectory.wasStarted { try send(.restarted) }
+    let wasStarted = hostDirectory.launch?.wasStarted == true
+    if wasStarted && !order.mayRestart { return hostDirectory.removeSecrets() }
+    if !wasStarted && supervisor != nil {
+      hostDirectory.removeSecrets()
+      throw SessionEnd.rejected("the supervisor did not start the nodes:\(lastLines(ofLog: hostDirectory.log))")
+    }
+    // The host may be shutting down. The launcher connects again after a pause, and has the nodes started then.
+    if supervisor != nil || sent?.hasNodes == true && wasStarted { throw SessionEnd.disconnected }
     let pipe = order.isDetached ? nil : try PrivatePipe()
     defer { if let pipe { close(pipe.reading) } }
     let process = try ChildProcess(
       "the supervisor", [executable, "host", hostDirectory.path, "--supervise"], input: pipe?.reading,
-      errors: hostDirectory.log,
-      hasOwnSession: order.isDetached)
-    supervisor = (process, pipe?.writing)
+      errors: hostDirectory.log, hasOwnSession: order.isDetached)
+    (supervisor, hasRestarted) = ((process, pipe?.writing), wasStarted)
   }
 
   private func stop() {
-    isStopping = true
     unlink(hostDirectory.order)
     supervisor?.process.send(signal: SIGTERM)
     if let process = hostDirectory.lock.holder, process > 0 { kill(process, SIGTERM) }
@@ -221,7 +233,7 @@ extension HostSession {
     preflight = (try ChildProcess("the trial", arguments, errors: hostDirectory.preflightLog), .now)
   }
 
-  private func watchPreflight() throws {
+  private func watchPreflight() {
     guard let (process, start) = preflight else { return }
     process.reap()
     guard !process.isRunning || MonotonicTime.now.milliseconds - start.milliseconds > Preflight.milliseconds else {
@@ -235,10 +247,7 @@ extension HostSession {
         "the trial \(process): \(lastLines(ofLog: hostDirectory.preflightLog).split(separator: "\n").last ?? "")")
     }
     endPreflight()
-    try send(.tried(report))
-    guard let deferred else { return }
-    guard report.allProblems.isEmpty else { throw SessionEnd.rejected(report.allProblems.joined(separator: "\n")) }
-    try execute(deferred)
+    preflightReport = report
   }
 
   private func endPreflight() {
@@ -256,35 +265,24 @@ extension HostSession {
 // MARK: - Events
 
 extension HostSession {
-  /// Returns whether the session is over.
-  private func sendChanges() throws -> Bool {
-    if isOver {
-      try send(.over)
-      return true
+  /// Sends a part of what the nodes have written.
+  private func sendFiles() throws {
+    guard let (_, nodes, lengths) = request, !nodes.isEmpty else { return }
+    if stream == nil {
+      let topology = try hostDirectory.directory.readTopology()
+      stream = DirectoryStream(
+        of: nodes.filter(topology.quorums.contains), in: hostDirectory.directory, topology, lengths: lengths)
     }
-    guard stream != nil else { return false }
-    supervisor?.process.reap()
-    // Checked before files are sent: once the supervisor has ended, the files of the nodes are complete.
-    let hasEnded = supervisor?.process.isRunning != true && hostDirectory.lock.holder == nil
-    let isRunning = hostDirectory.supervisor != nil
     hasMoreToSend = try stream?.sendChanges { event, bytes in try send(event, bytes) } == false
-    if hasMoreToSend { return false }
-    if hasEnded {
-      let hasFailed = !isStopping && !hostDirectory.wasStarted && supervisor != nil
-      // The launcher connects again after a pause, and has the nodes started then.
-      if !hasFailed && !holdsNodes && hostDirectory.hasOrder { throw SessionEnd.disconnected }
-      hostDirectory.removeSecrets()
-      if hasFailed {
-        throw SessionEnd.rejected("the supervisor did not start the nodes:\(lastLines(ofLog: hostDirectory.log))")
-      }
-      try send(.over)
-      return true
+  }
+
+  /// Sends `status` if it has changed, or if a heartbeat is due.
+  private func report(_ status: HostStatus) throws {
+    guard status != sent || MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds else {
+      return
     }
-    if isRunning && !hasSentRunning {
-      try send(.running)
-      hasSentRunning = true
-    }
-    return false
+    try send(.status(status))
+    sent = status
   }
 
   private func send(_ event: HostEvent, _ bytes: [UInt8] = []) throws { try write(HostFrame.encode(event, bytes)) }

@@ -4,40 +4,82 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// How a run on other hosts was launched: `hosts.json` in the run directory.
+/// How a run on other hosts was launched, and its desired state: `hosts.json` in the run directory.
 ///
 /// It never says what to execute, since a run directory may come from another user.
 package struct LaunchRecord: Codable {
+  /// A host of an earlier launch, which has no nodes in this one.
+  struct FormerHost: Codable, Equatable {
+    let name: String
+    let label: String
+    /// False once it has said that its nodes have ended.
+    var mayRun: Bool
+
+    var host: RemoteHost { RemoteHost(name: name, label: label, nodes: []) }
+  }
+
   package let shell: RemoteShell.Kind
-  /// The run's directory on the hosts, relative to the home directory. Contains a directory for each host.
+  /// The run's directory on the hosts, relative to `parent`. Contains a directory for each host.
   package let directory: String
+  /// The user's `--host-directory`; nil for the home directory.
+  package let parent: String?
   /// In seconds since 1970.
   package let launchedAt: Double
   package let hosts: [RemoteHost]
+  var formerHosts: [FormerHost] = []
+  /// `running`, `stopped` or `removed`.
+  package internal(set) var goal = LaunchGoal.running
+  /// Whether all hosts have stopped their nodes, and sent their files.
+  var isReached = false
   /// `launchedAt` of the launch that this one resumes. It is not saved.
   private(set) var previousLaunch: Double?
 
   private enum CodingKeys: String, CodingKey {
     case shell = "means"
     case directory = "folder"
-    case launchedAt, hosts
+    case parent, launchedAt, hosts, formerHosts, goal, isReached
   }
 
   /// - Parameter previous: the record of the last launch if the run is resumed.
-  package init(name: String, shell: RemoteShell.Kind, hosts: [RemoteHost], resuming previous: LaunchRecord? = nil) {
-    self.shell = shell
+  package init(
+    name: String, shell: RemoteShell.Kind, hosts: [RemoteHost], in parent: String? = nil,
+    resuming previous: LaunchRecord? = nil
+  ) {
+    (self.shell, self.parent) = (shell, parent)
     let mark = String(UInt32.random(in: 0...UInt32.max), radix: 36)
-    directory = previous?.directory ?? "\(Self.parent)/\(name)-\(RunDirectory.timestamp())-\(mark)"
+    directory = previous?.directory ?? "\(Self.runs)/\(name)-\(RunDirectory.timestamp())-\(mark)"
     // Hosts tell by this time which launch is the later one, and another launcher's clock may be ahead.
     launchedAt = max(Date().timeIntervalSince1970, (previous?.launchedAt ?? 0) + 1)
     self.hosts = hosts
     previousLaunch = previous?.launchedAt
+    guard let previous else { return }
+    let mayRun = previous.isDetached && !previous.isReached
+    formerHosts =
+      (previous.formerHosts + previous.hosts.map { FormerHost(name: $0.name, label: $0.label, mayRun: mayRun) })
+      .filter { former in !hosts.contains { ($0.name, $0.label) == (former.name, former.label) } }
   }
+
+  /// Accepts the record of a version without a desired state.
+  package init(from decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: CodingKeys.self)
+    shell = try fields.decode(RemoteShell.Kind.self, forKey: .shell)
+    directory = try fields.decode(String.self, forKey: .directory)
+    parent = try fields.decodeIfPresent(String.self, forKey: .parent)
+    launchedAt = try fields.decode(Double.self, forKey: .launchedAt)
+    hosts = try fields.decode([RemoteHost].self, forKey: .hosts)
+    formerHosts = try fields.decodeIfPresent([FormerHost].self, forKey: .formerHosts) ?? []
+    goal = try fields.decodeIfPresent(LaunchGoal.self, forKey: .goal) ?? .running
+    isReached = try fields.decodeIfPresent(Bool.self, forKey: .isReached) ?? false
+  }
+
+  /// The run's directory on the hosts: absolute, or relative to the home directory.
+  var path: String { parent.map { "\($0)/\(directory)" } ?? directory }
 
   /// Whether the nodes continue without a launcher. In Slurm they end with their job.
   package var isDetached: Bool { shell == .ssh }
 
-  private static let parent = "byzsgd-runs"
+  private static let runs = "byzsgd-runs"
+  private static let maxFormerHosts = 1_000
 
   /// Why this cannot be the record of a run of `topology`; nil if it can.
   package func problem(in topology: Topology) -> String? {
@@ -47,10 +89,14 @@ package struct LaunchRecord: Codable {
     return abs(launchedAt) < 1e12 ? nil : "its time is out of range"
   }
 
+  /// Why a path or a name in this record must not be used; nil if all can.
   package var directoryProblem: String? {
+    guard formerHosts.count <= Self.maxFormerHosts, formerHosts.allSatisfy(\.host.hasValidNames) else {
+      return "its former hosts are too many, or have invalid names"
+    }
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false)
-    let isDirectory = parts.count == 2 && parts[0] == Self.parent && RemoteHost.isFileName(parts[1])
-    return isDirectory ? nil : "its directory '\(directory.harmless)' is not in \(Self.parent)"
+    let isDirectory = parts.count == 2 && parts[0] == Self.runs && RemoteHost.isFileName(parts[1])
+    return isDirectory ? nil : "its directory '\(directory.harmless)' is not in \(Self.runs)"
   }
 }
 
@@ -70,7 +116,7 @@ package struct HostProgram {
 
   /// The command that serves a run on `host`, and its form for messages.
   func command(for host: RemoteHost, of record: LaunchRecord) -> (arguments: [String], shown: String) {
-    let directory = "\(record.directory)/\(host.label)"
+    let directory = "\(record.path)/\(host.label)"
     let arguments = [path, "host", directory]
     // The form for messages is short enough for users to try.
     let shown = shell.shownCommand(arguments, on: host.name)
@@ -81,16 +127,9 @@ package struct HostProgram {
 extension RunDirectory {
   var hosts: String { "\(path)/hosts.json" }
   func log(of host: RemoteHost) -> String { "\(path)/hosts/\(host.label).log" }
-  /// A file that exists once all files of the nodes were fetched.
-  var completeMark: String { "\(path)/hosts/complete" }
-  /// A file that exists once the hosts were asked to stop the nodes of the last launch.
-  var stoppedMark: String { "\(path)/hosts/stopped" }
-  /// A file that exists once the hosts were asked to remove the run.
-  var removedMark: String { "\(path)/hosts/removed" }
-  /// Whether all nodes have ended, and their files are here.
-  package var isFetched: Bool { access(completeMark, F_OK) == 0 || isRemovedFromHosts }
-  /// Whether the hosts were asked to remove the run, which then cannot be resumed.
-  package var isRemovedFromHosts: Bool { access(removedMark, F_OK) == 0 }
+
+  /// Whether the hosts have nothing more to send.
+  package var isFetched: Bool { (try? readLaunchRecord()).map { $0.isReached || $0.goal == .removed } ?? false }
 
   /// Locks the run directory: only one process may fetch files.
   ///
@@ -105,10 +144,10 @@ extension RunDirectory {
 
   /// The run's summary; nil unless the run has ended and all files were fetched.
   package func finalSummary(of topology: Topology) -> RunSummary? {
+    guard let record = try? readLaunchRecord() else { return nil }
     // The exit of a node that is being restarted is not final.
-    isRemovedFromHosts
-      || access(completeMark, F_OK) == 0 && topology.quorums.nodeIDs.allSatisfy { readExit(of: $0)?.isFinal == true }
-      ? readSummary() : nil
+    let haveEnded = topology.quorums.nodeIDs.allSatisfy { readExit(of: $0)?.isFinal == true }
+    return record.goal == .removed || record.isReached && haveEnded ? readSummary() : nil
   }
 
   package func prepare(for topology: Topology, _ record: LaunchRecord) throws {
@@ -118,8 +157,10 @@ extension RunDirectory {
     if let reason = ByzSystem.makeDirectories(Self.absolute("\(path)/hosts")) {
       throw RunDirectoryFailure(description: "cannot write the run directory \(path): \(reason)")
     }
-    try JSON.write(record, to: hosts)
+    try write(record)
   }
+
+  func write(_ record: LaunchRecord) throws { try JSON.write(record, to: hosts) }
 
   package var hasLaunchRecord: Bool { access(hosts, F_OK) == 0 }
 

@@ -132,16 +132,16 @@ package struct PreflightResults: CustomStringConvertible {
   /// The hosts without a result, and why.
   private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
 
-  init(of connections: [HostConnection]) {
-    for connection in connections {
-      if let report = connection.preflight {
-        reports.append((connection.host, report))
-      } else if case .refused(let reason) = connection.state {
-        reports.append((connection.host, PreflightReport(problems: reason.components(separatedBy: "\n"))))
+  init(of contacts: [HostContact]) {
+    for contact in contacts {
+      if let report = contact.connection?.status?.preflight {
+        reports.append((contact.host, report))
+      } else if case .refused(let reason) = contact.connection?.state {
+        reports.append((contact.host, PreflightReport(problems: reason.components(separatedBy: "\n"))))
       } else {
         // The last line is what ssh has said.
-        let line = connection.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
-        unreachable.append((connection.host, line ?? "it has sent no result"))
+        let line = contact.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
+        unreachable.append((contact.host, line ?? "it has sent no result"))
       }
     }
   }

@@ -16,6 +16,9 @@ package struct RemoteHost: Codable, Equatable {
     !text.isEmpty && text != "." && text != ".." && text.allSatisfy(RunName.isPermitted)
   }
 
+  /// Whether the name can be passed to ssh, and the label can name a file.
+  var hasValidNames: Bool { AddressSyntax.isHostName(name) && Self.isFileName(label) }
+
   init(name: String, label: String, nodes: [NodeID]) {
     self.name = name
     self.label = label

@@ -8,335 +8,228 @@ import Foundation
 
 /// Nodes on other hosts. Their files are copied to the local run directory.
 ///
-/// Over ssh the nodes do not depend on the connections: a lost one is opened again, and the nodes count as running
-/// meanwhile.
-package final class RemoteNodes: NodeGroup {
-  package enum Task {
-    /// Checks that the nodes can run.
-    case preflight(Upload)
-    /// Starts the nodes. Hosts without a result in the preflight have theirs first.
-    case launch(Upload, keys: [NodeID: SecretKey], after: PreflightResults)
-    case follow
-    /// Only asks whether nodes run.
-    case probe
-    case remove
+/// It performs the actions of a `LaunchMachine`. Every command is a goal for that machine, and a call of `settle`.
+package final class RemoteNodes {
+  /// What hosts need for a new launch.
+  package struct Orders {
+    let upload: Upload
+    let keys: [NodeID: SecretKey]
+    let preflight: PreflightResults?
+
+    /// - Parameter preflight: hosts without a result in it have their preflight first.
+    package init(_ upload: Upload, keys: [NodeID: SecretKey] = [:], after preflight: PreflightResults? = nil) {
+      (self.upload, self.keys, self.preflight) = (upload, keys, preflight)
+    }
+
+    func hasPassed(_ host: RemoteHost) -> Bool { preflight?.unreachable.contains { $0.host == host } == false }
   }
 
-  private let topology: Topology
-  private let directory: RunDirectory
-  private let record: LaunchRecord
+  let topology: Topology
+  let directory: RunDirectory
+  var record: LaunchRecord
+  let display: Display
+  private(set) var machine: LaunchMachine
+  /// In the order of `machine.hosts`.
+  let contacts: [HostContact]
+  /// Nil unless the nodes are watched.
+  var log: OutageLog?
   private let program: HostProgram
-  private let task: Task
-  private let display: Display
-  private var contacts: [HostContact] = []
-  /// Nil unless the task is to watch the nodes.
-  private var log: OutageLog?
-  /// The labels of unreachable hosts, of those whose failure was shown, and of those that have refused meanwhile.
-  private var (missing, reported, refusing) = (Set<String>(), Set<String>(), Set<String>())
-  /// Whether the nodes are to end, also on hosts that are reached later.
-  private var isStopping = false
+  private let orders: Orders?
 
+  /// - Parameter orders: nil if an earlier launcher has started the nodes.
+  /// - Throws: if another process follows the run.
   package init(
-    _ topology: Topology, in directory: RunDirectory, _ record: LaunchRecord, program: HostProgram, task: Task,
-    display: Display
+    _ topology: Topology, in directory: RunDirectory, _ record: LaunchRecord, program: HostProgram,
+    orders: Orders? = nil, display: Display
   ) throws {
-    self.topology = topology
-    self.directory = directory
-    self.record = record
-    self.program = program
-    self.task = task
-    self.display = display
+    (self.topology, self.directory, self.record) = (topology, directory, record)
+    (self.program, self.orders, self.display) = (program, orders, display)
+    contacts = (record.hosts + record.formerHosts.map(\.host)).map(HostContact.init)
+    let members = record.hosts.map { host in
+      var view = HostView(nodes: host.nodes, mayRun: orders == nil, hasLaunch: orders == nil)
+      view.hasPassed = orders?.hasPassed(host) == true
+      // It has had its attempts in the preflight.
+      if orders?.preflight != nil && !view.hasPassed { view.failures = LaunchMachine.attempts - 1 }
+      return view
+    }
+    machine = LaunchMachine(
+      hosts: members + record.formerHosts.map { HostView(nodes: [], mayRun: $0.mayRun, hasLaunch: true) },
+      launchedAt: record.launchedAt, of: topology, isDetached: record.isDetached)
     try directory.lockForFollowing()
-  }
-
-  private var now: Double { Date().timeIntervalSince1970 }
-
-  /// Does nothing, since `wait` returns often enough.
-  package var waker: @Sendable () -> Void { {} }
-
-  package func start() throws {
     // A closed connection must not end the launcher.
     signal(SIGPIPE, SIG_IGN)
-    var isStarted = true
-    switch task {
-    case .preflight, .probe, .remove: break
-    case .launch:
-      unlink(directory.stoppedMark)
-      isStarted = false
-      fallthrough
-    case .follow:
-      unlink(directory.completeMark)
-      isStopping = access(directory.stoppedMark, F_OK) == 0
-      log = OutageLog(in: directory, now: now)
+  }
+
+  var now: Int { MonotonicTime.now.milliseconds }
+
+  var hosts: [(contact: HostContact, view: HostView)] { Array(zip(contacts, machine.hosts)) }
+
+  /// The names of these hosts, for a message.
+  func names(where isIncluded: (HostView) -> Bool) -> String {
+    hosts.filter { isIncluded($0.view) }.map(\.contact.host.name).joined(separator: ", ")
+  }
+
+  func pursue(_ goal: LaunchGoal) {
+    let sent = orders.map { record.hosts.count * ($0.upload.bytes + (program.bundle?.archive.count ?? 0)) / 1_250 }
+    let transfer =
+      switch goal {
+      case .checked, .running: sent ?? 0
+      case .stopped: topology.fetchMilliseconds
+      case .known, .removed: 0
+      }
+    machine.pursue(goal, transfer: transfer, at: now)
+  }
+
+  /// Works until all hosts have reached the goal, or have had their time. Returns false if `isCancelled` before.
+  ///
+  /// - Parameter activity: what the progress line calls it.
+  func settle(_ activity: String, unless isCancelled: () -> Bool) -> Bool {
+    var isShown = false
+    while !machine.isSettled(at: now) && !isCancelled() {
+      if now - machine.since > 1_000 {
+        isShown = true
+        display.show(progress: "\(activity): waiting for \(names { machine.awaits($0, at: now) })")
+      }
+      wait()
     }
-    let again: (HostContact) throws -> HostConnection = { [unowned self] in
-      try connect(to: $0.host, isStarted: $0.isStarted)
+    if isShown {
+      display.show(progress: "\(activity): \(isCancelled() ? "interrupted" : "done")", isMilestone: true)
+      display.finish()
     }
-    for host in record.hosts {
-      contacts.append(
-        HostContact(
-          try connect(to: host, isStarted: isStarted), isStarted: isStarted,
-          connect: log != nil && record.isDetached ? again : nil))
-    }
+    return !isCancelled()
   }
-
-  private func connect(to host: RemoteHost, isStarted: Bool) throws -> HostConnection {
-    let files = HostFiles(of: host.nodes, in: directory, topology)
-    return try HostConnection(
-      host, command: program.command(for: host, of: record), sending: requests(for: host, files, isStarted: isStarted),
-      archive: program.bundle?.archive, files: files, log: directory.log(of: host), waitsForever: !record.isDetached)
-  }
-
-  private func requests(for host: RemoteHost, _ files: HostFiles, isStarted: Bool) throws -> [Data] {
-    // Small files that are replaced as a whole are sent again: another version may have the same length.
-    let lengths = files.lengths.filter { key, _ in
-      ![NodeFile.summary, .ending].contains { key.hasSuffix("/\($0.name)") }
-    }
-    func frames(_ requests: HostRequest...) throws -> [Data] { try requests.map { Data(try HostFrame.encode($0)) } }
-    switch task {
-    case .remove: return try frames(.remove)
-    case .probe: return try frames(.follow(nodes: [], lengths: [:], restarting: nil, isStopping: false))
-    case .preflight(let upload): return try upload.requests(for: host, of: record, withPreflight: true)
-    case .launch(let upload, let keys, let preflight) where !isStarted && !isStopping:
-      let own = Dictionary(uniqueKeysWithValues: keys.filter { host.nodes.contains($0.key) }.map { ("\($0)", $1.text) })
-      return try upload.requests(
-        for: host, of: record, withPreflight: preflight.unreachable.contains { $0.host == host })
-        + frames(.start(keys: own, lengths: lengths))
-    case .launch, .follow:
-      return try frames(
-        .follow(
-          nodes: host.nodes.map(\.description), lengths: lengths, restarting: isStopping ? nil : record.launchedAt,
-          isStopping: isStopping))
-    }
-  }
-
-  /// Whether every host has started its nodes, has finished or has failed to.
-  var isSettled: Bool { contacts.allSatisfy(\.isSettled) }
-
-  package var exits: [NodeID: NodeExit] {
-    var exits: [NodeID: NodeExit] = [:]
-    for contact in contacts { for node in contact.host.nodes { exits[node] = contact.nodeExit(of: node) } }
-    return exits
-  }
-
-  package var transferring: Set<NodeID> {
-    nodes { $0.connection.isSendingCheckpoints || $0.isStarted && $0.connection.state == .working }
-  }
-
-  package var unreachable: Set<NodeID> { nodes { $0.isLaunched && $0.hasFailed && $0.isUnreachable() } }
-
-  package var outages: [Outage] { log?.outages(now: now) ?? [] }
-
-  private func nodes(on isIncluded: (HostContact) -> Bool) -> Set<NodeID> {
-    Set(contacts.filter(isIncluded).flatMap(\.host.nodes))
-  }
-
-  private var connections: [HostConnection] { contacts.map(\.connection) }
 
   package func wait(milliseconds: Int = Display.refreshMilliseconds) {
-    let deadline = MonotonicTime.now.milliseconds + milliseconds
-    let (known, states) = (exits.count, connections.map(\.state))
+    let deadline = now + milliseconds
+    let (known, reached) = (exits.count, machine.hosts.map(\.reachedAt))
+    // What has arrived meanwhile is read first. Otherwise a busy launcher would take hosts for silent.
+    var timeout = 0
     repeat {
-      var interests = connections.flatMap(\.pollDescriptors)
-      let rest = max(0, deadline - MonotonicTime.now.milliseconds)
-      _ = poll(&interests, nfds_t(interests.count), Int32(rest))
-      for contact in contacts {
-        if isStopping { contact.connection.work() } else { contact.work() }
-        if log != nil { report(contact) }
+      exchange(waiting: timeout)
+      report()
+      while case let actions = machine.actions(at: now), !actions.isEmpty {
+        for (index, action) in actions { perform(action, on: index) }
       }
-      log?.save(now: now)
-    } while MonotonicTime.now.milliseconds < deadline && exits.count == known && connections.map(\.state) == states
+      timeout = deadline - now
+    } while timeout > 0 && exits.count == known && machine.hosts.map(\.reachedAt) == reached
   }
 
-  private func report(_ contact: HostContact) {
-    let (name, label) = (contact.host.name, contact.host.label)
-    let isUnreachable = contact.isUnreachable()
-    if isUnreachable, missing.insert(label).inserted {
-      log?.begin(of: name, at: contact.seenAt)
-      if contact.isLaunched && !isStopping {
-        display.show("\(name) is unreachable; its nodes may continue, and this command tries to reconnect")
-      }
-    } else if !isUnreachable, missing.remove(label) != nil {
-      let seconds = log?.end(of: name, hasRestarted: contact.connection.hasRestarted, now: now) ?? 0
-      reported.remove(label)
-      refusing.remove(label)
-      if contact.connection.failure == nil { display.show("\(name) is back after \(Int(seconds.rounded())) s") }
-    }
-    if contact.connection.takeRestart() { display.show("the nodes on \(name) had died, and are started again") }
-    // Only the first reason of an outage is shown, and the first that the host itself gives.
-    if case .refused = contact.connection.state, refusing.insert(label).inserted { reported.remove(label) }
-    if let reason = contact.connection.failure, reported.insert(label).inserted {
-      display.show(isUnreachable && contact.isLaunched ? "\(name): \(reason)" : "lost the host \(name): \(reason)")
-    }
-  }
-
-  package func stop(immediately: Bool) {
-    // A later `follow` stops the nodes that cannot be reached now.
-    try? replaceFile(at: directory.stoppedMark, with: Data())
-    isStopping = true
-    for contact in contacts where !contact.isGone {
-      if !contact.isLaunched {
-        reported.insert(contact.host.label)
-        contact.connection.disconnect()
-      } else if record.isDetached && !(contact.connection.isOpen && contact.connection.hasAnswered) {
-        contact.reconnect()
-      } else {
-        contact.connection.send(.stop)
+  private func exchange(waiting milliseconds: Int) {
+    var interests = contacts.flatMap { $0.connection?.pollDescriptors ?? [] }
+    _ = poll(&interests, nfds_t(interests.count), Int32(milliseconds))
+    for (index, contact) in contacts.enumerated() {
+      for event in contact.work() {
+        machine.note(event, of: index, at: now)
+        if case .active = event, machine.hosts[index].isSeen { contact.seenAt = Date().timeIntervalSince1970 }
       }
     }
-    let start = MonotonicTime.now
-    while connections.contains(where: { $0.isEnding(since: start) }) { wait() }
-    if !immediately {
-      fetchCheckpoints()
-      checkCompleteness()
-    }
-    disconnect()
   }
 
-  /// Marks the run directory as complete, or shows how to fetch the rest.
-  private func checkCompleteness() {
-    if connections.allSatisfy({ $0.state == .finished && $0.files.areComplete }) {
-      try? replaceFile(at: directory.completeMark, with: Data())
+  private func perform(_ action: LaunchMachine.Action, on index: Int) {
+    let contact = contacts[index]
+    switch action {
+    case .connect(let withOrder):
+      machine.note(.opened, of: index, at: now)
+      contact.connection?.reap()
+      do {
+        (contact.connection, contact.failure) = (try connect(to: contact.host, withOrder: withOrder), nil)
+      } catch {
+        contact.failure = "\(error)"
+        machine.note(.lost, of: index, at: now)
+      }
+    case .apply(let desire):
+      contact.connection?.apply(desire)
+      machine.note(.applied, of: index, at: now)
+    case .close(let reason):
+      contact.connection?.disconnect()
+      contact.failure = "\(reason) (\(program.command(for: contact.host, of: record).shown))"
+      machine.note(.lost, of: index, at: now)
     }
-    let unfinished = contacts.filter { $0.isLaunched && !$0.isGone && !$0.connection.isSendingCheckpoints }
-    let rest = contacts.filter { $0.isLaunched && !$0.isGone || !$0.connection.files.areComplete }
-    guard !rest.isEmpty else { return }
-    let names = rest.map(\.host.name).joined(separator: ", ")
-    display.show(
-      (unfinished.isEmpty
-        ? "some files of the nodes on \(names) were not fetched yet; to fetch them: "
-        : "nodes on \(names) may still run; to stop them and fetch their files: ")
-        + "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)")
   }
 
-  private func fetchCheckpoints() {
-    guard connections.contains(where: \.isSendingCheckpoints) else { return }
-    display.show("fetching the final models from the hosts; press Ctrl-C to skip this")
-    let interruption = Interruption()
-    defer { interruption.cancel() }
-    let deadline = MonotonicTime.now.milliseconds + topology.fetchMilliseconds
-    while connections.contains(where: \.isSendingCheckpoints) && !interruption.isRaised
-      && MonotonicTime.now.milliseconds < deadline
-    { wait() }
+  private func connect(to host: RemoteHost, withOrder: Bool) throws -> HostConnection {
+    var requests: [Data] = []
+    if withOrder, let orders {
+      let keys = orders.keys.filter { host.nodes.contains($0.key) }.map { ("\($0)", $1.text) }
+      requests = try orders.upload.requests(for: host, of: record, withPreflight: !orders.hasPassed(host))
+      requests.append(Data(try HostFrame.encode(HostRequest.keys(Dictionary(uniqueKeysWithValues: keys)))))
+    }
+    return try HostConnection(
+      host, command: program.command(for: host, of: record), sending: requests, archive: program.bundle?.archive,
+      files: HostFiles(of: host.nodes, in: directory, topology), log: directory.log(of: host))
+  }
+
+  private func report() {
+    guard var log else { return }
+    for (contact, view) in hosts where !view.hasLeft {
+      for message in contact.news(view, in: machine, log: &log, at: now) { display.show(message) }
+    }
+    log.save(now: Date().timeIntervalSince1970)
+    self.log = log
   }
 
   /// - Parameter isOnPurpose: whether the time until the next `follow` is not an outage.
   func disconnect(isOnPurpose: Bool = true) {
-    log?.save(now: now, isLeaving: isOnPurpose)
+    log?.save(now: Date().timeIntervalSince1970, isLeaving: isOnPurpose)
+    let connections = contacts.compactMap(\.connection)
     for connection in connections { connection.disconnect() }
+    // Slurm records a step that is ended by a signal as cancelled.
+    for (contact, view) in hosts where view.hasEnded && !record.isDetached {
+      contact.connection?.process.wait(atMostMilliseconds: 500)
+    }
     ChildProcess.end(connections.map(\.process), signal: SIGTERM, timeout: 2_000, wake: DispatchSemaphore(value: 0))
   }
 }
 
-// MARK: - Launching and following
+extension RemoteNodes: NodeGroup {
+  /// Does nothing, since `wait` returns often enough.
+  package var waker: @Sendable () -> Void { {} }
 
-extension RemoteNodes {
-  private func makeLauncher() -> Launcher {
-    Launcher(topology, directory: directory, nodeGroup: self, display: display, launchedAt: record.launchedAt)
+  package func start() {
+    log = OutageLog(in: directory, now: Date().timeIntervalSince1970)
+    pursue(.running)
   }
 
-  /// Starts the nodes, and watches them until the run ends. Ctrl-C stops them.
-  ///
-  /// - Parameter detaches: whether to return as soon as the nodes run.
-  /// - Returns: the summary; nil if the nodes continue.
-  package func launch(detaches: Bool) throws -> RunSummary? {
-    let launcher = makeLauncher()
-    let interruption = Interruption()
-    defer { interruption.cancel() }
-    try launcher.start()
-    let hasEnded = launcher.watch(interruption) { detaches && isSettled }
-    // A terminal that closes, or a laptop that shuts down, does not end the run.
-    if hasEnded || interruption.isByUser || !record.isDetached { return try launcher.conclude() }
-    display.finish()
-    disconnect(isOnPurpose: !interruption.isRaised)
-    return nil
+  package var exits: [NodeID: NodeExit] {
+    var exits: [NodeID: NodeExit] = [:]
+    for (contact, view) in hosts {
+      let isLost = machine.isLost(view, at: now)
+      for node in view.nodes {
+        exits[node] = view.nodeExit(said: contact.connection?.files.exits[node], on: contact.host.name, isLost: isLost)
+      }
+    }
+    return exits
   }
 
-  /// Watches nodes that an earlier launcher has started.
-  ///
-  /// - Parameter stops: whether to end the nodes.
-  /// - Returns: nil after an interruption. The nodes continue.
-  package func follow(stops: Bool) throws -> RunSummary? {
-    let launcher = makeLauncher()
-    let interruption = Interruption()
-    defer { interruption.cancel() }
-    try start()
-    let stops = stops || isStopping
-    // The files of hosts that answer later may change the verdict.
-    while !stops && !isSettled && !interruption.isRaised { wait() }
-    if stops || launcher.watch(interruption) { return try launcher.conclude() }
-    display.finish()
-    disconnect(isOnPurpose: interruption.isByUser)
-    return nil
+  package var transferring: Set<NodeID> {
+    let sending = hosts.filter { contact, view in
+      view.isTalking(at: now) && (contact.connection?.isSendingCheckpoints == true || view.hasLaunch && !view.isSeen)
+    }
+    return Set(sending.flatMap(\.view.nodes))
+  }
+
+  package var unreachable: Set<NodeID> {
+    Set(machine.hosts.filter { $0.mayRun && $0.isUnreachable(at: now) && !$0.isTalking(at: now) }.flatMap(\.nodes))
+  }
+
+  package var outages: [Outage] { log?.outages(now: Date().timeIntervalSince1970) ?? [] }
+
+  package func stop(immediately: Bool) {
+    if machine.desire.goal != .stopped { stopAndFetch() }
+    showWhatIsLeft()
+    disconnect()
   }
 }
 
-// MARK: - Single questions
-
-extension RemoteNodes {
-  /// Runs the preflights, and returns their results; nil after an interruption.
+extension HostView {
+  /// How a node ended; nil while it runs or may run.
   ///
-  /// - Precondition: the task is `preflight`.
-  /// - Parameter removesFailed: whether the hosts remove the run's directory unless all preflights succeed.
-  package func tryHosts(removesFailed: Bool) throws -> PreflightResults? {
-    let interruption = Interruption()
-    defer {
-      interruption.cancel()
-      disconnect()
-    }
-    try start()
-    while case let waiting = connections.filter({ $0.isOpen && $0.preflight == nil && $0.state != .running }),
-      !waiting.isEmpty,
-      !interruption.isRaised
-    {
-      display.show(progress: "checking the hosts: waiting for \(waiting.map(\.host.name).joined(separator: ", "))")
-      wait()
-    }
-    display.show(progress: "checked the hosts", isMilestone: true)
-    display.finish()
-    let results = PreflightResults(of: connections)
-    if removesFailed && (results.hasProblems || interruption.isRaised) {
-      for connection in connections {
-        if connection.hasAnswered { connection.send(.remove) } else { connection.disconnect() }
-      }
-      let deadline = MonotonicTime.now.milliseconds + Heartbeat.silence
-      while connections.contains(where: \.isOpen) && MonotonicTime.now.milliseconds < deadline { wait() }
-    }
-    return interruption.isRaised ? nil : results
-  }
-
-  /// The hosts on which nodes of the run are running, without unreachable hosts.
-  ///
-  /// - Precondition: the task is `probe`.
-  /// - Throws: if no host can be reached.
-  package func runningHosts() throws -> [RemoteHost] {
-    defer { disconnect() }
-    try start()
-    while !isSettled { wait() }
-    guard connections.contains(where: \.hasAnswered) else {
-      throw Failure(
-        description: "none of the run's hosts can be reached, and its nodes may still run there; try again later")
-    }
-    return connections.filter { $0.state == .running }.map(\.host)
-  }
-
-  /// Removes the run's files from its hosts, so that it cannot be resumed.
-  ///
-  /// - Precondition: the task is `remove`.
-  /// - Throws: if files were not fetched yet, or a host has not removed its files.
-  package func remove() throws {
-    guard directory.isFetched else {
-      throw Failure(description: "nothing was removed, because some files of the nodes were not fetched yet")
-    }
-    // From now on, files may be missing on the hosts.
-    try replaceFile(at: directory.removedMark, with: Data())
-    defer { disconnect() }
-    try start()
-    while connections.contains(where: \.isOpen) { wait() }
-    let failures = connections.compactMap { connection in connection.failure.map { "\n\(connection.host.name): \($0)" }
-    }
-    guard failures.isEmpty else {
-      throw Failure(description: "some files of the run may be left on its hosts; try again" + failures.joined())
-    }
+  /// - Parameter said: the exit in the node's files.
+  func nodeExit(said: NodeExit?, on name: String, isLost: Bool) -> NodeExit? {
+    // A host that shuts down stops its nodes. They are started again when it is back.
+    if let said, said.isFinal, said != .stopped || isLost || hasEnded { return said }
+    if hasEnded { return .unknown("its host \(name) did not report how it ended") }
+    if isLost { return .unknown("its host \(name) is lost") }
+    return said?.isReturning == true ? said : nil
   }
 }

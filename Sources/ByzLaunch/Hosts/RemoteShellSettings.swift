@@ -12,11 +12,14 @@ package struct RemoteShellSettings: Codable, Equatable {
   package let program: String?
   /// Options for salloc and sbatch, and for srun.
   package let slurm, srun: String?
+  /// The directory on the hosts that contains the runs.
+  package let hostDirectory: String?
   /// A digest of the section `launch` of the topology, and of all else that decides what leaves this host for where.
   private var launch: String?
 
-  package init(ssh: String?, program: String?, slurm: String? = nil, srun: String? = nil) {
-    (self.ssh, self.program, self.slurm, self.srun) = (ssh, program, slurm, srun)
+  package init(ssh: String?, program: String?, slurm: String? = nil, srun: String? = nil, hostDirectory: String? = nil)
+  {
+    (self.ssh, self.program, self.slurm, self.srun, self.hostDirectory) = (ssh, program, slurm, srun, hostDirectory)
   }
 
   /// Saves the settings for a launch of `topology`, unless there are none to save or to replace.

@@ -32,16 +32,17 @@ package enum Supervisor {
       inputWatch?.cancel()
     }
     for node in order.nodes { try hostDirectory.directory.makeDirectory(of: node) }
-    if hostDirectory.wasStarted {
+    if hostDirectory.launch?.wasStarted == true {
       let unfinished = order.nodes.filter { node in
-        // A host that shuts down signals all processes at once.
-        guard case .ended(let exitReason) = hostDirectory.directory.readExit(of: node) else { return true }
-        return exitReason == .exited(ExitStatus.interrupted)
+        // A host that shuts down signals all processes at once, and takes away what they need. So a node may have
+        // ended in any other way.
+        let last = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.crashed].map { NodeExit.ended(.exited($0)) }
+        return !last.contains { $0 == hostDirectory.directory.readExit(of: node) }
       }
       try processes.start(unfinished, again: true)
     } else {
       try processes.start(order.nodes)
-      try Data().write(to: URL(filePath: hostDirectory.startedMark))
+      try hostDirectory.write(HostDirectory.Launch(launchedAt: order.launchedAt, wasStarted: true))
     }
     while processes.areRunning && !interruption.isRaised { processes.wait(milliseconds: Display.refreshMilliseconds) }
     processes.stop()

@@ -67,6 +67,9 @@ package struct Upload {
     }
   }
 
+  /// The size of the files.
+  var bytes: Int { files.reduce(0) { $0 + $1.file.bytes } }
+
   /// The requests that tell `host` what to run.
   ///
   /// - Parameter withPreflight: whether they include the files and a preflight.
@@ -98,7 +101,6 @@ package struct Upload {
   ///
   /// - Parameter maxCount: how many files to list.
   package func text(listing maxCount: Int) -> String? {
-    let bytes = files.reduce(0) { $0 + $1.file.bytes }
     let list =
       "the hosts get \(files.count) file\(files.count == 1 ? "" : "s") (\(size(bytes))):\n"
       + Self.table(of: files.map(\.file), atMost: maxCount)

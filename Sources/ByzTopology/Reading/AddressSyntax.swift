@@ -2,7 +2,7 @@ import ByzFields
 import ByzText
 
 /// ZeroMQ addresses: `tcp://host:port` and `ipc://path`.
-enum AddressSyntax {
+package enum AddressSyntax {
   struct ParseError: Error {
     /// A requirement, as "must be ...".
     let message: String
@@ -50,7 +50,7 @@ enum AddressSyntax {
   }
 
   /// Whether `text` is valid as `HOST` or `USER@HOST` for ssh.
-  static func isHostName(_ text: String) -> Bool {
+  package static func isHostName(_ text: String) -> Bool {
     (1...253).contains(text.utf8.count) && !text.hasPrefix("-")
       && contains(only: "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:@", text[...])
   }

@@ -28,7 +28,10 @@ struct FollowCommand: Command {
   var stop = false
 
   @Flag(
-    help: "When all files are copied, remove the run from its hosts, with its checkpoints. It cannot be resumed then.")
+    help: """
+      After the run, remove it from all hosts that it has used, unless only they have its newest model. It cannot be \
+      resumed then.
+      """)
   var remove = false
 
   @OptionGroup var terminal: TerminalOptions
@@ -48,16 +51,15 @@ struct FollowCommand: Command {
     try require(
       reach.ssh == nil || record.shell == .ssh,
       "--ssh: this run was launched over \(record.shell.rawValue)")
-    let (display, options) = (Display(isQuiet: terminal.quiet), reach.completed(for: record))
-    func nodeGroup(for task: RemoteNodes.Task) throws -> RemoteNodes {
-      let program = try options.program(over: record.shell)
-      return try RemoteNodes(topology, in: directory, record, program: program, task: task, display: display)
+    let (display, options) = (Display(isQuiet: terminal.quiet), try reach.completed(for: record))
+    func nodeGroup(_ record: LaunchRecord) throws -> RemoteNodes {
+      try RemoteNodes(topology, in: directory, record, program: options.program(over: record.shell), display: display)
     }
     let summary = try views.showing(topology, in: directory, display) { () -> RunSummary? in
       if let summary = directory.finalSummary(of: topology) { return summary }
       // A copy of a run directory may lack the nodes' directories.
       try directory.makeDirectories(for: topology)
-      return try nodeGroup(for: .follow).follow(stops: stop)
+      return try nodeGroup(record).follow(stops: stop)
     }
     guard let summary else {
       display.show(
@@ -65,10 +67,7 @@ struct FollowCommand: Command {
       return ExitStatus.interrupted
     }
     let status = try terminal.report(summary, directory)
-    if remove {
-      try nodeGroup(for: .remove).remove()
-      display.show("removed the run from its hosts")
-    }
+    if remove { try nodeGroup(record).remove() }
     return status
   }
 }

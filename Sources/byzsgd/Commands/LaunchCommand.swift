@@ -17,8 +17,8 @@ struct LaunchCommand: Command {
       this program, and your Python files with what they import and open. Other data must be there. Before any node \
       starts, each host checks its ports, data and Python. The files of the nodes are copied to the run directory here \
       while they run. Only Ctrl-C, byzsgd follow --stop and the end of the run end the nodes: they continue if a \
-      connection is lost or this command is killed. On each host, the run is in ~/byzsgd-runs, with the secret keys of \
-      its nodes until they have ended.
+      connection is lost or this command is killed. On each host, the run is in ~/byzsgd-runs or beneath \
+      --host-directory, with the secret keys of its nodes until they have ended.
 
       With --over slurm, the nodes are distributed over the hosts of the allocation, and get addresses and keys for \
       this run. Outside an allocation, salloc requests one. A job that is requeued resumes its run.

@@ -64,7 +64,7 @@ struct StoppedRun {
       return try options.terminal.report(summary, directory)
     }
     var launch = options
-    if let record { launch.hosts.reach = options.hosts.reach.completed(for: record) }
+    if let record { launch.hosts.reach = try options.hosts.reach.completed(for: record) }
     return try RunLaunch(
       topologyPath: path ?? directory.topology, start: .stopped(self), shell: record?.shell, options: launch
     ).run()

@@ -109,13 +109,15 @@ extension RunLaunch {
     case .new(let option): try option.checkUnused()
     case .stopped(let previous): try checkHosts(of: previous, program)
     }
-    let record = LaunchRecord(name: topology.name, shell: shell, hosts: remoteHosts, resuming: previous?.record)
+    let record = LaunchRecord(
+      name: topology.name, shell: shell, hosts: remoteHosts, in: options.hosts.reach.hostDirectory,
+      resuming: previous?.record)
     let scratch = try ScratchDirectory()
     defer { scratch.remove() }
     let directory = RunDirectory(path: scratch.path)
     try directory.prepare(for: topology, record)
     let results = try RemoteNodes(
-      topology, in: directory, record, program: program, task: .preflight(upload),
+      topology, in: directory, record, program: program, orders: RemoteNodes.Orders(upload),
       display: Display(isQuiet: options.terminal.quiet)
     ).tryHosts(removesFailed: !isResuming)
     return results.map {
@@ -134,7 +136,7 @@ extension RunLaunch {
     options.hosts.reach.remember(for: record, of: topology)
     let nodeGroup = try RemoteNodes(
       topology, in: directory, record, program: tried.program,
-      task: .launch(tried.upload, keys: keys, after: tried.results), display: display)
+      orders: RemoteNodes.Orders(tried.upload, keys: keys, after: tried.results), display: display)
     let follow = "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)"
     if record.isDetached && !options.hosts.detach && !options.terminal.quiet {
       display.show("Ctrl-C stops the run. If this command ends in another way, the nodes continue: \(follow)")
@@ -161,19 +163,18 @@ extension RunLaunch {
     let (directory, topology) = (previous.directory, previous.topology)
     let path = RunDirectory.shown(directory.path)
     try require(
-      !directory.isRemovedFromHosts,
+      record.goal != .removed,
       "the run in \(path) cannot be resumed: its checkpoints were removed from its hosts with follow --remove")
     if let problem = record.isDetached ? record.problem(in: topology) : record.directoryProblem {
       throw UsageFailure(description: "\(path)/hosts.json is invalid: \(problem)")
     }
-    // The nodes have ended, or end with their launcher, which must not be running.
-    if directory.isFetched || !record.isDetached { return try directory.lockForFollowing() }
-    let running = try RemoteNodes(
-      topology, in: directory, record, program: program, task: .probe, display: Display(isQuiet: true)
-    ).runningHosts()
+    // The nodes end with their launcher, which must not be running, or the new launch stops those that are left.
+    if record.goal == .stopped || !record.isDetached { return try directory.lockForFollowing() }
+    let reason = try RemoteNodes(topology, in: directory, record, program: program, display: Display(isQuiet: true))
+      .reasonAgainstResuming()
     try require(
-      running.isEmpty,
-      "the run in \(path) is still running on \(running.map(\.name).joined(separator: ", ")); stop it first: "
+      reason == nil,
+      "the run in \(path) \(reason ?? ""); stop it first: "
         + "byzsgd follow --stop \(path.shellQuoted)\(options.hosts.reach.argumentsText)")
   }
 }

@@ -77,6 +77,7 @@ extension RunLaunch {
     let (reach, port) = (options.hosts.reach, options.hosts.port.map(String.init))
     for case (let name, let value?) in [
       ("--program", reach.program), ("--slurm", reach.slurm), ("--srun", reach.srun), ("--port", port),
+      ("--host-directory", reach.hostDirectory),
     ] {
       arguments += [name, value]
     }

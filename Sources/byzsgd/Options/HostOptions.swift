@@ -23,6 +23,12 @@ struct RemoteShellOptions: ParsableArguments {
   var program: String?
 
   @Option(
+    help: ArgumentHelp(
+      "A directory of your own on the hosts, for byzsgd-runs with the run's files. Default: the home directory.",
+      valueName: "path"))
+  var hostDirectory: String?
+
+  @Option(
     parsing: .unconditional,
     help: ArgumentHelp(
       "With slurm: options for salloc and sbatch, in shell syntax, such as '--partition=gpu --time=2:00:00'.",
@@ -41,22 +47,31 @@ struct RemoteShellOptions: ParsableArguments {
   }
 
   /// Takes missing options from this user's launch of `record`.
-  func completed(for record: LaunchRecord) -> RemoteShellOptions {
+  ///
+  /// - Throws: `UsageFailure` if the run is in another directory on the hosts. The record alone must not choose it:
+  ///   hosts execute what they find there.
+  func completed(for record: LaunchRecord) throws -> RemoteShellOptions {
     let previous = RemoteShellSettings.saved(for: record)
     var options = self
     (options.ssh, options.program) = (ssh ?? previous?.ssh, program ?? previous?.program)
     (options.slurm, options.srun) = (slurm ?? previous?.slurm, srun ?? previous?.srun)
+    options.hostDirectory = hostDirectory ?? previous?.hostDirectory
+    try require(
+      options.hostDirectory == record.parent,
+      record.parent.map { "the run was launched with --host-directory \($0.harmless.shellQuoted); pass that again" }
+        ?? "--host-directory: the run is in the home directories of its hosts, and cannot be moved; omit the option")
     return options
   }
 
   /// Saves the options for later commands. On failure, users have to pass them again.
   func remember(for record: LaunchRecord, of topology: Topology) {
-    try? RemoteShellSettings(ssh: ssh, program: program, slurm: slurm, srun: srun).remember(for: record, of: topology)
+    try? RemoteShellSettings(ssh: ssh, program: program, slurm: slurm, srun: srun, hostDirectory: hostDirectory)
+      .remember(for: record, of: topology)
   }
 
   /// The options in shell syntax, each after a space.
   var argumentsText: String {
-    [("--ssh", ssh), ("--program", program)].map { name, value in
+    [("--ssh", ssh), ("--program", program), ("--host-directory", hostDirectory)].map { name, value in
       value.map { " \(name) \($0.shellQuoted)" } ?? ""
     }.joined()
   }
@@ -102,6 +117,10 @@ struct HostOptions: ParsableArguments {
       throw ValidationError("--keys cannot be combined with --over slurm, which creates keys for each run")
     }
     if reach.program != nil && over == nil { throw ValidationError("--program is only for runs over ssh or slurm") }
+    if reach.hostDirectory != nil && over == nil {
+      throw ValidationError("--host-directory is only for runs over ssh or slurm")
+    }
+    if reach.hostDirectory?.isEmpty == true { throw ValidationError("--host-directory is empty; name a directory") }
     if reach.slurm?.contains(where: \.isNewline) == true { throw ValidationError("--slurm must be one line") }
     if port == 0 { throw ValidationError("--port must be at least 1") }
     if let hostCount, hostCount < 1 { throw ValidationError("--hosts must be at least 1") }

@@ -28,8 +28,8 @@ import Testing
       bytes += try piece("log.txt", index, content)
       texts.append("\(HostEvent.piece(node: "server-0", file: "log.txt", offset: index)) \(content)")
     }
-    bytes += try HostFrame.encode(HostEvent.over)
-    return (bytes, texts + ["\(HostEvent.over) []"])
+    bytes += try HostFrame.encode(HostEvent.status(HostStatus(phase: .ended)))
+    return (bytes, texts + ["\(HostEvent.status(HostStatus(phase: .ended))) []"])
   }
 
   @Test(arguments: 0..<200 as Range<UInt64>) func framesSurviveAnySplit(seed: UInt64) throws {
@@ -79,7 +79,8 @@ import Testing
   /// Damaged frames are other frames or errors.
   @Test func damagedFramesNeverTrap() throws {
     var generator = SeededGenerator(seed: 5)
-    let bytes = try piece("metrics.jsonl", 4096, Array(0...99)) + HostFrame.encode(HostEvent.running)
+    let bytes =
+      try piece("metrics.jsonl", 4096, Array(0...99)) + HostFrame.encode(HostEvent.status(HostStatus(phase: .running)))
     for _ in 0..<5_000 {
       var damaged = bytes
       for _ in 0...generator.index(below: 3) {

@@ -26,25 +26,26 @@ import Testing
 
   deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
-  /// The nodes of one host, which sends only `events`.
-  private func nodeGroup(_ events: [HostEvent], telling output: FileHandle = .nullDevice) throws -> RemoteNodes {
+  /// The nodes of one host, which sends only statuses with these phases.
+  private func nodeGroup(_ phases: [HostStatus.Phase], telling output: FileHandle = .nullDevice) throws -> RemoteNodes {
     let host = RemoteHost(name: "a", label: "a", nodes: topology.quorums.nodeIDs)
     let record = LaunchRecord(name: "test", shell: .ssh, hosts: [host])
     try directory.prepare(for: topology, record)
+    let events = phases.map { HostEvent.status(HostStatus(launchedAt: record.launchedAt, phase: $0, isSent: true)) }
     let said = try Array(HostFrame.greeting.utf8) + events.flatMap { try HostFrame.encode($0) }
     try Data(said).write(to: URL(filePath: "\(rootPath)/said"))
     // In place of ssh.
     try Data("cat '\(rootPath)/said'\n".utf8).write(to: URL(filePath: "\(rootPath)/ssh"))
     return try RemoteNodes(
       topology, in: directory, record,
-      program: HostProgram(at: "byzsgd", over: .ssh(command: "/bin/sh '\(rootPath)/ssh'")), task: .follow,
+      program: HostProgram(at: "byzsgd", over: .ssh(command: "/bin/sh '\(rootPath)/ssh'")),
       display: Display(isQuiet: true, output: output))
   }
 
   /// A laptop that was suspended has lost all connections, but the nodes continue.
   @Test func anUnreachableRunHasNotFailed() throws {
     let nodeGroup = try nodeGroup([.running])
-    try nodeGroup.start()
+    nodeGroup.start()
     defer { nodeGroup.disconnect() }
     let end = ContinuousClock.now + .seconds(10)
     while nodeGroup.unreachable.count < 2 && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
@@ -55,10 +56,9 @@ import Testing
   @Test(arguments: [true, false]) func aHostWithMoreFilesIsAskedAgain(isOver: Bool) throws {
     try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true)
     let output = try FileHandle.appending(to: "\(rootPath)/messages")
-    let nodeGroup = try nodeGroup(isOver ? [.running, .over] : [.running], telling: output)
-    try nodeGroup.start()
-    let end = ContinuousClock.now + .seconds(10)
-    while !nodeGroup.isSettled && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
+    let nodeGroup = try nodeGroup(isOver ? [.running, .ended] : [.running], telling: output)
+    nodeGroup.start()
+    _ = nodeGroup.settle("connecting") { false }
     nodeGroup.stop(immediately: false)
     for node in topology.quorums.nodeIDs { directory.write(.stopped, of: node) }
     _ = try directory.summarize(topology)

@@ -1,0 +1,25 @@
+import ByzProtocol
+import ByzTopology
+
+/// Where the servers' checkpoints are, after a launcher has stopped a run and fetched what it could.
+///
+/// It has no claim of a host. One that has finished has sent all its checkpoints from the run's model on, or lies.
+struct ModelCopies {
+  /// The step of the run's model in the run directory; nil if there is none.
+  var modelStep: Int?
+  /// By server: the steps of its checkpoints in the run directory.
+  var fetched: [NodeID: Set<Int>]
+  /// The servers whose hosts have not finished. They may have any step.
+  var unfinished: Set<NodeID>
+
+  /// Whether a removal could destroy a newer model than the one here.
+  ///
+  /// f servers are not waited for, since they may never send anything. If they pretend to have finished, the others
+  /// have still sent theirs.
+  func mayLackNewestModel(in topology: Topology) -> Bool {
+    let bound = topology.quorums.servers.byzantine
+    let later = Set(fetched.values.joined()).union([topology.training.steps]).filter { $0 > modelStep ?? 0 }
+    return unfinished.count > bound
+      && later.contains { step in unfinished.union(fetched.filter { $1.contains(step) }.keys).count > 2 * bound }
+  }
+}
