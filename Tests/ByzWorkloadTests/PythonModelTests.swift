@@ -25,10 +25,10 @@ import Testing
 
   /// Python gets the library path of its host, without the libraries that were copied there with the program.
   @Test(arguments: [
-    ("/a/lib", ["env", "--unset=LD_LIBRARY_PATH"]), ("/a/lib:/cuda:/mpi", ["env", "LD_LIBRARY_PATH=/cuda:/mpi"]),
-    ("/a/lib64", []), ("/cuda", []),
-  ]) func theLibraryPathIsThatOfTheHost(path: String, command: [String]) {
-    #expect(PythonProcess.command(removing: "/a/lib", fromLibraryPath: path) == command)
+    ("/a/lib", "env --unset=LD_LIBRARY_PATH"), ("/a/lib:/cuda:/mpi", "env LD_LIBRARY_PATH=/cuda:/mpi"),
+    ("/a/lib64", ""), ("/cuda", ""),
+  ]) func theLibraryPathIsThatOfTheHost(path: String, command: String) {
+    #expect(PythonProcess.command(removing: "/a/lib", fromLibraryPath: path).joined(separator: " ") == command)
   }
 
   /// Returns the fields of each request in the gradient.

@@ -74,7 +74,12 @@ struct ModelStream {
     if transfer == nil, !isRunning || now >= pauseEnd, let model = isRunning ? roundest(of: missing) : missing.first {
       begin(model, at: 0)
     }
-    keepLinks(to: isRunning || transfer == nil ? [transfer?.model, roundest(of: missing)] : missing, among: names)
+    let needed = isRunning ? [transfer?.model, roundest(of: missing)].compactMap(\.self) : missing
+    let links = removeLinks(exceptTo: needed, among: names)
+    for model in needed where isRunning && model.isCheckpoint && !links.contains(model.name + Self.linkSuffix) {
+      // Without hard links, a deleted file is still sent to its end, unless the connection breaks.
+      link(path(model.name), path(model.name + Self.linkSuffix))
+    }
     return transfer != nil
   }
 
@@ -162,14 +167,18 @@ struct ModelStream {
       .max { $0.rank < $1.rank }?.model
   }
 
-  /// Makes hard links to the checkpoints in `models`, if the file system can, and removes all others.
-  private func keepLinks(to models: [Model?], among names: [String]) {
-    let wanted = models.compactMap(\.self).filter(\.isCheckpoint)
+  /// Returns the names of the remaining hard links.
+  private func removeLinks(exceptTo models: [Model], among names: [String]) -> [String] {
+    var remaining: [String] = []
     for name in names where name.hasSuffix(Self.linkSuffix) {
-      let version = wanted.first { $0.name + Self.linkSuffix == name }?.source.version
-      if version == nil || version != (try? directory.open(path(name)))?.version { unlink(path(name)) }
+      let version = (try? directory.open(path(name)))?.version
+      if models.contains(where: { $0.source.version == version && $0.name + Self.linkSuffix == name }) {
+        remaining.append(name)
+      } else {
+        unlink(path(name))
+      }
     }
-    for model in wanted { link(path(model.name), path(model.name + Self.linkSuffix)) }
+    return remaining
   }
 
   private func path(_ name: String) -> String { "\(directory.nodeDirectory(of: server))/\(name)" }
