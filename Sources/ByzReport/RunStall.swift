@@ -45,10 +45,13 @@ package struct RunStall {
 
   private static func missing(in run: RunHistory, _ sight: Sight) -> String {
     let starting = run.nodes.filter { !$0.value.processes.isReady }.keys
-    let groups = [
+    let (accused, waiting) = run.stallReports
+    var groups = [
       ("unreachable", sight.unreachable), ("not running", sight.down), ("starting", Set(starting)),
-      ("silent", run.silentNodes),
+      // A node that waits itself has nothing to send.
+      ("silent", accused.subtracting(waiting)),
     ]
+    if groups.allSatisfy(\.1.isEmpty) { groups = [("not heard by their peers", accused)] }
     var named: Set<NodeID> = []
     let parts = groups.compactMap { reason, nodes -> String? in
       let new = nodes.sorted().filter { named.insert($0).inserted }
@@ -78,8 +81,10 @@ extension RunHistory {
       })
   }
 
-  /// The nodes that more nodes of a role than may be Byzantine call silent, in the last report of a stall in their logs.
-  fileprivate var silentNodes: Set<NodeID> {
+  /// From the logs: the nodes that report a stall at their last step, and those that more of them than may be
+  /// Byzantine call silent.
+  fileprivate var stallReports: (accused: Set<NodeID>, waiting: Set<NodeID>) {
+    var waiting: Set<NodeID> = []
     var witnesses: [NodeID: Set<NodeID>] = [:]
     for (node, history) in nodes {
       guard let log = try? directory.open(directory.log(of: node)),
@@ -89,10 +94,11 @@ extension RunHistory {
       guard let report = reports.last?.prefix(while: { !$0.isNewline }),
         let step = Int(report.prefix(while: \.isNumber)), step >= history.step - 1
       else { continue }
+      waiting.insert(node)
       for word in report.split(separator: " ") {
         if let peer = NodeID(word), topology.quorums.contains(peer) { witnesses[peer, default: []].insert(node) }
       }
     }
-    return Set(witnesses.filter { !topology.weakQuorums(in: $0.value).isEmpty }.keys)
+    return (Set(witnesses.filter { !topology.weakQuorums(in: $0.value).isEmpty }.keys), waiting)
   }
 }

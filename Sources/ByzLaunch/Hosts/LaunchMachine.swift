@@ -63,7 +63,7 @@ struct LaunchMachine {
     }
   }
 
-  /// A host that has left stops the nodes of all launches before this one, and keeps its files until the run is removed.
+  /// A host that has left stops the nodes of all earlier launches, and keeps its files until the run is removed.
   func desire(for host: HostView) -> HostDesire {
     host.hasLeft && desire.goal != .removed
       ? HostDesire(launchedAt: desire.launchedAt.nextDown, goal: .stopped) : desire
@@ -118,8 +118,8 @@ extension LaunchMachine {
     desire.goal == .running ? concerns(host) && !host.hasEnded && !isSuperseded(host) : awaits(host, at: now)
   }
 
-  /// Nil if closing the connection would end the nodes. Otherwise a new connection is the fastest way to a host that has
-  /// restarted.
+  /// Nil if closing the connection would end the nodes. Otherwise a new connection is the fastest way to a host that
+  /// has restarted.
   private func maxSilence(of host: HostView) -> Int? {
     guard host.isSeen, desire.goal == .running, !host.hasEnded else { return Heartbeat.timeout }
     return isDetached ? Heartbeat.silence : nil

@@ -180,10 +180,11 @@ extension RemoteNodes {
         }),
       unfinished: Set(machine.hosts.filter { $0.reachedAt == nil }.flatMap(\.nodes)).intersection(servers))
     guard copies.mayLackNewestModel(in: topology) else { return }
+    let holders = names { $0.nodes.contains(where: copies.unfinished.contains) }
     throw Failure(
       description:
-        "nothing was removed: \(names { $0.nodes.contains(where: copies.unfinished.contains) }) may have the only copies of a "
-        + "model\(copies.modelStep.map { " after step \($0)" } ?? ""); repeat this command when these hosts can send "
-        + "them, or delete \(record.path.harmless) on the hosts yourself")
+        "nothing was removed: \(holders) may have the only copies of a model"
+        + "\(copies.modelStep.map { " after step \($0)" } ?? ""); repeat this command when these hosts can send them, "
+        + "or delete \(record.path.harmless) on the hosts yourself")
   }
 }
