@@ -130,9 +130,6 @@ import Testing
   /// A script may take long to save its model, and a server to evaluate its own, but not on a host that is gone.
   @Test func nodesOfADeadHostGetNoTimeForTheirScripts() throws {
     var topology = try topology()
-    let exits = try end(Array(servers.dropLast() + workers.dropLast()), .completed, in: topology)
-    try NodeRecord(of: .worker(3), in: topology, directory: directory)
-      .note(.estimated(step: 0, loss: 1, contributors: [.server(0)]))
     topology.model = try Topology(
       yaml: """
         model: {python: /script.py, optimizer: own, loop: own, loss: loss, tensors: {w: [2]}}
@@ -141,6 +138,9 @@ import Testing
         workers: {count: 1}
         """, file: "script.yaml"
     ).model
+    let exits = try end(Array(servers.dropLast() + workers.dropLast()), .completed, in: topology)
+    try NodeRecord(of: .worker(3), in: topology, directory: directory)
+      .note(.estimated(step: 0, loss: 1, contributors: [.server(0)]))
     for unreachable in [[], [NodeID.server(4), .worker(3)]] as [Set<NodeID>] {
       var watch = RunWatch(of: topology, in: directory)
       for time in [0, 51_000] {

@@ -137,8 +137,8 @@ extension LaunchMachine {
   /// Whether `host` has not reached the goal, and still has time.
   func awaits(_ host: HostView, at now: Int) -> Bool {
     guard concerns(host), host.reachedAt == nil, host.link != .abandoned, !isSuperseded(host) else { return false }
-    let isExpected = host.hasPassed && !host.mayRun && now < since + Heartbeat.timeout
-    return (host.failures < Self.attempts || isExpected) && now < deadline(of: host)
+    let isExpected = host.hasPassed && isRunning && now < since + Heartbeat.timeout
+    return (host.failures < Self.attempts || isExpected || host.isTalking(at: now)) && now < deadline(of: host)
   }
 
   /// No host is waited for after this time: that for a login, for nodes to save, and for the files at 1 Mbit/s.

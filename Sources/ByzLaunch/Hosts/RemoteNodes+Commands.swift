@@ -37,8 +37,16 @@ extension RemoteNodes {
     defer { interruption.cancel() }
     start()
     let hasEnded = launcher.watch(interruption) { detaches && machine.isSettled(at: now) }
+    var hasFailed = false
+    if !hasEnded && !interruption.isRaised {
+      let isMissing = { (view: HostView) in view.reachedAt == nil && !view.hasLeft }
+      if machine.hosts.contains(where: isMissing) {
+        display.show("the nodes on \(names(where: isMissing)) have not started")
+      }
+      hasFailed = machine.areTooMany(isMissing)
+    }
     // A terminal that closes, or a laptop that shuts down, does not end the run.
-    if hasEnded || interruption.isByUser || !record.isDetached { return try launcher.conclude() }
+    if hasEnded || hasFailed || interruption.isByUser || !record.isDetached { return try launcher.conclude() }
     display.finish()
     disconnect(isOnPurpose: !interruption.isRaised)
     return nil
