@@ -80,6 +80,9 @@ import Testing
     let unfinished = "\(files.path)/nodes/server-0/checkpoint-7.safetensors.new"
     try Data("x".utf8).write(to: URL(filePath: unfinished))
 
+    let shorter = try resume("--set", "training.steps=10")
+    #expect(shorter.status == 64 && shorter.errors.contains("has already reached step"), "\(shorter.errors)")
+
     let result = try resume("--set", "training.steps=\(common + 500)")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
@@ -170,7 +173,7 @@ import Testing
     let blind = try Running([
       "resume", hosts.files.path, "--ssh", "false", "--program", Program.path, "--set", "training.steps=2000000",
     ]).wait()
-    #expect(blind.status != 0 && blind.errors.contains("none of the run's hosts can be reached"), "\(blind.errors)")
+    #expect(blind.status != 0 && blind.errors.contains("which cannot be reached"), "\(blind.errors)")
     #expect(FileManager.default.contents(atPath: topology) == before)
     let stopped = try hosts.follow("--stop").wait()
     #expect(stopped.status == 130, "\(stopped.errors)")
