@@ -32,7 +32,9 @@ struct FalseAccusation: Fault {
     switch made % 3 {
     case 0: return [signed, signed.withOtherHash]
     case 1:
-      let next = Statement(by: signed.statement.author, of: .vector(kind, step: step + 1), in: signed.statement.generation, signed.statement.hash)
+      let next = Statement(
+        by: signed.statement.author, of: .vector(kind, step: step + 1), in: signed.statement.generation,
+        signed.statement.hash)
       let moved = SignedStatement(next, signature: signed.signature)
       return [moved, moved.withOtherHash]
     default: return [signed, signed.withOtherHash.withOtherSignature]
@@ -43,7 +45,8 @@ struct FalseAccusation: Fault {
 extension SignedStatement {
   /// The same signature under another vector.
   var withOtherHash: SignedStatement {
-    let other = Statement(by: statement.author, of: statement.subject, in: statement.generation, Statement.Hash(statement.hash.words &+ 1))
+    let other = Statement(
+      by: statement.author, of: statement.subject, in: statement.generation, Statement.Hash(statement.hash.words &+ 1))
     return SignedStatement(other, signature: signature)
   }
 

@@ -51,7 +51,9 @@ struct Replay: Fault {
   mutating func intercept(_ event: Event) -> Interception {
     guard case .received(let message, _, let signed?) = event else { return Interception(events: [event]) }
     let new = signed.statement
-    let earlier = stored.filter { $0.signed.statement.subject == new.subject && $0.signed.statement.author == new.author }
+    let earlier = stored.filter {
+      $0.signed.statement.subject == new.subject && $0.signed.statement.author == new.author
+    }
     guard !earlier.contains(where: { $0.signed == signed }) else { return Interception(events: [event]) }
     stored = stored.suffix(Self.maxStored - 1) + [(message, signed)]
     return Interception(events: [event], actions: earlier.flatMap { replay($0.message, $0.signed, beside: signed) })
@@ -61,13 +63,13 @@ struct Replay: Fault {
     let statement = old.statement
     let moved = Statement(by: statement.author, of: statement.subject, in: new.statement.generation, statement.hash)
     // A forged signature makes receivers ignore this node's statements, so the genuine ones come first.
-    let accusations = [old, SignedStatement(moved, signature: old.signature)].map {
-      Action.send(.statements(.proof, [$0, new]), to: servers)
-    }
+    let versions = [old, SignedStatement(moved, signature: old.signature)]
+    let accusations = versions.map { Action.send(.statements(.proof, [$0, new]), to: servers) }
     guard case .vector(let kind, let step) = statement.subject, kind == .model || kind == .checkpoint,
       let vector = message.vector
     else { return accusations }
-    return accusations + [.forward(.forwarded(kind, step: step, vector, of: statement.author), old, to: servers)]
+    let forwarded = Message.forwarded(kind, step: step, vector, of: statement.author)
+    return accusations + versions.map { .forward(forwarded, $0, to: servers) }
   }
 }
 

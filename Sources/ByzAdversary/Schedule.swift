@@ -81,10 +81,10 @@ public struct Schedule: Hashable, Sendable {
     }
   }
 
-  /// A node crashes and restarts `after` milliseconds later. The crash does not happen after the node's last step.
+  /// A node crashes and restarts `after` milliseconds later.
   ///
   /// A node that loses its disk counts as faulty until it has caught up, and so does any with n_ps <= 3 f_ps. Its crash
-  /// is postponed while there would be more faulty nodes than declared.
+  /// is postponed while there would be more faulty nodes than declared, and does not happen after its last step.
   public struct Restart: Hashable, Sendable {
     public let node: NodeID
     public let at: Double

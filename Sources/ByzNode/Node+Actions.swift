@@ -34,6 +34,8 @@ extension Node {
       note(report)
     case .notify(let notice):
       handle(notice)
+    case .save(let checkpoint) where id.role == .server && checkpoint.step == topology.training.steps:
+      checkpoints.saveAndWait([checkpoint])
     case .save(let checkpoint):
       checkpoints.save(checkpoint)
     case .warn(let warning):
@@ -108,14 +110,14 @@ extension Node {
 
   private func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector) {
     hasRequestedGradient = true
-    if draw == 0 {
+    if draw == 0, topology.training.mode.reusesGradients {
       // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
       // must not make a slow step start over.
       let isUnderWay = pendingGradient.map { $0.step == step && $0.generation < generation } ?? false
       pendingGradient = (step, generation)
       if isUnderWay { return }
     }
-    gradients?.perform { [mailbox] source in
+    gradients?.perform { [mailbox, generation] source in
       do {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
@@ -125,7 +127,7 @@ extension Node {
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.ignoresWork { mailbox.post(.ignoresWork) }
         if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
-        mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss))
+        mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
       } catch {
         mailbox.post(.failed("cannot compute the gradient of step \(step): \(error)"))
       }

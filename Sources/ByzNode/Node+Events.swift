@@ -112,9 +112,9 @@ extension Node {
 
   func handle(_ event: NodeEvent) throws {
     switch event {
-    case .gradient(let step, let draw, let gradient, let loss):
+    case .gradient(let step, let draw, let gradient, let loss, let requestedIn):
       if draw == 0, pendingGradient?.step == step { pendingGradient = nil }
-      guard conclusion == nil else { return }
+      guard conclusion == nil, requestedIn == generation || topology.training.mode.reusesGradients else { return }
       try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)

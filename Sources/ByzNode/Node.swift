@@ -108,7 +108,8 @@ public final class Node {
     }
     // After a stop of all nodes, none needs to remember a generation in which nothing was signed.
     if resumption != .ofOne { try? FileManager.default.removeItem(atPath: directory.generations(of: id)) }
-    let restartRecord = try signingRecord ?? RestartRecord(in: directory.generations(of: id), run: topology.digestText, locks: false)
+    let restartRecord =
+      try signingRecord ?? RestartRecord(in: directory.generations(of: id), run: topology.digestText, locks: false)
     self.restartRecord = restartRecord
     generation = restartRecord.previousGenerations?.entered ?? 0
     links.enter(generation: generation)
@@ -119,8 +120,13 @@ public final class Node {
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
     if configuration.dimension >= 1 << 18 { configuration.threads = Processors.free }
+    if id.role == .server, found?.last?.step == topology.training.steps {
+      logger.notice(
+        "has the model of the last step: repeats steps if the other nodes need that, and else ends in a while")
+    }
     machine = try topology.machine(
-      of: id, resuming: found, after: restartRecord.previousGenerations, in: configuration, faultPlan: topology.faultPlan, signing: signing)
+      of: id, resuming: found, after: restartRecord.previousGenerations, in: configuration,
+      faultPlan: topology.faultPlan, signing: signing)
     checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger)
     // A resumed server may lack the file of the initial model.
     if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }

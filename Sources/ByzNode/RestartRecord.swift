@@ -81,7 +81,9 @@ public final class RestartRecord {
   public var reserved: SigningPosition? {
     let lines = Self.lines(of: descriptor)
     guard let reserved = Self.pair(in: lines[2], of: Self.reserving).map(SigningPosition.init) else { return nil }
-    guard let bootID, let signed = Self.pair(in: lines[3], of: bootID).map(SigningPosition.init) else { return reserved }
+    guard let bootID, let signed = Self.pair(in: lines[3], of: bootID).map(SigningPosition.init) else {
+      return reserved
+    }
     return min(reserved, signed)
   }
 
@@ -133,7 +135,8 @@ public final class RestartRecord {
   }
 
   private func write(_ first: Int, _ second: Int, of name: String, at offset: Int) throws {
-    try Self.write(Self.line([first, second, first, second].map(UInt64.init), of: name), at: offset, to: descriptor, path)
+    try Self.write(
+      Self.line([first, second, first, second].map(UInt64.init), of: name), at: offset, to: descriptor, path)
   }
 }
 

@@ -45,7 +45,7 @@ extension Topology {
     if configuration.quorums.hasServerMajority {
       honest = GenerationMachine(
         honest, configuration, start: generations.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown),
-        highestStep: checkpoints?.map(\.step).max() ?? 0, makeMachine: resumed)
+        newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
     }
     if let signing { honest = SigningMachine(honest, configuration, signing) }
     guard let fault = faults[id] else { return honest }

@@ -83,7 +83,7 @@ private final class WorkQueue<Tool>: @unchecked Sendable {  // Safe: everything 
 
 /// Events that other threads pass to a node's main thread.
 enum NodeEvent: Sendable {
-  case gradient(step: Int, draw: Int, Vector, loss: Double)
+  case gradient(step: Int, draw: Int, Vector, loss: Double, generation: Int)
   /// A gradient comes with skipped examples, resets or warnings.
   case fellBack(GradientSample)
   /// The worker's own training loop has ended instead of computing this step.

@@ -96,7 +96,8 @@ extension RunDirectory {
 
   /// The valid proofs in the directory of `node`.
   package func proofs(of node: NodeID, in topology: Topology) -> [(evidence: Evidence, path: String)] {
-    names(of: node).filter { NodeFile.called($0, in: topology)?.file.name == NodeFile.evidence.name }.compactMap { name in
+    names(of: node).filter { NodeFile.called($0, in: topology)?.file.name == NodeFile.evidence.name }.compactMap {
+      name in
       let path = "\(nodeDirectory(of: node))/\(name)"
       let data = read(path, atMost: EvidenceFile.maxBytes)
       return data.flatMap { try? JSON.value(EvidenceFile.self, in: $0).check(in: topology) }.map { ($0, path) }

@@ -195,7 +195,7 @@ extension Transport {
   /// first needed.
   private struct Encodings {
     let slot: Int
-    let codec: Codec
+    var codec: Codec
     let vectorWriter: SharedVectorWriter?
     /// The message number and payload length of the encodings below.
     var number: UInt32 = 0
@@ -205,6 +205,7 @@ extension Transport {
 
     mutating func encoding(of envelope: Envelope, isShared: Bool, payloadBytes: Int) throws -> OutgoingMessage {
       let (message, number) = (envelope.message, envelope.number)
+      codec.generation = envelope.generation
       let signature = envelope.signed?.signature ?? []
       if (number, payloadBytes) != (self.number, self.payloadBytes) {
         (self.number, self.payloadBytes, full, shared) = (number, payloadBytes, nil, nil)
@@ -427,7 +428,8 @@ extension Transport {
   ///
   /// - Returns: the sender; nil if the message was rejected.
   private func deliver(
-    _ message: Message?, _ signature: [UInt8] = [], _ header: (number: UInt32, generation: Int) = (0, 0), claimed: NodeID, over connection: Connection,
+    _ message: Message?, _ signature: [UInt8] = [], _ header: (number: UInt32, generation: Int) = (0, 0),
+    claimed: NodeID, over connection: Connection,
     _ handle: LinkHandler
   ) throws -> NodeID? {
     // Without keys, the first message of a connection names its owner.

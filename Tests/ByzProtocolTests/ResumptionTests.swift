@@ -53,7 +53,9 @@ import Testing
     var machine = ServerMachine(0, configuration, model: zeros, resuming: [Checkpoint(step: own, model: zeros)])
     var actions = machine.handle(.start, at: .zero)
     for index in 0..<5 {
-      _ = machine.handle(.received(.resumption(ResumeVote(saved: index < models.count ? [20] : [])), from: .server(index + 1)), at: .zero)
+      _ = machine.handle(
+        .received(.resumption(ResumeVote(saved: index < models.count ? [20] : [])), from: .server(index + 1)), at: .zero
+      )
     }
     for _ in 0..<2 * Resumption.requestsForNewest {
       for case .send(.request(.checkpoint, 20), _) in actions {

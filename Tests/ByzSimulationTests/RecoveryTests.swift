@@ -29,7 +29,9 @@ import Testing
   }
 
   private func resumedSteps(of node: NodeID, in events: [TraceEvent]) -> [Int] {
-    events.filter { $0.node == node }.compactMap { if case .reported(.resumed(let step, _)) = $0.what { step } else { nil } }
+    events.filter { $0.node == node }.compactMap {
+      if case .reported(.resumed(let step, _)) = $0.what { step } else { nil }
+    }
   }
 
   @Test(arguments: [nil, "true"]) func anUndisturbedRunSaysNothingOfGenerations(signatures: String?) {
@@ -38,7 +40,8 @@ import Testing
     #expect(!events.contains { if case .sent(.generation, _) = $0.what { true } else { false } })
   }
 
-  @Test(arguments: [nil, "true"], [all, Array(all.prefix(5)), Array(all.suffix(4)), [.server(0), .server(1), .worker(0)]])
+  @Test(
+    arguments: [nil, "true"], [all, Array(all.prefix(5)), Array(all.suffix(4)), [.server(0), .server(1), .worker(0)]])
   func anyNodesMayRestart(signatures: String?, nodes: [NodeID]) {
     let silent = FaultSpecification(name: "crash", parameters: ["step": 5])
     let run = topology(signatures: signatures, restarts(of: nodes)).with {
@@ -71,7 +74,8 @@ import Testing
 
   /// A step takes five times as long as servers wait at first. They must not need new generations for every step.
   @Test func complaintsDoNotKeepSlowStepsFromCompleting() {
-    let run = topology(signatures: "true", faults: [.server(4): ["complain"], .worker(3): ["complain"]], gradient: 2000)
+    let run = topology(
+      signatures: "true", faults: [.server(4): ["complain"], .worker(3): ["complain"]], gradient: 2000)
     let (result, events) = watch(run.with { $0.training.steps = 8 })
     #expect(result.violations.isEmpty && (1...4).contains(generations(in: events)), "\(generations(in: events))")
   }
@@ -85,12 +89,61 @@ import Testing
     }
   }
 
-  /// Workers have sent their last momentums, and would end long before the servers are back.
+  /// When the last event that `matches` happens in an undisturbed run, in milliseconds.
+  private func time(in run: Topology, ofLast matches: (TraceEvent.What) -> Bool) throws -> Double {
+    try #require(watch(run).occurrences.last { matches($0.what) }).time.seconds * 1000
+  }
+
+  /// Workers have sent their last momentums. They must neither end before the servers are back, nor while all repeat the
+  /// whole run, which takes longer than they would wait.
   @Test func workersWaitForServersThatRestartInTheLastStep() throws {
-    let undisturbed = watch(topology(signatures: nil)).occurrences
-    let last = try #require(undisturbed.last { if case .reported(.estimated) = $0.what { true } else { false } })
-    let run = topology(signatures: nil, restarts(of: Array(Self.all.prefix(5)), at: last.time.seconds * 1000, after: 900))
-    let (result, events) = watch(run.with { $0.settings.lingerMilliseconds = 100 })
-    #expect(result.violations.isEmpty && events.contains { if case .stopped = $0.what { true } else { false } })
+    var run = topology(signatures: nil, gradient: 100)
+    (run.settings.lingerMilliseconds, run.settings.checkpointEvery) = (20, 0)
+    let last = try time(in: run) { if case .event(.gradient) = $0 { true } else { false } }
+    run.schedule.restarts = restarts(of: Array(Self.all.prefix(5)), at: last + 0.1, after: 900)
+    let repeated = (1...20).filter { seed in
+      let (result, events) = watch(run.with { $0.seed = seed })
+      #expect(result.violations.isEmpty && result.steps.values.allSatisfy { $0 == 60 }, "\(seed): \(result)")
+      return resumedSteps(of: .server(0), in: events).last == 0
+    }
+    #expect(!repeated.isEmpty)
+  }
+
+  /// Two honest servers lag, the attackers cause a generation, and then they are silent until 20 s. Four checkpoints are
+  /// too few for a median.
+  @Test func aGenerationLeavesNoServerBehind() throws {
+    var run = try Topology(
+      yaml: """
+        model: {analytic: quadratic, dimension: 20, noise: 1.0}
+        training: {steps: 60, batch: 1, gather_every: 60}
+        servers: {count: 8, byzantine: 2}
+        workers: {count: 7, byzantine: 1}
+        quorum: {start_grace_ms: 20, retry_ms: 20, grace_ms: 0, linger_ms: 100000}
+        checkpoint: {every: 5}
+        faults: {server-6: complain, server-7: complain, worker-6: complain}
+        simulation:
+          delay_ms: {from: 0.5, to: 4.0}
+          cuts:
+            - {nodes: [server-0, server-1], from_ms: 25, to_ms: 2000, lossy: true}
+            - {nodes: [worker-0, worker-1, worker-2], from_ms: 290, to_ms: 1500}
+        """, file: "lagging.yaml")
+    let entry = try #require(watch(run).occurrences.first { if case .entered = $0.what { true } else { false } })
+    run.schedule.cuts.append(
+      Schedule.Cut([.server(6), .server(7)], from: entry.time.seconds * 1000 + 0.01, to: 20_000, isLossy: true))
+    let (result, events) = watch(run)
+    #expect(result.violations.isEmpty && result.end.seconds < 20, "\(result)")
+    #expect(resumedSteps(of: .server(2), in: events).last ?? 0 > 25)
+  }
+
+  /// With a silent server, scripts need the final model of a server that restarts around its last step.
+  @Test(arguments: Array(stride(from: -12.0, through: 3, by: 1))) func scriptsGetTheFinalModel(offset: Double) throws {
+    var run = topology(signatures: "true")
+    run.faults = [.server(4): FaultSpecification(name: "crash", parameters: ["step": 5])]
+    (run.schedule.leaves, run.settings.lingerMilliseconds) = ([.worker(0): 60], 100)
+    run.schedule.restarts = restarts(of: [.server(3)], at: 5, after: 1)
+    let last = try time(in: run) { if case .reported(.updated) = $0 { true } else { false } }
+    run.schedule.restarts += restarts(of: [.server(3)], at: last + offset, after: 30)
+    let result = Swarm.run(run)
+    #expect(result.violations.isEmpty && (0..<4).allSatisfy { result.steps[.worker($0)] == 60 }, "\(result)")
   }
 }

@@ -60,7 +60,9 @@ import Testing
   @Test func everythingThatCanGoWrongOccurs() {
     let schedules = Self.scenarios.map(\.schedule)
     let names = Set(Self.scenarios.flatMap { $0.faults.values.flatMap { $0.parts.map(\.name) } })
-    #expect(names == ["reversed", "random", "crash", "partial", "little-is-enough", "arbitrary"])
+    #expect(
+      names == ["reversed", "random", "crash", "partial", "little-is-enough", "arbitrary", "complain", "rollback"])
+    #expect(Self.scenarios.contains { Set($0.schedule.restarts.map(\.node)).count == $0.quorums.nodeIDs.count })
     #expect(schedules.contains { $0.late != nil } && schedules.contains { $0.loss != nil })
     #expect(schedules.contains { !$0.slow.isEmpty })
     let cuts = schedules.flatMap(\.cuts)

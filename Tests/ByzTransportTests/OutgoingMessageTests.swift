@@ -54,7 +54,10 @@ import Testing
     let forwarded = (0..<5).flatMap { server in
       [VectorKind.model, .checkpoint].map { Message.forwarded($0, step: 0, vector, of: .server(server)) }
     }
-    let others = [Message.done, .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])), .arrival(Arrival(.late, quorumMicroseconds: 1)), .generation(GenerationVote(GenerationRecord()))]
+    let others = [
+      Message.done, .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])),
+      .arrival(Arrival(.late, quorumMicroseconds: 1)), .generation(GenerationVote(GenerationRecord())),
+    ]
     let slots = (proofs + topics + vectors + forwarded + others).map { $0.slot(retaining: 3) }
     #expect(Set(slots).count == slots.count)
   }

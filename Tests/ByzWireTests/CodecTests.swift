@@ -25,7 +25,7 @@ import Testing
     (.request(.gatherModel, step: 3), .server(4), 19, 0, 4, [3, 0, 0, 0, 0, 0, 0, 0], 0),
     (.digest(step: 6, ModelDigest(otherDigest)!), .server(1), 4, 0, 1, [6, 0, 0, 0, 0, 0, 0, 0], 0),
     // Larger than any run, to show the byte order.
-    (.request(.model, step: 0x0102_0304_0506_0708), .worker(0), 17, 1, 0, [8, 7, 6, 5, 4, 3, 2, 1], 0),
+    (.request(.model, step: 0x0102_0304), .worker(0), 17, 1, 0, [4, 3, 2, 1, 0, 0, 0, 0], 0),
     (.done, .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
     (.counts(MomentumCounts()), .server(4), 35, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 0),
     (.arrival(Arrival(.late, quorumMicroseconds: 5)), .server(4), 37, 0, 4, [0, 0, 0, 0, 0, 0, 0, 0], 22),
@@ -36,7 +36,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [4, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [5, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -57,13 +57,21 @@ import Testing
     #expect(header.withUnsafeBytes { codec(.server(0)).number(in: $0) } == 0x0102_0304)
   }
 
+  @Test func theGenerationFollowsTheStep() {
+    var sender = codec(.worker(0))
+    sender.generation = 0x0102_0304
+    let header = sender.header(of: .request(.model, step: 1))
+    #expect(Array(header[16..<24]) == [1, 0, 0, 0, 4, 3, 2, 1] && sender.hello == codec(.worker(0)).hello)
+    #expect(header.withUnsafeBytes { codec(.server(0)).generation(in: $0) } == 0x0102_0304)
+  }
+
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 4, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 5, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 4, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 5, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -123,7 +131,7 @@ import Testing
   }
 
   @Test func largestFrameIsThatOfAVoteOrAVector() {
-    #expect(codec(.server(0)).largestFrame == 264)
+    #expect(codec(.server(0)).largestFrame == 392)
     #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [264, 264, 264, 318_040])
     #expect(WireFormat.headerLength == 64 && WireFormat.digestLength == 32 && WireFormat.version == 5)
   }

@@ -55,7 +55,9 @@ import Testing
           #expect(isOfTheRun(message, claimed), "seed \(seed): \(message) from \(claimed)")
           // Encoding the message again gives the input.
           let number = frames[0].withUnsafeBytes { codec(claimed).number(in: $0) }
-          let header = codec(claimed).header(of: message, number: number)
+          var sender = codec(claimed)
+          sender.generation = frames[0].withUnsafeBytes(sender.generation(in:))
+          let header = sender.header(of: message, number: number)
           #expect([header] + ByzWireTests.frames(of: message, from: claimed).dropFirst() == frames, "seed \(seed)")
         case .hello(let claimed):
           hellos += 1

@@ -53,7 +53,7 @@ import Testing
   }
 
   @Test func kind() {
-    let known: Set<UInt8> = [1, 2, 3, 4, 5, 6, 17, 18, 19, 20, 32, 33, 35, 36, 37, 64]
+    let known: Set<UInt8> = [1, 2, 3, 4, 5, 6, 17, 18, 19, 20, 32, 33, 35, 36, 37, 38, 64]
     for kind in 0...UInt8.max where !known.contains(kind) {
       expect(.kind(kind), Self.changed(Self.request, at: 6, to: kind))
       expect(.kind(kind), Self.changed(Self.momentum, at: 6, to: kind))
@@ -85,7 +85,7 @@ import Testing
   @Test func step() {
     expect(.step(100), Self.changed(Self.momentum, at: 16, to: 100))
     expect(.step(100), Self.changed(Self.request, at: 16, to: 100))
-    expect(.step(7 + 1 << 32), Self.changed(Self.request, at: 20, to: 1))
+    expect(.step(7 + 1 << 24), Self.changed(Self.request, at: 19, to: 1))
     expect(.step(0xFFFF_FFFF), Self.changed(Self.request, at: 16, to: 255, 255, 255, 255))
     expect(.step(7 + 1 << 63), Self.changed(Self.momentum, at: 23, to: 0x80))
     expect(.step(100), Self.changed(Self.modelDigest, at: 16, to: 100))

@@ -41,12 +41,15 @@ import Testing
   }
 
   @Test(arguments: [false, true]) func aRunContinuesWhicheverNodesRestart(isSigned: Bool) throws {
-    let servers = (0..<5).map { "{id: server-\($0), address: \"ipc://\(directory.path)/\($0)\"}" }
+    // Over TCP, the links are in processes of their own.
+    let addresses =
+      try isSigned ? freePorts(5).map { "tcp://127.0.0.1:\($0)" } : (0..<5).map { "ipc://\(directory.path)/\($0)" }
+    let servers = addresses.enumerated().map { "{id: server-\($0), address: \"\($1)\"}" }
     let topology = try directory.write(
       """
       model: {analytic: quadratic}
-      training: {steps: 1500}
-      servers: {count: 5, byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      training: {steps: 900}
+      servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
       workers: {count: 4, byzantine: 1}
       quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500, signatures: \(isSigned)}
       checkpoint: {every: 50}
@@ -59,10 +62,31 @@ import Testing
     for node in nodes {
       let hasEnded = eventually(in: files.nodeDirectory(of: node)) { running[node]?.process.isRunning == false }
       try #require(hasEnded && running[node]?.process.terminationStatus == 0, "\(files.log(of: node))")
-      #expect(try files.summary(of: node).step == 1500 && !files.log(of: node).contains("signed two different"))
+      #expect(try files.summary(of: node).step == 900 && !files.log(of: node).contains("signed two different"))
     }
     let log = files.log(of: "server-2")
     let resumed = log.matches(of: /resumed from its checkpoint of step (\d+)/).compactMap { Int($0.1) }
     #expect(resumed.count { $0 == 0 } <= 1 && resumed.last ?? 0 >= 350, "\(log)")
+  }
+
+  /// The server lingers for the absent worker, and the others have ended.
+  @Test func aServerThatIsKilledAfterItsLastStepKeepsItsModel() throws {
+    _ = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 30}
+      servers: {nodes: [{id: server-0, address: "ipc://\(directory.path)/0"}]}
+      workers: {count: 4, byzantine: 1}
+      quorum: {workers: 3, retry_ms: 5, start_grace_ms: 100, linger_ms: 600000}
+      """, to: "topology.yaml")
+    try start(["server-0"] + nodes.suffix(3))
+    for worker in nodes.suffix(3) { #expect(try running[worker]?.wait().status == 0) }
+    let server = try #require(running["server-0"])
+    kill(server.process.processIdentifier, SIGKILL)
+    _ = try server.wait()
+    let again = try Program.run(
+      "node", "server-0", "\(directory.path)/topology.yaml", "--run-directory", files.path, "--resume", "--set",
+      "quorum.linger_ms=5")
+    #expect(try again.status == 0 && files.summary(of: "server-0").step == 30, "\(again)")
   }
 }

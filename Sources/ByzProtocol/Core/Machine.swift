@@ -27,6 +27,9 @@ public protocol Machine: Sendable {
   /// Whether the machine may still use or forward `author`'s vector of this kind and step.
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool
 
+  /// The vectors of other nodes that the machine keeps for servers that fall behind, as it would forward them.
+  var keptVectors: [Message] { get }
+
   /// A violated invariant; nil if all hold. The simulator checks this after every event.
   func checkInvariants() -> String?
 }
@@ -37,6 +40,9 @@ extension Machine {
 
   /// False by default.
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
+
+  /// None by default.
+  public var keptVectors: [Message] { [] }
 
   /// Nil by default.
   public func checkInvariants() -> String? { nil }
@@ -96,7 +102,7 @@ public enum Timer: Hashable, Sendable {
 /// 1. `reserve`, `persist` and `promise` must be on disk before the next action, so that a restarted node knows what it
 ///    may have signed and said.
 /// 2. `convict` comes before the proof is sent, so that the node can always send it again.
-/// 3. `save` may complete at any time.
+/// 3. `save` may complete at any time, except for the last step.
 /// 4. `enter`, `diverge` and `finish` come last.
 public enum Action: Sendable {
   /// Send the message to each of these nodes. If a peer does not read, a newer message replaces an older one
@@ -113,7 +119,7 @@ public enum Action: Sendable {
   case report(Report)
   /// Act on the end of a worker's own training loop.
   case notify(Notice)
-  /// Write the checkpoint to disk. Nothing waits for it.
+  /// Write the checkpoint to disk. Nothing waits for it, unless it is of the last step.
   case save(Checkpoint)
   /// Tell the operator.
   case warn(ResumeWarning)

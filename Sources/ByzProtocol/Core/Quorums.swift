@@ -278,8 +278,9 @@ extension Quorums {
       : "Delta = \(delay.milliseconds) ms (quorum.delta_ms)"
     let convicted = settings.areVectorsSigned ? ", and honest ones that lost their disks can be convicted" : ""
     let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
+    let restarts = "; if more nodes restart than may fail, the run needs byzsgd resume"
     return [
-      ("w", "worker", workers, "the aggregate"), ("ps", "server", servers, "the result of a gather" + lost),
+      ("w", "worker", workers, "the aggregate"), ("ps", "server", servers, "the result of a gather" + lost + restarts),
     ].compactMap { index, role, group, result in
       let needed = 3 * group.byzantine + 1
       if group.count >= needed { return nil }

@@ -108,8 +108,12 @@ public struct ServerMachine: Machine {
   public var checkpoints: [Checkpoint] {
     // For a step that the server skipped, only the model exists.
     let skipped = sentModels.vectors(from: 0).filter { kept in !recentCheckpoints.contains { $0.step == kept.step } }
-    return (recentCheckpoints + skipped.map { Checkpoint(step: $0.step, model: $0.vector) }).sorted { $0.step < $1.step }
+    return (recentCheckpoints + skipped.map { Checkpoint(step: $0.step, model: $0.vector) }).sorted {
+      $0.step < $1.step
+    }
   }
+
+  public var keptVectors: [Message] { keptQuorum.forwarded }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     if keptQuorum.holds(kind, step, from: author) { return true }

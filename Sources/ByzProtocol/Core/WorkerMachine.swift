@@ -101,6 +101,8 @@ public struct WorkerMachine: Machine {
     nextStep == 0 ? [] : [Checkpoint(step: nextStep, momentum: estimator.state)]
   }
 
+  public var keptVectors: [Message] { keptQuorum.forwarded }
+
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.holds(step, from: author))
   }

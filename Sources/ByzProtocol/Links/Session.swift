@@ -7,7 +7,7 @@ public struct Envelope: Hashable, Sendable {
   public let signed: SignedStatement?
   /// The number of the message on this link (see `InFlight`).
   public let number: UInt32
-  /// The generation of the sender.
+  /// The generation of the sender, or that in which the author has signed a forwarded vector.
   public let generation: Int
 
   public init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0, generation: Int = 0) {
@@ -92,6 +92,7 @@ public struct Session: Sendable {
     let message = signer == nil || isHonest ? message : encoding.signable(message)
     let numbers = inFlight.send(message, to: peers)
     let signed = numbers.isEmpty ? nil : signature(under: message, signed)
+    let generation = signed?.statement.generation ?? generation
     return numbers.map { ($0.receiver, Envelope(message, signed, number: $0.number, generation: generation)) }
   }
 
@@ -100,6 +101,7 @@ public struct Session: Sendable {
     let author = message.author(sentBy: node)
     if isHonest, author != node { return given }
     if let previous = ownSignatures.last(where: { $0.statement.subject == subject }) { return previous }
+    let generation = given?.statement.generation ?? generation
     let statement = Statement(by: author, of: subject, in: generation, signer.hash(of: vector))
     // A fault may forward a vector that its author did not sign.
     guard author == node || signer.canSign(for: author) else {
@@ -124,11 +126,13 @@ public struct Session: Sendable {
     return claimed == owner ? owner : nil
   }
 
-  /// Checks an envelope from `peer`, and returns the event for the machine.
+  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded vector may be of an earlier
+  /// generation (`InheritedQuorum`).
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let (message, signed) = (envelope.message, envelope.signed)
     inFlight.receive(message, number: envelope.number, from: peer)
-    if message.isBoundToGeneration, envelope.generation != generation { return .failure(.generation) }
+    let isInherited = if case .forwarded = message { envelope.generation < generation } else { false }
+    if message.isBoundToGeneration, envelope.generation != generation, !isInherited { return .failure(.generation) }
     if let signer, case .vector(let kind, _)? = message.subject, let vector = message.vector {
       // A forwarding node rounds the vector. If that changed the vector, its signature would be invalid, and the honest
       // forwarder would seem faulty.

@@ -45,10 +45,10 @@ public struct GenerationMachine: Machine {
   /// Wraps `machine`, which has not started.
   ///
   /// - Parameters:
-  ///   - highestStep: the step of the node's newest checkpoint.
+  ///   - newest: the node's newest checkpoint. A server with that of the last step has completed the run before.
   ///   - makeMachine: makes the machine of a new generation, which resumes from the given checkpoints.
   public init(
-    _ machine: some Machine, _ configuration: ProtocolConfiguration, start: Start, highestStep: Int = 0,
+    _ machine: some Machine, _ configuration: ProtocolConfiguration, start: Start, newest: Checkpoint? = nil,
     makeMachine: @escaping @Sendable ([Checkpoint]) -> any Machine
   ) {
     let id = machine.id
@@ -58,8 +58,9 @@ public struct GenerationMachine: Machine {
     self.makeMachine = makeMachine
     peers = configuration.quorums.peers(of: id)
     agreement = GenerationAgreement(of: id.role, from: start.record, in: configuration)
-    patience = Patience(configuration, highestStep: highestStep)
+    patience = Patience(configuration, highestStep: newest?.step ?? 0)
     completion = Completion(configuration)
+    if let newest, newest.step == configuration.training.steps, id.role == .server { completion.checkpoints = [newest] }
     switch start {
     case .first: break
     case .unknown: mayBeRestarted = true
@@ -67,11 +68,15 @@ public struct GenerationMachine: Machine {
     }
   }
 
-  public var checkpoints: [Checkpoint] { isLingering ? machine.checkpoints : completion.checkpoints ?? machine.checkpoints }
+  public var checkpoints: [Checkpoint] {
+    isLingering ? machine.checkpoints : completion.checkpoints ?? machine.checkpoints
+  }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     machine.holds(kind, of: step, by: author)
   }
+
+  public var keptVectors: [Message] { machine.keptVectors }
 
   public func checkInvariants() -> String? { machine.checkInvariants() }
 
@@ -80,7 +85,8 @@ public struct GenerationMachine: Machine {
     switch event {
     case .start:
       patience.restart(at: time)
-      return (isRestarted ? announce() : []) + process(event)
+      let timer = completion.checkpoints == nil ? [] : [completion.timer]
+      return (isRestarted ? announce() : []) + timer + process(event)
     case .restored(let checkpoints):
       return resume(from: checkpoints)
     case .cannotSign:
@@ -94,7 +100,8 @@ public struct GenerationMachine: Machine {
     case .timer(.generation):
       return tick()
     case .timer(.linger) where completion.checkpoints != nil:
-      if completion.waitsAgain() { return [completion.timer] }
+      // Steps that are repeated may be slow.
+      if isNeeded, !(isLingering || patience.isOver(at: time)) || !completion.givesUp() { return [completion.timer] }
       return isLingering ? process(event) : finishWithEarlierResult()
     case .reconnected(let peer):
       return (isTicking ? sendVote(to: [peer], isWaiting: true) : []) + process(event)
@@ -109,7 +116,7 @@ public struct GenerationMachine: Machine {
   /// Passes `event` to the machine, and follows its progress.
   private mutating func process(_ event: Event) -> [Action] {
     let actions = machine.handle(event, at: now)
-    var hasProgressed = false
+    var (hasProgressed, preceding) = (false, [Action]())
     for action in actions {
       switch action {
       case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
@@ -123,13 +130,36 @@ public struct GenerationMachine: Machine {
         mayBeRestarted = false
       case .send(let message, _) where message.isFarewell && !isLingering:
         isLingering = true
-        if hasReachedLastStep(in: actions) { completion.complete(id, with: machine.checkpoints) }
+        if hasReachedLastStep(in: actions) { preceding = complete() }
       default: break
       }
     }
-    guard hasProgressed, isComplaining else { return actions }
-    isComplaining = false
-    return sendVote(to: peers) + actions
+    if hasProgressed { completion.noteProgress() }
+    if hasProgressed, isComplaining {
+      isComplaining = false
+      preceding += sendVote(to: peers)
+    }
+    return preceding.isEmpty ? actions : preceding + actions
+  }
+}
+
+// MARK: - The end of the run
+
+extension GenerationMachine {
+  /// Others end when a server says that it is done, so its model must be on its disk by then.
+  private mutating func complete() -> [Action] {
+    let last = Array(machine.checkpoints.suffix(1))
+    completion.checkpoints = last
+    completion.note(id)
+    return id.role == .server ? last.map { .save($0) } : []
+  }
+
+  /// Whether others may still need this node, which has completed the run.
+  private var isNeeded: Bool { !completion.hasServers || mayLackFinalModels }
+
+  /// Whether restarted servers may be unable to sign the final model, which workers need.
+  private var mayLackFinalModels: Bool {
+    id.role == .server && completion.checkpoints != nil && completion.hasWaitingLoop && (!isLingering || knowsOfRestart)
   }
 
   private func hasReachedLastStep(in actions: [Action]) -> Bool {
@@ -139,7 +169,7 @@ public struct GenerationMachine: Machine {
     return machine.checkpoints.last?.step == configuration.training.steps
   }
 
-  /// Ends a node that completed the run in an earlier generation, which enough servers did, too.
+  /// Ends a node that completed the run in an earlier generation or process.
   private func finishWithEarlierResult() -> [Action] {
     guard let last = completion.checkpoints?.last, let model = last.model else { return [.finish] }
     return [.report(.resumed(step: last.step, parameters: model)), .finish]
@@ -187,11 +217,13 @@ extension GenerationMachine {
     return sendVote(to: receivers, isWaiting: true) + startTicking() + decide()
   }
 
+  private var knowsOfRestart: Bool { isRestarted || agreement.hasRestartedPeer }
+
   private var wantsToLeave: Bool {
     guard id.role == .server else { return false }
-    // A server that takes no further step leaves only for the sake of an honest one.
-    if isLingering { return agreement.complaints(at: now) > configuration.quorums.servers.byzantine }
-    return (isRestarted || agreement.hasRestartedPeer) && agreement.hasWorkers && patience.isOver(at: now)
+    // A server that takes no further step leaves only for the sake of an honest node.
+    if isLingering, agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return true }
+    return (!isLingering || mayLackFinalModels) && knowsOfRestart && agreement.hasWorkers && patience.isOver(at: now)
   }
 
   private mutating func decide() -> [Action] {

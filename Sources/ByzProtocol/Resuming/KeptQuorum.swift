@@ -43,6 +43,8 @@ struct KeptQuorum {
     step == self.step && kind == self.kind && vectors.contains { $0.sender == server }
   }
 
+  var forwarded: [Message] { vectors.map { .forwarded(kind, step: step, $0.vector, of: $0.sender) } }
+
   /// The reply to `server`, which requests vectors of `first` or newer steps.
   func messages(for server: NodeID, from first: Int, _ count: Int, by node: NodeID) -> [Message] {
     guard step >= first else { return [] }

@@ -29,8 +29,9 @@ struct Patience {
     since = time
     guard step > highestStep else { return }
     // A step counts with all generations that it took. Otherwise attackers could interrupt each step equally often.
+    // But an outage must not count in full.
     if let highestStepAt {
-      stepTimes.record((time - highestStepAt) / (step - highestStep))
+      stepTimes.record(min((time - highestStepAt) / (step - highestStep), limit * 2))
       doublings = 0
     }
     (highestStep, highestStepAt) = (step, time)
@@ -42,8 +43,10 @@ struct Patience {
   }
 
   func isOver(at time: Duration) -> Bool {
-    let usual = max(Self.minimum(in: configuration), (stepTimes.median ?? .zero) * 4)
-    let start = Duration.milliseconds(highestStep == 0 ? configuration.startGraceMilliseconds : 0)
-    return time - since >= usual * (1 << doublings) + start
+    time - since >= limit + .milliseconds(highestStep == 0 ? configuration.startGraceMilliseconds : 0)
+  }
+
+  private var limit: Duration {
+    max(Self.minimum(in: configuration), (stepTimes.median ?? .zero) * 4) * (1 << doublings)
   }
 }

@@ -72,8 +72,7 @@ struct Resumption {
     quorum = configuration.quorums.servers.quorum
     byzantine = configuration.quorums.servers.byzantine
     adoptionQuorum = configuration.adoptionQuorum
-    forwardsCheckpoints =
-      configuration.areVectorsSigned && quorum > adoptionQuorum && quorum - byzantine < adoptionQuorum
+    forwardsCheckpoints = configuration.forwardsCheckpoints
     own = ResumeVote(saved: Set(self.checkpoints.map(\.step)))
     newestOnDisk = own.saved.max() ?? 0
     let settings = configuration.settings

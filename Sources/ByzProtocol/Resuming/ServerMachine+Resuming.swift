@@ -61,7 +61,9 @@ extension ServerMachine {
   private mutating func requestCheckpoints(from peers: [NodeID]) -> [Action] {
     guard let wanted = resumption.wanted else { return [] }
     resumption.noteRequest(for: wanted)
-    let missing = resumption.servers(with: wanted).filter { peers.contains($0) && !peerCheckpoints.holds(wanted, from: $0) }
+    let missing = resumption.servers(with: wanted).filter {
+      peers.contains($0) && !peerCheckpoints.holds(wanted, from: $0)
+    }
     return missing.isEmpty ? [] : [.send(.request(.checkpoint, step: wanted), to: missing)]
   }
 

@@ -123,7 +123,9 @@ struct SigningGuard {
       let isQuick = time - reservedAt < reservationInterval
       reservedSteps = isQuick ? min(2 * reservedSteps, Self.maxReservedSteps) : max(reservedSteps / 2, 1)
     }
-    (reserved, reservedAt) = (SigningPosition(generation: generation, step: position.step + reservedSteps), time)
+    // A server that restarts shortly before the end must still be able to sign the final model.
+    let end = max(position.step + 1, min(position.step + reservedSteps, configuration.training.steps))
+    (reserved, reservedAt) = (SigningPosition(generation: generation, step: end), time)
     return [.reserve(below: reserved)]
   }
 
@@ -202,7 +204,8 @@ extension SigningGuard {
     guard let common = seen.values.joined().steps(occurring: needed).first else { return }
     let lead =
       id.role == .server ? 1 : configuration.training.mode.isSynchronous ? configuration.quorums.servers.count : 0
-    allowSigning(from: SigningPosition(generation: generation, step: common + configuration.settings.retainedSteps + lead))
+    allowSigning(
+      from: SigningPosition(generation: generation, step: common + configuration.settings.retainedSteps + lead))
     seen = [:]
   }
 }

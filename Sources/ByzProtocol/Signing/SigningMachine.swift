@@ -20,6 +20,8 @@ public struct SigningMachine: Machine {
   /// The signatures of kept vectors that arrived long before their step. They are reported when it is near: others
   /// would not keep them earlier.
   private var early: [NodeID: [SignedStatement]] = [:]
+  private var inherited: InheritedQuorum
+  private var generation: Int
   /// The peers that have sent a message, and so can be reached.
   private var contacted: Set<NodeID> = []
   private var step = 0
@@ -30,6 +32,7 @@ public struct SigningMachine: Machine {
     self.machine = machine
     self.configuration = configuration
     signer = signing.signer
+    (inherited, generation) = (InheritedQuorum(configuration), signing.generation)
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
     peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
@@ -48,7 +51,8 @@ public struct SigningMachine: Machine {
     switch event {
     case .start:
       let convicted = equivocationDetector.proofs.keys.filter { $0 != id }.sorted()
-      return process(event, at: time, after: introduce(to: peers)) + convicted.flatMap { process(.convicted($0), at: time) }
+      return process(event, at: time, after: introduce(to: peers))
+        + convicted.flatMap { process(.convicted($0), at: time) }
     case .received(.generation(let vote), let sender, _):
       let deferred = peers.contains(sender) ? signingGuard.note(sender, in: vote.record.entered, at: time) : []
       return process(event, at: time, after: deferred + noteContact(with: sender))
@@ -60,14 +64,16 @@ public struct SigningMachine: Machine {
       let isEarly = signed.map { equivocationDetector.isEarly($0, at: step) } ?? false
       let preceding = (signed.map { record($0, at: time) } ?? []) + noteContact(with: sender)
       guard case .forwarded(let kind, let step, let vector, let author) = message else {
-        return preceding + receive(event, signed, isEarly: isEarly, at: time)
+        return preceding + receive(event, signed, as: message.subject, isEarly: isEarly, at: time)
+          + forwardInherited(for: message, to: sender, at: time)
       }
       if let rejection = configuration.rejection(of: message, from: sender, to: id) {
         return preceding + [.reject(from: sender, rejection)]
       }
       // The forwarded vector counts for its author, but a rejection counts against the peer that forwarded it.
-      let event = Event.received(.vector(kind, step: step, vector), from: author)
-      let actions = receive(event, signed, isEarly: isEarly, at: time)
+      let isInherited = signed?.statement.generation ?? generation < generation
+      let own = Message.vector(isInherited ? .checkpoint : kind, step: step, vector)
+      let actions = receive(.received(own, from: author), signed, as: own.subject, isEarly: isEarly, at: time)
       return preceding
         + actions.map { if case .reject(author, let reason) = $0 { .reject(from: sender, reason) } else { $0 } }
     case .reconnected(let peer):
@@ -112,14 +118,13 @@ public struct SigningMachine: Machine {
     for action in machine.handle(event, at: time) {
       if let reached = action.reachedStep, reached > step {
         step = reached
+        inherited.forget(before: reached)
         proofs += recordEarly()
       }
       if case .enter(let generation, _) = action { enter(generation) }
       if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
-      if case .send(let message, let receivers) = action, case .forwarded(let kind, let step, _, let author) = message {
-        if let signed = signatures[author]?[.vector(kind, step: step)] {
-          actions.append(.forward(message, signed, to: receivers))
-        }
+      if case .send(let message, let receivers) = action, case .forwarded = message {
+        if let (original, signed) = withSignature(message) { actions.append(.forward(original, signed, to: receivers)) }
       } else {
         signingGuard.perform(action, at: time, in: &actions)
       }
@@ -127,32 +132,48 @@ public struct SigningMachine: Machine {
     return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + convict(proofs, at: time)
   }
 
+  /// A forwarded vector as its author has signed it. An inherited model was passed to the machine as a checkpoint.
+  private func withSignature(_ message: Message) -> (message: Message, signed: SignedStatement)? {
+    guard case .forwarded(let kind, let step, let vector, let author) = message,
+      let signed = signatures[author]?[.vector(kind, step: step)],
+      case .vector(let signedKind, _) = signed.statement.subject
+    else { return nil }
+    return (.forwarded(signedKind, step: step, vector, of: author), signed)
+  }
+
+  private mutating func forwardInherited(for message: Message, to peer: NodeID, at time: Duration) -> [Action] {
+    guard case .request(.model, let first) = message, servers.contains(peer) else { return [] }
+    return inherited.send(from: first, to: peer, at: time)
+  }
+
   private mutating func enter(_ generation: Int) {
+    if configuration.forwardsCheckpoints { inherited.replace(with: machine.keptVectors.compactMap(withSignature)) }
+    self.generation = generation
     signingGuard.enter(generation: generation)
     equivocationDetector.enter(generation: generation)
     (signatures, early, step, reportedAt) = ([:], [:], 0, 0)
   }
 
-  /// Passes a message to the machine, and keeps its signature while it may be needed.
+  /// Passes a message to the machine, and keeps its signature while the machine keeps the vector as `subject`.
   private mutating func receive(
-    _ event: Event, _ signed: SignedStatement?, isEarly: Bool, at time: Duration
+    _ event: Event, _ signed: SignedStatement?, as subject: Statement.Subject?, isEarly: Bool, at time: Duration
   ) -> [Action] {
     let actions = process(event, at: time)
-    guard let signed, !actions.contains(where: \.isRejection) else { return actions }
+    guard let signed, let subject, !actions.contains(where: \.isRejection) else { return actions }
     let author = signed.statement.author
-    if case .vector(let kind, _) = signed.statement.subject, kind == .model || kind == .checkpoint {
-      signatures[author, default: [:]][signed.statement.subject] = signed
-      signatures[author] = signatures[author]?.filter { isKept($0.value.statement) }
+    if case .vector(let kind, _) = subject, kind == .model || kind == .checkpoint {
+      signatures[author, default: [:]][subject] = signed
+      signatures[author] = signatures[author]?.filter { isKept($0.key, of: author) }
     }
     guard isEarly else { return actions }
-    early[author] = (early[author] ?? []).filter { isKept($0.statement) } + [signed]
+    early[author] = (early[author] ?? []).filter { isKept($0.statement.subject, of: author) } + [signed]
     // The vector may have moved the machine to its step.
     return actions + convict(recordEarly(), at: time)
   }
 
-  private func isKept(_ statement: Statement) -> Bool {
-    guard case .vector(let kind, let step) = statement.subject else { return false }
-    return machine.holds(kind, of: step, by: statement.author)
+  private func isKept(_ subject: Statement.Subject, of author: NodeID) -> Bool {
+    guard case .vector(let kind, let step) = subject else { return false }
+    return machine.holds(kind, of: step, by: author)
   }
 
   private mutating func recordEarly() -> [Evidence] {

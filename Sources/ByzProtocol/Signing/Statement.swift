@@ -74,7 +74,8 @@ public struct Evidence: Hashable, Sendable {
   public init?(_ first: SignedStatement, _ second: SignedStatement) {
     let (one, other) = (first.statement, second.statement)
     guard one.isProvable, one.author == other.author, one.subject == other.subject,
-      one.generation == other.generation, one.hash != other.hash else {
+      one.generation == other.generation, one.hash != other.hash
+    else {
       return nil
     }
     statements = [first, second].sorted { $0.statement.hash.words.isBefore($1.statement.hash.words) }

@@ -110,7 +110,8 @@ struct Checker {
       if isHonest[roster.number(evidence.author)] {
         report(.accountability, number, "convicted \(evidence.author), which is honest")
       }
-    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .promise, .enter, .reserve, .persist, .reject, .finish:
+    case .send, .forward, .garble, .leak, .computeGradient, .schedule, .save, .warn, .promise, .enter, .reserve,
+      .persist, .reject, .finish:
       break
     }
   }

@@ -59,7 +59,8 @@ struct RecoveryChecker {
 
   mutating func received(_ vote: ResumeVote, from server: NodeID, by node: Int) {
     let known = servers[node]?.votes[server] ?? vote
-    servers[node]?.votes[server] = ResumeVote(saved: known.saved.union(vote.saved), ready: known.ready.union(vote.ready))
+    servers[node]?.votes[server] = ResumeVote(
+      saved: known.saved.union(vote.saved), ready: known.ready.union(vote.ready))
   }
 
   /// Returns the invariant that `action` violates, and how.

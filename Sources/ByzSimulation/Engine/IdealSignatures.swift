@@ -44,7 +44,8 @@ struct IdealSignatures {
   mutating func contradicts(_ new: SignedStatement) -> Bool {
     guard case .vector(let kind, let step) = new.statement.subject else { return false }
     let (author, generation) = (new.statement.author, new.statement.generation)
-    let previous = signed[author, default: [:]][generation, default: [:]].updateValue(new, forKey: new.statement.subject)
+    let previous = signed[author, default: [:]][generation, default: [:]].updateValue(
+      new, forKey: new.statement.subject)
     signed[author]?[generation]?[.vector(kind, step: step - Self.retainedSteps)] = nil
     return previous.map { $0 != new } ?? false
   }

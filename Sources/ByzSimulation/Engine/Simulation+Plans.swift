@@ -137,7 +137,10 @@ extension Simulation {
   }
 
   mutating func reportStall() {
-    if mayStall || recovery.hasReportedUnavoidableWait { return }
+    // Without crashes, nodes still have the signed models that those without a checkpoint need.
+    let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
+    let isTooLate = hasLateCrash && roster.all.contains { isHonest[$0] && nodes[$0].condition == .ended }
+    if mayStall || isTooLate || (hasCrashes && recovery.hasReportedUnavoidableWait) { return }
     let stragglers = roster.all.filter {
       isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft
     }

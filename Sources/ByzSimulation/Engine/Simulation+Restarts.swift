@@ -11,8 +11,13 @@ extension Simulation {
   mutating func stop(_ plan: Int) throws {
     let restart = topology.schedule.restarts[plan]
     let node = roster.number(restart.node)
-    guard nodes[node].condition == .running, !nodes[node].isSettled else { return }
-    if !restart.hasDisk || !configuration.quorums.hasServerMajority {
+    let isFree = restart.hasDisk && configuration.quorums.hasServerMajority
+    guard nodes[node].condition == .running, isFree || !nodes[node].isSettled else { return }
+    if nodes[node].isSettled {
+      (nodes[node].isSettled, nodes[node].hasLeft, hasLateCrash) = (false, false, true)
+      if isHonest[node] { unfinishedNodes += 1 }
+    }
+    if !isFree {
       // Servers need each other to agree on the step from which they resume.
       let areResuming =
         !topology.schedule.outages.isEmpty && nodes.indices.contains { isHonest[$0] && nodes[$0].step == 0 }

@@ -35,7 +35,7 @@ public struct Simulation {
   enum SimulationEvent {
     case event(Event, node: Int, incarnation: Int)
     case timer(Timer, node: Int, incarnation: Int, generation: Int)
-    case gradient(Gradients.Promise, step: Int, draw: Int, node: Int, incarnation: Int)
+    case gradient(Gradients.Promise, step: Int, draw: Int, node: Int, incarnation: Int, generation: Int)
     case delivery(Delivery)
     /// A link reconnects after a lossy cut.
     case reconnection(of: Int, at: Int)
@@ -104,6 +104,8 @@ public struct Simulation {
   /// Nil if messages may be lost or very late.
   var equivocations: EquivocationChecker?
   var outages = 0
+  /// Whether a node has crashed after it had told others that it was done.
+  var hasLateCrash = false
   var unfinishedNodes: Int
   private var gradients: Gradients
   private var events = 0
@@ -146,7 +148,9 @@ public struct Simulation {
       holdsDelta: Self.holdsDelta(topology))
     quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.settings)
-    recovery = RecoveryChecker(configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime, planEnd: planEnd)
+    recovery = RecoveryChecker(
+      configuration, isHonest: isHonest, settlingTime: Self.settlingTime(network, configuration), quietTime: quietTime,
+      planEnd: planEnd)
     fingerprints = Fingerprints(nodes: roster.all.count)
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
@@ -166,7 +170,8 @@ public struct Simulation {
     var machineConfiguration = configuration
     hooks.configure(&machineConfiguration)
     let machine = try topology.machine(
-      of: roster.id(node), resuming: checkpoints, after: previous?.disk.generations, in: machineConfiguration, faultPlan: faultPlan,
+      of: roster.id(node), resuming: checkpoints, after: previous?.disk.generations, in: machineConfiguration,
+      faultPlan: faultPlan,
       signing: signing(node, after: previous))
     return hooks.machine(machine, configuration.quorums, signatures.signer)
   }
@@ -229,8 +234,10 @@ public struct Simulation {
     case .timer(let timer, let node, let incarnation, let generation):
       guard nodes[node].incarnation == incarnation, nodes[node].session.generation == generation else { return }
       try feed(.timer(timer), to: node)
-    case .gradient(let promise, let step, let draw, let node, let incarnation):
-      guard nodes[node].incarnation == incarnation, nodes[node].condition == .running else { return }
+    case .gradient(let promise, let step, let draw, let node, let incarnation, let generation):
+      guard nodes[node].incarnation == incarnation, nodes[node].condition == .running,
+        nodes[node].session.generation == generation || configuration.training.mode.reusesGradients
+      else { return }
       let sample: GradientSample
       do { sample = try promise.wait() } catch {
         try trace(.failed("the gradient of step \(step) failed: \(error)"), at: node)
@@ -328,7 +335,9 @@ public struct Simulation {
       let count = Double(topology.training.localSteps) * (work?.share(of: configuration.work) ?? 1)
       let each = topology.schedule.workerGradients[roster.id(node)] ?? topology.schedule.gradient
       queue.insert(
-        .gradient(promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation),
+        .gradient(
+          promise, step: step, draw: draw, node: node, incarnation: nodes[node].incarnation,
+          generation: nodes[node].session.generation),
         at: now + VirtualTime(milliseconds: count * each))
     case .schedule(.fault(let number), let milliseconds):
       insert(.timer(.fault(number)), for: node, afterMilliseconds: Double(milliseconds))
@@ -349,7 +358,7 @@ public struct Simulation {
       try handle(notice, of: node)
     case .save(let checkpoint):
       save([checkpoint], of: node)
-      nodes[node].unsyncedStep = checkpoint.step
+      nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
     case .warn(let warning):
       try trace(.warned(warning), at: node)
     case .promise(let generations):

@@ -106,7 +106,7 @@ extension Codec {
     bytes.append(littleEndian: UInt32(node.index))
     bytes.append(littleEndian: number)
     bytes.append(littleEndian: UInt32(clamping: step))
-    bytes.append(littleEndian: UInt32(generation))
+    bytes.append(littleEndian: UInt32(kind.hasGeneration ? generation : 0))
     bytes.append(littleEndian: UInt64(elements))
     return bytes + digest
   }
@@ -337,6 +337,7 @@ private struct HeaderFields {
     try WireFormat.checkVersion(of: bytes)
     guard let kind = WireFormat.Kind(rawValue: bytes[6]) else { throw .kind(bytes[6]) }
     guard kind.hasNumber || bytes.loadUnaligned(fromByteOffset: 12, as: UInt32.self) == 0 else { throw .reserved }
+    guard kind.hasGeneration || bytes.loadUnaligned(fromByteOffset: 20, as: UInt32.self) == 0 else { throw .reserved }
     self.kind = kind
     role = bytes[7]
     index = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self))

@@ -19,7 +19,7 @@ import ByzProtocol
 /// |      8 |     4 | index of the sender in its role                            |
 /// |     12 |     4 | number, see `InFlight`                                     |
 /// |     16 |     4 | step                                                       |
-/// |     20 |     4 | generation of the sender                                   |
+/// |     20 |     4 | generation of the sender, or of a forwarded vector         |
 /// |     24 |     8 | elements of the vector, topic of statements, or `Arrival`  |
 /// |     32 |    32 | SHA-256 digest of the sender's topology                    |
 ///
@@ -65,6 +65,8 @@ public enum WireFormat {
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
+    var hasGeneration: Bool { self != .hello && self != .refusal }
+
     var hasNumber: Bool {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
@@ -100,7 +102,7 @@ public enum WireError: Error, Equatable, Sendable {
   case magic
   case version(UInt16)
   case kind(UInt8)
-  /// The header has a message number, but messages of its kind have none.
+  /// The header has a message number or a generation, but messages of its kind have none.
   case reserved
   /// The run does not have the sender in the header, or nodes of its role do not send messages of this kind.
   case sender

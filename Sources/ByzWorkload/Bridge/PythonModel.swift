@@ -319,7 +319,7 @@ private final class PythonGradientSource: DescendingSource {
   let run: WorkloadRun
   /// The processes for an attacker's further mini-batches, which a program with its own loop cannot draw.
   private var others: [Int: PythonModel] = [:]
-  /// By draw, the last step requested of a program with its own loop.
+  /// By draw, the last step that was requested.
   private var lastSteps: [Int: Int] = [:]
   /// The last result of the worker's own loop.
   private var lastSample: GradientSample?
@@ -366,7 +366,7 @@ private final class PythonGradientSource: DescendingSource {
   {
     // A new generation of the run usually repeats only the last step, for which the loop need not start again.
     if draw == 0, step == lastSteps[0], !endedDraws.contains(0), let lastSample { return lastSample }
-    restartLoop(of: draw, unlessBefore: step)
+    restartProgram(of: draw, unlessBefore: step)
     if endedDraws.contains(draw) { return leave(draw) }
     var (answer, gradient) = try compute(
       at: parameters, step: step, draw: draw, poison: poison, work: work)
@@ -423,9 +423,12 @@ private final class PythonGradientSource: DescendingSource {
       partitionValue: model.partition.value)
   }
 
-  /// A training loop cannot go back, so a step that it has passed needs a new process.
-  private func restartLoop(of draw: Int, unlessBefore step: Int) {
-    guard model.hasOwnLoop, let last = lastSteps.updateValue(step, forKey: draw), step <= last else { return }
+  /// A training loop cannot go back, so a step that it has passed needs a new process. So does an earlier step of a
+  /// program with an optimizer of its own: the new process loads that of the step.
+  private func restartProgram(of draw: Int, unlessBefore step: Int) {
+    guard let last = lastSteps.updateValue(step, forKey: draw),
+      model.hasOwnLoop ? step <= last : draw == 0 && step < last && run.state != nil && model.hasOwnOptimizer
+    else { return }
     process(for: draw).program.stop()
     endedDraws.remove(draw)
   }
@@ -436,9 +439,9 @@ private final class PythonGradientSource: DescendingSource {
   }
 
   func finish(with parameters: Vector) throws -> Evaluation? {
-    if lastSteps[0] == run.steps { return nil }
-    restartLoop(of: 0, unlessBefore: run.steps)
-    guard model.hasOwnLoop, endedDraws.insert(0).inserted else { return nil }
+    guard model.hasOwnLoop, lastSteps[0] != run.steps else { return nil }
+    restartProgram(of: 0, unlessBefore: run.steps)
+    guard endedDraws.insert(0).inserted else { return nil }
     var request = request(step: run.steps, draw: 0, poison: nil, work: nil)
     (request.task, request.savesState) = (.finish, request.savesState.map { _ in false })
     let (answer, _): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)

@@ -84,12 +84,14 @@ struct NodeCommand: Command {
       )
     }
     try require(
-      resume || signingRecord?.reserved ?? SigningPosition() == SigningPosition() || directory.isUnfinished(for: node, in: topology),
+      resume || signingRecord?.reserved ?? SigningPosition() == SigningPosition()
+        || directory.isUnfinished(for: node, in: topology),
       "\(node) has already signed vectors of a run of this topology; to continue that run, pass its directory with "
         + "--run-directory and --resume; for a new run, change quorum.signatures in all copies of the topology, for "
         + "example to second-run"
     )
     try directory.claim(node)
+    if resume { try directory.checkNoLaterCheckpoints(of: node, in: topology) }
     try require(
       withOthers || !directory.isOver(topology),
       "the other nodes have already completed the run; to train for more steps: byzsgd resume "

@@ -36,7 +36,9 @@ extension FuzzTarget {
         "\(message) is of \(sender), but the claimed sender of a vector is \(claimed.map { "\($0)" } ?? "missing")")
       try demand(message.senders.contains(sender.role), "\(sender) cannot send \(message)")
       try demand((message.step ?? 0) < Run.steps, "\(message) is after the last step")
-      let written = codec.with(node: sender).header(of: message, number: codec.number(in: header))
+      var writer = codec.with(node: sender)
+      writer.generation = codec.generation(in: header)
+      let written = writer.header(of: message, number: codec.number(in: header))
       try demand(written.elementsEqual(header), "\(message) is encoded as \(written)")
       switch message {
       case .vector(_, _, let vector), .forwarded(_, _, let vector, _):
