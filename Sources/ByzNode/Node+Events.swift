@@ -45,8 +45,8 @@ extension Node {
     guard !topology.quorums.hasServerMajority, restartRecord.previousGenerations != nil else { return }
     logger.notice(
       """
-      this node was restarted, and with n_ps <= 3 f_ps the servers cannot agree to start over from their checkpoints. If \
-      all nodes wait for each other, stop them, and continue with byzsgd resume
+      this node was restarted, and with n_ps <= 3 f_ps the servers cannot agree to start over from their checkpoints. \
+      If all nodes wait for each other, stop them, and continue with byzsgd resume
       """)
   }
 

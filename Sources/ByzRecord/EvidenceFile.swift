@@ -6,8 +6,8 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// The proof that a node has signed two different vectors of one kind, step and generation, as a file. Anyone with the run's
-/// topology can verify it.
+/// The proof that a node has signed two different vectors of one kind, step and generation, as a file. Anyone with the
+/// run's topology can verify it.
 public struct EvidenceFile: Codable, Sendable {
   /// A vector's BLAKE2b-256 hash and the node's Ed25519 signature (`KeySigner` defines what is signed), in hexadecimal.
   public struct Vector: Codable, Sendable {

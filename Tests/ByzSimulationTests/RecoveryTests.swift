@@ -72,6 +72,16 @@ import Testing
     #expect(result.violations.first?.invariant == .rollback, "\(result.violations.prefix(3))")
   }
 
+  @Test(arguments: [3, 4]) func theSimulatorFindsAStartFromStepZero(claims: Int) {
+    var checker = RecoveryChecker(
+      quadratic().protocolConfiguration, isHonest: Self.all.map { _ in true }, settlingTime: .start, quietTime: .start,
+      planEnd: .start)
+    checker.begin(0, with: [0], by: 0, at: .start)
+    for server in 1...claims { checker.received(ResumeVote(saved: [0, 10]), from: .server(server), by: 0) }
+    let proposal = Action.send(.resumption(ResumeVote(saved: [0], ready: [0])), to: [.server(1)])
+    #expect(checker.performed(proposal, by: 0, at: .start)?.0 == (claims > 3 ? .rollback : nil))
+  }
+
   /// A step takes five times as long as servers wait at first. They must not need new generations for every step.
   @Test func complaintsDoNotKeepSlowStepsFromCompleting() {
     let run = topology(
@@ -94,23 +104,23 @@ import Testing
     try #require(watch(run).occurrences.last { matches($0.what) }).time.seconds * 1000
   }
 
-  /// Workers have sent their last momentums. They must neither end before the servers are back, nor while all repeat the
-  /// whole run, which takes longer than they would wait.
+  /// Workers have sent their last momentums. They must neither end before the servers are back, nor while all repeat
+  /// the whole run, which takes longer than they would wait.
   @Test func workersWaitForServersThatRestartInTheLastStep() throws {
     var run = topology(signatures: nil, gradient: 100)
     (run.settings.lingerMilliseconds, run.settings.checkpointEvery) = (20, 0)
     let last = try time(in: run) { if case .event(.gradient) = $0 { true } else { false } }
     run.schedule.restarts = restarts(of: Array(Self.all.prefix(5)), at: last + 0.1, after: 900)
     let repeated = (1...20).filter { seed in
-      let (result, events) = watch(run.with { $0.seed = seed })
+      let (result, events) = watch(run.with { $0.seed = UInt64(seed) })
       #expect(result.violations.isEmpty && result.steps.values.allSatisfy { $0 == 60 }, "\(seed): \(result)")
       return resumedSteps(of: .server(0), in: events).last == 0
     }
     #expect(!repeated.isEmpty)
   }
 
-  /// Two honest servers lag, the attackers cause a generation, and then they are silent until 20 s. Four checkpoints are
-  /// too few for a median.
+  /// Two honest servers lag, the attackers cause a generation, and then they are silent until 20 s. Four checkpoints
+  /// are too few for a median.
   @Test func aGenerationLeavesNoServerBehind() throws {
     var run = try Topology(
       yaml: """

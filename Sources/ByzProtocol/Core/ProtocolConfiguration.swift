@@ -112,8 +112,8 @@ public struct ProtocolConfiguration: Sendable {
   /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
   var quorumOfForwarded: Int? { settings.areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
 
-  /// Whether servers need signed vectors that others forward in order to resume: the honest ones of a quorum are too few
-  /// for a median, and all honest ones are enough.
+  /// Whether servers need signed vectors that others forward in order to resume: the honest ones of a quorum are too
+  /// few for a median, and all honest ones are enough.
   var forwardsCheckpoints: Bool {
     let servers = quorums.servers
     return areVectorsSigned && servers.quorum > adoptionQuorum && servers.quorum - servers.byzantine < adoptionQuorum

@@ -102,7 +102,7 @@ extension FieldDeclaration<TrainingParameters> {
 }
 
 extension TrainingMode {
-  /// Whether a gradient that was requested in an earlier generation may serve for the same step. In a synchronous run it
-  /// may be at a model that the filters have not checked.
+  /// Whether a gradient that was requested in an earlier generation may serve for the same step. In a synchronous run
+  /// it may be at a model that the filters have not checked.
   public var reusesGradients: Bool { !isSynchronous }
 }

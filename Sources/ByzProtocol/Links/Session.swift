@@ -126,8 +126,8 @@ public struct Session: Sendable {
     return claimed == owner ? owner : nil
   }
 
-  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded vector may be of an earlier
-  /// generation (`InheritedQuorum`).
+  /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded vector may be of an
+  /// earlier generation (`InheritedQuorum`).
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
     let (message, signed) = (envelope.message, envelope.signed)
     inFlight.receive(message, number: envelope.number, from: peer)

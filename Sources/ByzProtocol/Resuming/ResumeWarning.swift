@@ -1,7 +1,7 @@
 /// What a resuming server's operator should know.
 public enum ResumeWarning: Hashable, Sendable, CustomStringConvertible {
-  /// The servers have voted for a while, and not agreed on a step. `servers` have one of `step`, the newest that an honest
-  /// server has, and `needed` are needed.
+  /// The servers have voted for a while, and not agreed on a step. `servers` have one of `step`, the newest that an
+  /// honest server has, and `needed` are needed.
   case waits(step: Int, servers: [NodeID], needed: Int)
   /// The run starts from step 0, although an honest server has a checkpoint of `step`.
   case startsOver(step: Int)

@@ -1,4 +1,5 @@
-/// How servers agree on the step to continue from, after a stop or in a new generation, although f_ps of them may be Byzantine.
+/// How servers agree on the step to continue from, after a stop or in a new generation, although f_ps of them may be
+/// Byzantine.
 ///
 /// This is reliable broadcast (Bracha, "Asynchronous Byzantine agreement protocols", Information and Computation 75,
 /// 1987) for each saved step t:
@@ -34,8 +35,8 @@
 /// start over, servers delay resuming from step 0 while an honest one has a later checkpoint (`delaysStart`). The new
 /// servers fetch that checkpoint meanwhile.
 ///
-/// Byzantine servers can make the vote on an old step complete first. But they cannot prevent the vote on the newest step
-/// that all honest servers have, and a server that has resumed moves up to each later step that is agreed.
+/// Byzantine servers can make the vote on an old step complete first. But they cannot prevent the vote on the newest
+/// step that all honest servers have, and a server that has resumed moves up to each later step that is agreed.
 ///
 /// If q_ps < 3 f_ps + 1, the honest servers with the agreed step may be too few for the others to catch up from. With
 /// signed vectors, a server then also needs 2 f_ps + 1 others' checkpoints of t in rule 2, which it can forward.

@@ -2,7 +2,8 @@
 /// without its records.
 ///
 /// Before a node signs a vector of step t, it records that it may have signed vectors of all steps below some later
-/// step. After a restart, it signs nothing below that step until the next generation. A node without such records does this:
+/// step. After a restart, it signs nothing below that step until the next generation. A node without such records does
+/// this:
 ///
 /// 1. **It asks whether it is new.** It signs its incarnation, a random number, and sends it to its partners, all nodes
 ///    of the other role. Each one replies with the first statement that it has ever received from this node, and has

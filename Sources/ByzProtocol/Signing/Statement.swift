@@ -119,8 +119,8 @@ extension Statement.Hash {
 }
 
 /// The bytes in a message: the author's role (0 for a server, 1 for a worker), the kind of vector (0 for an
-/// incarnation), two zeros, the author's index (4 bytes, little-endian), the step and the generation (4 bytes each), the
-/// hash (32) and the signature (64).
+/// incarnation), two zeros, the author's index (4 bytes, little-endian), the step and the generation (4 bytes each),
+/// the hash (32) and the signature (64).
 extension SignedStatement {
   public static let length = 112
 

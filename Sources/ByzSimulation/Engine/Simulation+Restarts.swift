@@ -6,8 +6,8 @@ import ByzTopology
 extension Simulation {
   /// Crashes the node of a planned restart.
   ///
-  /// Where servers can agree on generations, any number of nodes may crash if they keep their disks. Otherwise the crash
-  /// is postponed while it would exceed the declared number of faults.
+  /// Where servers can agree on generations, any number of nodes may crash if they keep their disks. Otherwise the
+  /// crash is postponed while it would exceed the declared number of faults.
   mutating func stop(_ plan: Int) throws {
     let restart = topology.schedule.restarts[plan]
     let node = roster.number(restart.node)

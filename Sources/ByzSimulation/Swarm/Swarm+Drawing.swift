@@ -126,8 +126,8 @@ extension Draw {
     }
   }
 
-  /// In two of five scenarios, up to three times any number of nodes crash at once or one after the other, and keep their
-  /// disks. Most faulty nodes then also attack the recovery.
+  /// In two of five scenarios, up to three times any number of nodes crash at once or one after the other, and keep
+  /// their disks. Most faulty nodes then also attack the recovery.
   func addReboots(
     to schedule: inout Schedule, _ settings: inout ProtocolSettings, _ faults: inout [NodeID: FaultSpecification],
     _ quorums: Quorums, steps: Int
