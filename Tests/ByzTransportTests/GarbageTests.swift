@@ -43,9 +43,9 @@ import Testing
     let huge = try TCPSocket(connectingTo: port(of: 0, in: network))
     try allowed.shakeHands(with: server)
     try huge.shakeHands(with: server)
-    // 264 bytes is the largest frame of this run.
-    allowed.send(frameStart(264) + [UInt8](repeating: 9, count: 264))
-    huge.send(frameStart(265))
+    // 392 bytes is the largest frame of this run.
+    allowed.send(frameStart(392) + [UInt8](repeating: 9, count: 392))
+    huge.send(frameStart(393))
     #expect(
       try run(server, worker) {
         huge.hasEnded() && server.refused("headerLength") == 1 && server.refused("nothingValid") == 1

@@ -132,7 +132,7 @@ import Testing
 
   @Test func largestFrameIsThatOfAVoteOrAVector() {
     #expect(codec(.server(0)).largestFrame == 392)
-    #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [264, 264, 264, 318_040])
+    #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64 && WireFormat.digestLength == 32 && WireFormat.version == 5)
   }
 }

@@ -50,7 +50,7 @@ import Testing
       model: {analytic: quadratic}
       training: {steps: 900}
       servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
-      workers: {count: 4, byzantine: 1}
+      workers: {byzantine: 1, nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3}]}
       quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500, signatures: \(isSigned)}
       checkpoint: {every: 50}
       """, to: "topology.yaml")
