@@ -43,6 +43,8 @@ final class NodeProcesses {
   /// The last recorded exit of each node; `.restarted` if it runs again.
   private var known: [NodeID: NodeExit] = [:]
   private var restarts: [NodeID: Restarts] = [:]
+  /// The size of each node's metrics when its last process began.
+  private var earlierBytes: [NodeID: Int] = [:]
   private var isStopping = false
   private let childWatch: any DispatchSourceSignal
   /// Signalled when a node has ended; ends `wait`.
@@ -111,11 +113,12 @@ final class NodeProcesses {
     childWatch = ChildProcess.watchExits { [wake] in wake.signal() }
   }
 
-  /// - Parameter again: whether the nodes have died in this launch, while others continued.
+  /// - Parameter again: whether the nodes have died in this launch, while others continued. Their exits must have been
+  ///   revoked.
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
   func start(_ nodes: [NodeID], again: Bool = false) throws {
     for node in nodes {
-      if again { directory.write(.restarted, of: node) } else { unlink(directory.ending(of: node)) }
+      if !again { unlink(directory.ending(of: node)) }
       restarts[node] = Restarts(after: again ? .now : nil)
       try start(node, again ? ["--resume"] : policy.isResuming ? ["--resume", "--with-others"] : [])
     }
@@ -128,6 +131,7 @@ final class NodeProcesses {
         "--launched-by", "\(getpid())",
       ] + (keys.map { ["--keys", $0] } ?? []) + (policy.metrics(of: node).map { ["--metrics", "\($0)"] } ?? [])
       + code.flatMap { ["--code", $0] } + options
+    earlierBytes[node] = directory.metricsBytes(of: node)
     children[node] = try ChildProcess("\(node)", arguments, errors: directory.log(of: node))
     restarts[node, default: Restarts()].begin()
   }
@@ -169,9 +173,11 @@ final class NodeProcesses {
     guard !isStopping else { return exitReason == .exited(0) ? .ended(exitReason) : .stopped }
     let killer: Int32? = if case .signalled(let signal) = exitReason { signal } else { nil }
     let orderly = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.interrupted].map(ExitReason.exited)
-    guard policy.restarts, !orderly.contains(exitReason),
-      restarts[node]?.plan(after: killer, hasCompletedStep: directory.hasCompletedStep(node)) == true
-    else { return .ended(exitReason) }
+    guard policy.restarts, !orderly.contains(exitReason) else { return .ended(exitReason) }
+    let hasCompletedStep = directory.hasCompletedStep(node, sinceBytes: earlierBytes[node] ?? 0)
+    guard restarts[node]?.plan(after: killer, hasCompletedStep: hasCompletedStep) == true else {
+      return .ended(exitReason)
+    }
     return .returning(restarts[node]?.signal ?? SIGKILL)
   }
 
@@ -207,6 +213,14 @@ final class NodeProcesses {
 }
 
 extension RunDirectory {
+  func metricsBytes(of node: NodeID) -> Int { (try? open(metrics(of: node)))?.size ?? 0 }
+
+  /// Whether a process that began when the metrics had `bytes` has completed a step. Until it writes its first line,
+  /// they end with the steps of an earlier one.
+  func hasCompletedStep(_ node: NodeID, sinceBytes bytes: Int) -> Bool {
+    metricsBytes(of: node) != bytes && hasCompletedStep(node)
+  }
+
   /// Removes the nodes' records of their generations. They must survive restarts, but a new launch begins at the first.
   func forgetGenerations(of nodes: [NodeID]) throws {
     for node in nodes where names(of: node).contains("generations") {

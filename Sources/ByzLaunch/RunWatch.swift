@@ -11,6 +11,10 @@ struct RunWatch {
   private var nodeOutcomes: [NodeID: NodeOutcome]
   /// Nodes that were given up because others had completed the run long before.
   private var late: Set<NodeID> = []
+  /// Those of `late` whose hosts were still sending files. Their exits may be among the rest.
+  private var cutOff: Set<NodeID> = []
+  /// Nodes that had failed, and that their unreachable host may start again.
+  private var doubted: Set<NodeID> = []
   private var restarting: Set<NodeID> = []
   /// Nodes that were killed after their last step. After a restart they find no other node.
   private var killedAtEnd: Set<NodeID> = []
@@ -19,6 +23,8 @@ struct RunWatch {
   private let started = MonotonicTime.now
   /// When more nodes of one role had completed the run than may be Byzantine.
   private var completion: MonotonicTime?
+  /// Since when so few nodes have not completed the run that they may all be Byzantine.
+  private var fewRemainSince: MonotonicTime?
   /// The duration of a step until `completion`, in milliseconds.
   private var stepMilliseconds = 0
   /// Since when too few workers remain.
@@ -40,7 +46,10 @@ struct RunWatch {
   private var timeout: Int { max(topology.settings.lingerMilliseconds, 4 * stepMilliseconds) + 10_000 }
 
   /// The timeout of servers that evaluate their final model, and of nodes whose hosts are sending checkpoints.
-  private var longTimeout: Int { max(timeout, duration, 600_000, topology.fetchMilliseconds) }
+  private var longTimeout: Int { max(timeout, duration, Self.finishingMilliseconds, topology.fetchMilliseconds) }
+
+  /// The least time for evaluating or saving a model after the last step. A single script may do that for all.
+  private static let finishingMilliseconds = 600_000
 
   private var duration: Int { (completion ?? started).milliseconds - started.milliseconds }
 
@@ -66,31 +75,66 @@ struct RunWatch {
       case (.running, let nodeExit?):
         let nodeOutcome = directory.nodeOutcome(of: node, in: topology)
         nodeOutcomes[node] = nodeOutcome
+        guard doubted.remove(node) == nil else { continue }
         if let message = message(about: node, nodeOutcome, nodeExit, at: step) { messages.append(message) }
-      case (.running, nil), (_, .some): break
+      case (.running, nil):
+        guard !unreachable.contains(node), !transferring.contains(node) else { continue }
+        if doubted.remove(node) != nil { messages.append("\(node) was restarted") }
+      case (_, .some): break
       case (_, nil):
         nodeOutcomes[node] = NodeOutcome(.running)
-        messages.append("\(node) was restarted")
+        if unreachable.contains(node) { doubted.insert(node) } else { messages.append("\(node) was restarted") }
       }
     }
     let completed = nodeOutcomes.filter { topology.faults[$0.key] == nil && $0.value.state == .completed }.keys
     if completion == nil && !topology.weakQuorums(in: completed).isEmpty {
       (completion, stepMilliseconds) = (now, directory.stepMilliseconds(of: Array(completed), in: topology))
     }
-    if let completion {
-      for node in topology.quorums.nodeIDs where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
-        let isBusy = finished.subtracting(killedAtEnd).union(transferring).contains(node)
-        // A worker's own program may still measure and save its model.
-        let maySave = node.role == .worker && topology.model.hasOwnLoop && directory.hasCompletedStep(node)
-        let timeout = unreachable.contains(node) ? timeout + 40_000 : isBusy || maySave ? longTimeout : timeout
-        guard now.milliseconds - completion.milliseconds > timeout else { continue }
-        late.insert(node)
-        nodeOutcomes[node] = NodeOutcome(.lost(nil))
-        messages.append("\(node) counts as lost: others completed the run \(timeout / 1000) s ago")
-      }
-    }
+    messages += giveUpLateNodes(finished: finished, transferring: transferring, unreachable: unreachable, at: now)
     noteDesertion(at: now)
     return messages
+  }
+
+  private mutating func giveUpLateNodes(
+    finished: Set<NodeID>, transferring: Set<NodeID>, unreachable: Set<NodeID>, at now: MonotonicTime
+  ) -> [String] {
+    guard let completion else { return [] }
+    fewRemainSince = topology.weakQuorums(in: remaining).isEmpty ? fewRemainSince ?? now : nil
+    // Byzantine nodes can pretend to be busy. So once only they may remain, they get just `rest`.
+    let fewAfter = fewRemainSince.map { $0.milliseconds - completion.milliseconds }
+    func extended(by rest: Int) -> Int { min(longTimeout, fewAfter.map { $0 + max(timeout, rest) } ?? .max) }
+    var messages: [String] = []
+    for node in topology.quorums.nodeIDs where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
+      // A worker's own program may still measure and save its model.
+      let maySave = node.role == .worker && topology.model.hasOwnLoop && directory.hasCompletedStep(node)
+      let isBusy = maySave || finished.contains(node) && !killedAtEnd.contains(node)
+      let limit =
+        if unreachable.contains(node) {
+          timeout + 40_000
+        } else if isBusy || transferring.contains(node) {
+          extended(by: isBusy ? Self.finishingMilliseconds : 0)
+        } else {
+          timeout
+        }
+      guard now.milliseconds - completion.milliseconds > limit else { continue }
+      late.insert(node)
+      if transferring.contains(node) { cutOff.insert(node) }
+      nodeOutcomes[node] = NodeOutcome(.lost(nil))
+      let condition = cutOff.contains(node) ? " unless its last files say otherwise" : ""
+      messages.append("\(node) counts as lost\(condition): others completed the run \(limit / 1000) s ago")
+    }
+    return messages
+  }
+
+  /// The nodes that are waited for, or that count against the run.
+  private var remaining: [NodeID] {
+    topology.quorums.nodeIDs.filter { node in
+      switch nodeOutcomes[node]?.state {
+      case .completed, .left: false
+      case .running: topology.faults[node] == nil
+      default: true
+      }
+    }
   }
 
   /// Servers keep serving unless more workers have left than may be Byzantine, so the launcher ends such a run. If they
@@ -132,7 +176,9 @@ struct RunWatch {
   func writeExits() {
     for (node, nodeOutcome) in nodeOutcomes {
       if late.contains(node) {
-        directory.write(.late, of: node)
+        let hasCompleted =
+          cutOff.contains(node) && directory.readExit(of: node) == .ended(.exited(ExitStatus.completed))
+        if !hasCompleted { directory.write(.late, of: node) }
       } else if nodeOutcome.state == .running && directory.readExit(of: node) == nil {
         directory.write(.stopped, of: node)
       }

@@ -64,11 +64,14 @@ import Testing
     let directory = RunDirectory(path: rootPath)
     #expect(!directory.hasCompletedStep(.server(0)))
     for _ in 1...2 {
+      // A process may fail before its first line, for example while it loads its data.
+      let bytes = directory.metricsBytes(of: .server(0))
+      #expect(!directory.hasCompletedStep(.server(0), sinceBytes: bytes))
       let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
       record.note(.resumed(step: 1, parameters: Vector([1, 2])))
-      #expect(!directory.hasCompletedStep(.server(0)))
+      #expect(!directory.hasCompletedStep(.server(0), sinceBytes: bytes))
       record.note(.updated(step: 2, parameters: Vector([1, 2]), contributors: [], selected: []))
-      #expect(directory.hasCompletedStep(.server(0)))
+      #expect(directory.hasCompletedStep(.server(0), sinceBytes: bytes))
     }
   }
 }

@@ -209,10 +209,42 @@ import Testing
   @Test func sendingCheckpointsExtendsTheTimeout() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)
-    let exits = try end(Array(servers.dropLast() + workers.dropLast()), .completed, in: topology)
+    let exits = try end(Array(servers.dropLast(2) + workers.dropLast()), .completed, in: topology)
     #expect(watch.note(exits, at: 3, now: start).isEmpty)
-    let messages = watch.note(exits, at: 3, transferring: [.server(4)], now: later(longWait))
+    let messages = watch.note(exits, at: 3, transferring: [.server(3), .server(4)], now: later(longWait))
     #expect(messages == ["worker-3 counts as lost: others completed the run 10 s ago"] && watch.verdict == nil)
+  }
+
+  /// The run has taken a day. server-3 needs an hour more, and server-4 may only pretend to be busy.
+  @Test(arguments: [(false, 10_000), (true, 600_000)])
+  func theLastNodeCannotDelayTheEndForLong(hasFinished: Bool, rest: Int) throws {
+    let topology = try topology()
+    var watch = RunWatch(of: topology, in: directory)
+    var exits = try end(Array(servers.prefix(3) + workers), .completed, in: topology)
+    let busy = Set(servers.suffix(2))
+    func verdict(after milliseconds: Int) -> Verdict? {
+      let now = later(86_400_000 + milliseconds)
+      _ = watch.note(exits, at: 3, finished: hasFinished ? busy : [], transferring: busy, now: now)
+      return watch.verdict
+    }
+    #expect(verdict(after: 0) == nil && verdict(after: 3_600_000) == nil)
+    exits.merge(try end([.server(3)], .completed, in: topology)) { $1 }
+    #expect(verdict(after: 3_600_000) == nil && verdict(after: 3_600_000 + rest) == nil)
+    #expect(verdict(after: 3_601_000 + rest)?.lost == [.server(4)])
+    // It was honest, and its exit arrives with the files that are fetched at the end.
+    for (node, nodeExit) in try end([.server(4)], .completed, in: topology) { directory.write(nodeExit, of: node) }
+    watch.writeExits()
+    #expect(try directory.summarize(topology).lost.isEmpty)
+  }
+
+  /// While its host is unreachable, it is unknown whether a node that has failed is started again.
+  @Test(arguments: [true, false]) func anOutageIsNoRestart(isRestarted: Bool) throws {
+    var watch = RunWatch(of: try topology(), in: directory)
+    let exits: [NodeID: NodeExit] = [.server(4): .ended(.exited(1))]
+    #expect(watch.note(exits, at: 1).count == 1)
+    #expect(watch.note([:], at: 1, unreachable: [.server(4)]).isEmpty)
+    #expect(watch.note([:], at: 1, transferring: [.server(4)]).isEmpty)
+    #expect(watch.note(isRestarted ? [:] : exits, at: 1) == (isRestarted ? ["server-4 was restarted"] : []))
   }
 
   @Test func moreSilentNodesAreAFailure() throws {

@@ -69,19 +69,24 @@ import Testing
     #expect(try runs(on: "delta").isEmpty && !exists("\(hosts.directory.path)/alpha/byzsgd-runs"))
   }
 
-  /// alpha and beta have four of the five servers.
+  /// alpha and beta have four of the five servers. A short run could end, and be fetched, before the launcher detaches.
   @Test func theOnlyCopiesOfTheModelAreNotRemoved() throws {
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
-    try succeed(hosts.launchArguments + ["--detach", "--set", "training.steps=20"])
+    try succeed(hosts.launchArguments + endless + ["--set", "checkpoint.every=2"])
     let directories = try Hosts.names.map(hosts.remoteDirectory)
-    for directory in directories { #expect(eventually(in: directory) { !exists("\(directory)/order.json") }) }
+    for server in Hosts.servers {
+      let path = "\(try hosts.remoteDirectory(Hosts.host(of: server)))/nodes/\(server)"
+      let names = { (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] }
+      #expect(eventually(in: path) { names().contains { $0.hasPrefix("checkpoint-") } })
+    }
     for name in ["alpha", "beta"] { _ = try hosts.directory.write("", to: "\(name)/down") }
     let refused = try hosts.follow("--stop", "--remove").wait()
     #expect(refused.status == 1 && refused.errors.contains("alpha, beta may have the only copies"), "\(refused)")
     #expect(directories.allSatisfy(exists))
     for name in ["alpha", "beta"] { hosts.plugIn(name) }
-    try succeed(["follow", hosts.files.path, "--remove"])
+    let removed = try hosts.follow("--remove").wait()
+    #expect(removed.errors.contains("removed the run from its hosts"), "\(removed)")
     #expect(!directories.contains(where: exists))
     try succeed(["export", hosts.files.path, "\(hosts.directory.path)/model"])
   }

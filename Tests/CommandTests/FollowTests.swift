@@ -7,7 +7,7 @@ import Testing
   /// Follows the run until it makes steps, so that the logs of its nodes are copied.
   private func startedFollower(of hosts: Hosts) throws -> Running {
     let follower = try hosts.follow()
-    #expect(follower.waits(for: "steps/s"))
+    #expect(follower.waitsForSteps())
     return follower
   }
 

@@ -12,7 +12,7 @@ import Testing
   @Test func eachHostGetsItsOwnSecretsForTheRun() throws {
     let hosts = try Hosts(keys: "keys")
     let run = try hosts.launch("--set", "training.steps=100000")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     for name in Hosts.names {
       let keys = "\(try hosts.remoteDirectory(name))/keys"
       let own = Hosts.nodes.filter { Hosts.host(of: $0) == name }

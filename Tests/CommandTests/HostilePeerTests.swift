@@ -11,7 +11,7 @@ extension LaunchTests {
       "launch", mnist, "--set", "training.steps=200", "--run-directory", files.path,
       "--set", "servers={byzantine: 1, nodes: [\(nodes.joined(separator: ", "))]}",
     ])
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     var generator = SeededGenerator(seed: 11)
     for port in ports {
       for _ in 0..<10 { HostilePeer.sendRandomBytes(to: port, count: 4_000, generator: &generator) }

@@ -66,7 +66,7 @@ struct Hosts {
 
   /// A shell command that prints the greeting, and a frame with this `header` of less than 256 bytes.
   static func saying(_ header: String) -> String {
-    #"printf '\nbyzsgd host 1\n\\#(String(header.utf8.count, radix: 8))\0\0\0\0\0\0\0%s\n' '\#(header)'"#
+    #"printf '\nbyzsgd host 2\n\\#(String(header.utf8.count, radix: 8))\0\0\0\0\0\0\0%s\n' '\#(header)'"#
   }
 
   /// The script, quoted for a shell.
@@ -106,15 +106,25 @@ struct Hosts {
     return "\(runs)/\(run)/\(name)"
   }
 
-  /// Kills all nodes after a failed test.
+  /// Kills all nodes after a failed test, and waits for their end.
   func cleanUp() {
+    // A process may start another one before it is killed.
+    _ = eventually(in: directory.path) { killAll() == 0 }
+  }
+
+  /// Returns the number of processes.
+  private func killAll() -> Int {
+    var count = 0
     // Their supervisors would restart them. The command line shows that a process belongs to this test.
     for entry in (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? [] {
       guard let process = pid_t(entry), let line = FileManager.default.contents(atPath: "/proc/\(entry)/cmdline") else {
         continue
       }
-      if String(decoding: line, as: UTF8.self).contains("\(directory.path)/") { kill(process, SIGKILL) }
+      if String(decoding: line, as: UTF8.self).contains("\(directory.path)/") {
+        if kill(process, SIGKILL) == 0 { count += 1 }
+      }
     }
+    return count
   }
 }
 

@@ -11,7 +11,7 @@ import Testing
     let hosts = try Hosts()
     let metrics = try freeMetricsPort()
     let run = try hosts.launch("--set", "training.steps=100000", "--metrics", "\(metrics)")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let processes = try hosts.processes()
     for port in [metrics, metrics + 1, metrics + 102] { #expect(TCPConnection(to: port) != nil, "\(port)") }
     run.process.interrupt()
@@ -89,7 +89,7 @@ import Testing
     let launch = try Running(
       ["BYZSGD_REPRODUCIBLE=1", Program.path] + hosts.launchArguments + ["--set", "training.steps=1000000"],
       program: "/usr/bin/env")
-    try #require(launch.waits(for: "steps/s"))
+    try #require(launch.waitsForSteps())
     for process in try hosts.processes() {
       let environment = try #require(FileManager.default.contents(atPath: "/proc/\(process)/environ"))
       #expect(!String(decoding: environment, as: UTF8.self).contains("BYZSGD_REPRODUCIBLE"))
@@ -100,12 +100,12 @@ import Testing
 
   /// The other hosts continue.
   @Test(arguments: [
-    (#"exec cat /dev/urandom"#, "it sent too much text before 'byzsgd host 1'"),
-    (#"exec yes chatter"#, "it sent too much text before 'byzsgd host 1'"),
-    (#"printf '\nbyzsgd host 1\n'; exec yes"#, "it sent a frame that is too long"),
+    (#"exec cat /dev/urandom"#, "it sent too much text before 'byzsgd host 2'"),
+    (#"exec yes chatter"#, "it sent too much text before 'byzsgd host 2'"),
+    (#"printf '\nbyzsgd host 2\n'; exec yes"#, "it sent a frame that is too long"),
     (
       #"""
-      printf '\nbyzsgd host 1\n\107\0\0\0\3\0\0\0'; printf '%s' '{"piece":{"node":"server-0","file":"log.txt",\#
+      printf '\nbyzsgd host 2\n\107\0\0\0\3\0\0\0'; printf '%s' '{"piece":{"node":"server-0","file":"log.txt",\#
       "offset":0}}'
       printf '              abc\n'; exec cat
       """#, "it sent a file of node 'server-0', which does not run there"
@@ -123,7 +123,7 @@ import Testing
   @Test func aHostThatRefusesPreventsTheLaunch() throws {
     let hosts = try Hosts(
       hostile: #"""
-        printf '\nbyzsgd host 1\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
+        printf '\nbyzsgd host 2\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
         printf '                               \n'; exec cat
         """#)
     let result = try hosts.launch("--set", short).wait()

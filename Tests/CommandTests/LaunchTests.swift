@@ -104,7 +104,7 @@ import Testing
 
   @Test func moreLossesThanDeclaredEndIt() throws {
     let run = try startQuadratic(steps: 1_000_000, "--set", "faults={}", "--no-restart")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     for victim in ["server-1", "server-3"] { kill(try #require(files.process(of: victim)), SIGKILL) }
     let result = try run.wait()
     #expect(result.status == 1)

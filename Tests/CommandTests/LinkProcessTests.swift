@@ -11,7 +11,7 @@ extension LaunchTests {
       "launch", "\(Repository.root)/topologies/quadratic.yaml", "--run-directory", files.path, "--set", "faults={}",
       "--set", "training.steps=800", "--set", "servers={byzantine: 1, nodes: [\(nodes.joined(separator: ", "))]}",
     ])
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let names = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }
     let children = names.compactMap { files.process(of: $0) }.flatMap(children)
     #expect(children.count == 12)

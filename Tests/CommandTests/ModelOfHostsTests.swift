@@ -33,9 +33,9 @@ import Testing
     if generator.index(below: 3) == 0, let process = hosts.files.process(of: "server-0") { kill(process, SIGKILL) }
     run.process.interrupt()
     let (stopped, exported) = (try run.wait(), try export(hosts))
+    // Too few servers may have completed the first step.
     #expect(
-      exported.status == 0 || exported.errors.contains("no server has completed a step"),
-      "seed \(seed): \(stopped.errors)\(exported.errors)")
+      try exported.status == 0 || hosts.files.summary().steps <= 1, "seed \(seed): \(stopped.errors)\(exported.errors)")
   }
 
   /// Afterwards all processes are killed, so that the run has no summary.
@@ -43,9 +43,14 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     let run = try hosts.launch("--set", endless, "--set", "checkpoint.every=10")
-    try #require(run.waits(for: "steps/s"))
-    #expect(try eventually(in: hosts.directory.path + "/run") { try export(hosts).status == 0 })
-    #expect(try run.process.isRunning && export(hosts).errors.contains("the hosts may have a newer model"))
+    try #require(run.waitsForSteps())
+    var notice = ""
+    let isExported = try eventually(in: hosts.files.path) {
+      let result = try export(hosts)
+      notice = result.errors
+      return result.status == 0
+    }
+    #expect(isExported && run.process.isRunning && notice.contains("the hosts may have a newer model"), "\(notice)")
     hosts.cleanUp()
     _ = try run.wait()
     let resume = ["resume", hosts.files.path, "--set", "training.steps=5"]

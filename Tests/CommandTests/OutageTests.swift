@@ -8,7 +8,7 @@ import Testing
   /// Many parameters make steps slow, so that the launcher on a busy host keeps up.
   private func launchEndless(_ hosts: Hosts) throws -> Running {
     let run = try hosts.launch("--set", "training.steps=1000000", "--set", "model.dimension=100000")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     return run
   }
 

@@ -47,8 +47,13 @@ final class Running {
   var seen: String { String(decoding: errorText, as: UTF8.self) }
 
   /// Reads standard error until it contains `text`. Returns false if it ends before.
-  func waits(for text: String) -> Bool {
-    while !seen.contains(text) {
+  func waits(for text: String) -> Bool { waits { $0.contains(text) } }
+
+  /// Reads standard error until the progress shows a speed, which has another unit if steps are slow.
+  func waitsForSteps() -> Bool { waits { $0.contains("steps/s") || $0.contains("s/step") } }
+
+  private func waits(until isEnough: (String) -> Bool) -> Bool {
+    while !isEnough(seen) {
       let data = errors.fileHandleForReading.availableData
       if data.isEmpty { return false }
       errorText += data

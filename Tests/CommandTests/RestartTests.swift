@@ -27,7 +27,7 @@ import Testing
   /// Starts a run without automatic restarts, and waits for its first steps.
   private func start(steps: Int) throws -> Running {
     let run = try launch(steps: steps, in: files.path, "--no-restart")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     return run
   }
 
@@ -49,7 +49,7 @@ import Testing
         "--set",
         "training.steps=800", "--run-directory", files.path,
       ], program: "/bin/sh")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     kill(run.process.processIdentifier, SIGHUP)
     let result = try run.wait()
     #expect(try result.status == 0 && files.summary().steps == 800, "\(result)")
@@ -105,7 +105,7 @@ import Testing
   @Test func theLauncherRestartsEveryNode() throws {
     // A shorter run could end before the last restart.
     let run = try launch(steps: 1_000_000, in: files.path)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     for (index, server) in servers.enumerated() {
       let dying = [server] + workers.dropFirst(2 * index).prefix(2)
       for node in dying { try signal(node, SIGKILL) }
@@ -148,7 +148,7 @@ import Testing
 
   @Test func aSecondProcessOfANodeIsRejected() throws {
     let run = try launch(steps: 1_000_000, in: files.path)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let process = try #require(files.process(of: "server-2"))
     let second = try Program.run("node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path)
     #expect(

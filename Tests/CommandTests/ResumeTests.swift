@@ -61,7 +61,7 @@ import Testing
   /// own.
   @Test func aKilledRunIsResumed() throws {
     let run = try launch(steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     for node in nodes { #expect(eventually(in: files.nodeDirectory(of: node)) { steps(of: node).last ?? 0 >= 100 }) }
     kill(run.process.processIdentifier, SIGKILL)
     _ = try run.wait()
@@ -98,7 +98,7 @@ import Testing
   /// An interrupted run continues from its last step, and a completed run can get more steps.
   @Test func anInterruptedRunIsResumed() throws {
     let run = try launch(steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     run.process.interrupt()
     #expect(try run.wait().status == 130)
     let reached = try files.summary().steps
@@ -141,7 +141,7 @@ import Testing
 
   @Test func wrongUsage() throws {
     let run = try launch(steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let running = try resume()
     #expect(running.status == 64 && running.errors.contains("is not over: stop server-0, "), "\(running.errors)")
     run.process.interrupt()
@@ -184,7 +184,7 @@ import Testing
   @Test func aRunWithALauncherCannotBeResumed() throws {
     let hosts = try Hosts()
     let run = try hosts.launch("--set", "training.steps=1000000", "--set", "model.dimension=100000")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let files = ["topology.yaml", "hosts.json"].map { "\(hosts.files.path)/\($0)" }
     let before = files.map { FileManager.default.contents(atPath: $0) }
     let resumed = try Running([
@@ -203,7 +203,7 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     let run = try hosts.launch("--set", "training.steps=1000000", "--set", "checkpoint.every=20")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     run.process.interrupt()
     let interrupted = try run.wait()
     #expect(interrupted.status == 130)

@@ -26,7 +26,7 @@ import Testing
   /// One node loses only its process, the other also its record of signatures.
   @Test func restartedNodesAreNotConvicted() throws {
     let run = try launch(steps: 600)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     try FileManager.default.removeItem(atPath: "\(files.path)/keys/worker-2.signed")
     for node in ["server-1", "worker-2"] {
       kill(try #require(files.process(of: node)), SIGKILL)
@@ -45,7 +45,7 @@ import Testing
   @Test(arguments: Precision.allCases) func anInterruptedRunIsResumed(precision: Precision) throws {
     let run = try launch(
       steps: 1_000_000, "--fault", "worker-5=equivocation", "--set", "training.precision=\(precision.rawValue)")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     run.process.interrupt()
     #expect(try run.wait().status == 130)
     let steps = try files.summary().steps + 40

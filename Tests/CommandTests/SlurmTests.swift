@@ -64,7 +64,7 @@ import Testing
     let command =
       ["launch", quadratic, "--over", "slurm", "--hosts", "1", "--srun", "--gres=gpu:1 '--comment=a b'"] + small
     let first = try start(command + ["--set", "training.steps=100000000", "--set", "model.dimension=1000000"], job: 10)
-    #expect(first.waits(for: "steps/s"))
+    #expect(first.waitsForSteps())
     for job in [11, 12] {
       let result = try start(command, job: job).wait()
       #expect(result.status == 0 && result.output.contains("run directory: runs/quadratic-job-\(job)-"), "\(result)")
@@ -86,7 +86,7 @@ import Testing
     ]
     for restarts in 0...1 {
       let job = try start(command, job: 20, restarts: restarts)
-      #expect(job.waits(for: "steps/s"))
+      #expect(job.waitsForSteps())
       job.process.terminate()
       let result = try job.wait()
       #expect(result.status == 130 && result.errors.contains("the job was requeued") == (restarts > 0), "\(result)")

@@ -50,7 +50,7 @@ import Testing
 
   @Test func survivesTheDeclaredLosses() throws {
     let run = try launch("quadratic", steps: 800, "--set", "faults={}", "--no-restart")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let victims = ["server-2", "worker-1", "worker-4"]
     for victim in victims { kill(try #require(files.process(of: victim)), SIGKILL) }
     let result = try run.wait()
@@ -67,7 +67,7 @@ import Testing
 
   @Test func interruptingWritesEverything() throws {
     let run = try launch("quadratic", steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     run.process.interrupt()
     let result = try run.wait()
     #expect(result.status == 130)
@@ -85,7 +85,7 @@ import Testing
 
   @Test func nothingOutlivesAKilledLauncher() throws {
     let run = try launch("quadratic", steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }
     let processes = try nodes.map { try #require(files.process(of: $0)) }
     // A stopped process, too.
@@ -99,7 +99,7 @@ import Testing
 
   @Test func aStoppedRunIsResumedAndExported() throws {
     let run = try launch("quadratic", steps: 1_000_000)
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     run.process.interrupt()
     #expect(try run.wait().errors.contains("to continue: byzsgd resume "))
     let steps = try files.summary().steps + 50

@@ -91,7 +91,7 @@ import Testing
       "quadratic", "faults={}", "training.pull=\(pull)", "training.steps=800", "training.evaluate_every=800",
       "quorum.delta_ms=1", "quorum.delta_floor_ms=1")
     let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }
-    #expect(running.waits(for: "steps/s"))
+    #expect(running.waitsForSteps())
     for round in 0..<3 {
       let processes = nodes.compactMap(files.process)
       #expect(processes.count == nodes.count)

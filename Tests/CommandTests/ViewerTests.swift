@@ -37,7 +37,7 @@ import Testing
       "\(port)",
     ])
     defer { launch.process.terminate() }
-    #expect(launch.waits(for: "steps/s"))
+    #expect(launch.waitsForSteps())
     for (node, port) in [("server-1", port + 1), ("worker-5", port + 105)] {
       var metricsText = ""
       #expect(

@@ -56,7 +56,7 @@ import Testing
       "--run-directory", files.path,
     ])
     defer { if run.process.isRunning { run.process.interrupt() } }
-    try #require(run.waits(for: "steps/s"), "\(run.seen)")
+    try #require(run.waitsForSteps(), "\(run.seen)")
     let first = try #require(files.process(of: "server-1"))
     // Also a process for which locks work, and which has another run directory.
     let twin = try Program.run("node", "server-1", "\(files.path)/topology.yaml", "--run-directory", "\(files.path)-2")

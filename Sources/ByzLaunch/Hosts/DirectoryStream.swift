@@ -66,13 +66,21 @@ struct DirectoryStream {
       for (name, file) in kept where !file.grows && file.name != NodeFile.ending.name {
         try sendChanges(of: name, file, node, send)
       }
-      if let exitFile { try sendChanges(of: NodeFile.ending.name, .ending, node, in: exitFile, send) }
+      // The launcher drops an unfinished checkpoint at a final exit. That of a running server is outdated.
+      if let exitFile, !(isRunning && Self.isFinal(exitFile)) {
+        try sendChanges(of: NodeFile.ending.name, .ending, node, in: exitFile, send)
+      }
     }
     if !hasSentModel, let server = running.first {
       let end = clock().milliseconds + Self.sendingMilliseconds
       while try models[server]?.sendPiece(now: clock(), send) == true && clock().milliseconds < end {}
     }
     return isAll
+  }
+
+  private static func isFinal(_ exitFile: UntrustedFile) -> Bool {
+    let text = (try? exitFile.part(from: 0, atMost: NodeExit.maxBytes)) ?? Data()
+    return NodeExit(String(decoding: text, as: UTF8.self))?.isFinal == true
   }
 
   /// - Parameter opened: the file, if it is open already.

@@ -148,6 +148,13 @@ struct HostDirectory {
     }
   }
 
+  /// Marks those `nodes` as restarted that have died with their supervisor, and returns them.
+  @discardableResult func revokeExits(of nodes: [NodeID]) -> [NodeID] {
+    let unfinished = nodes.filter { directory.readExit(of: $0)?.outlastsReboot != true }
+    for node in unfinished { directory.write(.restarted, of: node) }
+    return unfinished
+  }
+
   /// Extends logs and metrics to `lengths`, those of the launcher's copies, so that new lines are appended to the
   /// copies. Files here are shorter if the run was on another host.
   func extendFiles(of nodes: [NodeID], to lengths: [String: Int], in topology: Topology) throws {
@@ -183,6 +190,14 @@ struct HostDirectory {
   func removeSecrets() {
     unlink(order)
     try? FileManager.default.removeItem(atPath: keys.path)
+  }
+}
+
+extension NodeExit {
+  /// Whether the node is not started again after a restart of its host. A host that shuts down signals all processes
+  /// at once, and takes away what they need. So it may cause any other exit.
+  var outlastsReboot: Bool {
+    [ExitStatus.completed, ExitStatus.stopped, ExitStatus.crashed].contains { self == .ended(.exited($0)) }
   }
 }
 

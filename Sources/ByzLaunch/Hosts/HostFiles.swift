@@ -100,7 +100,7 @@ struct HostFiles {
     if endsModel { adopt(key, as: file, kind, of: node) }
     // What is unfinished then is older than the run's model.
     if kind.name == NodeFile.ending.name && exits[node]?.isFinal == true && areComplete {
-      for part in parts(of: node) { unlink(path(of: part)) }
+      for part in parts(of: node) { remove(part) }
     }
   }
 

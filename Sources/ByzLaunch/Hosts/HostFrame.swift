@@ -8,8 +8,11 @@ import Foundation
 ///
 /// Lengths are little-endian. Without the line feed, srun may hold back a frame.
 enum HostFrame {
+  /// Raise it with each change of `HostRequest` or `HostEvent`: a host may have its own installation.
+  static let version = 2
   /// Precedes the first frame. Login shells may print text before it.
-  static let greeting = "\nbyzsgd host 1\n"
+  static let greeting = "\(greetingPrefix)\(version)\n"
+  fileprivate static let greetingPrefix = "\nbyzsgd host "
 
   static func encode(_ header: some Encodable, _ bytes: [UInt8] = []) throws -> [UInt8] {
     let header = try JSONEncoder().encode(header)
@@ -75,9 +78,29 @@ struct HostFrameReader<Header: Decodable> {
     return true
   }
 
+  /// The version in the first greeting, and the index after it.
+  private func firstGreeting() -> (version: Int, end: Int)? {
+    var rest = Data(buffer)
+    while let found = rest.range(of: Data(HostFrame.greetingPrefix.utf8)), found.lowerBound <= Self.maxPreamble {
+      rest = rest[found.upperBound...]
+      if let end = rest.prefix(10).firstIndex(of: UInt8(ascii: "\n")),
+        let version = Int(String(decoding: rest[..<end], as: UTF8.self))
+      {
+        return (version, end + 1)
+      }
+    }
+    return nil
+  }
+
   private mutating func skipPreamble() throws(Failure) {
-    if let found = Data(buffer).range(of: Data(HostFrame.greeting.utf8)), found.lowerBound <= Self.maxPreamble {
-      start = found.upperBound
+    if let (version, end) = firstGreeting() {
+      guard version == HostFrame.version else {
+        throw Failure(
+          description:
+            "it uses version \(version) of the host protocol, and this command version \(HostFrame.version): install "
+            + "the same version of byzsgd on all hosts")
+      }
+      start = end
       awaitsGreeting = false
     } else if buffer.count > Self.maxPreamble {
       throw Failure(description: "it sent too much text before '\(HostFrame.greeting.dropFirst().dropLast())'")

@@ -206,6 +206,8 @@ extension HostSession {
     }
     // The host may be shutting down. The launcher connects again after a pause, and has the nodes started then.
     if supervisor != nil || sent?.hasNodes == true && wasStarted { throw SessionEnd.disconnected }
+    // The phase is `running` as soon as the supervisor has its lock. From then on, the launcher believes the exits.
+    if wasStarted { hostDirectory.revokeExits(of: order.nodes) }
     let pipe = order.isDetached ? nil : try PrivatePipe()
     defer { if let pipe { close(pipe.reading) } }
     let process = try ChildProcess(

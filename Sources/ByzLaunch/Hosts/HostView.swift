@@ -19,6 +19,8 @@ struct HostView {
   var hasLaunch: Bool
   /// Whether it has passed its preflight, so that a failed login is a temporary fault.
   var hasPassed = false
+  /// Whether an earlier command has fetched all its files, or knew that it has none.
+  var wasFetched = false
 
   var link = Link.closed(retryAt: .min)
   /// The connections in a row that failed early.
@@ -44,6 +46,9 @@ struct HostView {
 
   /// Whether its nodes have ended for good, and it has sent their files.
   var hasEnded: Bool { status?.isIdle == true && status?.isSent == true }
+
+  /// Whether it does not see the files that it still has to send. They may be gone, or not mounted yet.
+  var lacksFiles: Bool { hasLaunch && !hasLeft && !wasFetched && hasEnded && status?.launchedAt == nil }
 
   /// Whether it has answered on the open connection, and has not fallen silent.
   func isTalking(at now: Int) -> Bool {

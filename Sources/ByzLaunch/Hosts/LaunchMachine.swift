@@ -58,7 +58,7 @@ struct LaunchMachine {
       if host.mayRun { host.failures = 0 }
       if case .closed = host.link { host.link = .closed(retryAt: now) }
       host.answeredAt = host.isTalking(at: now) ? now : nil
-      host.reachedAt = host.status.map(desire(for: host).isReached) == true ? now : nil
+      host.reachedAt = hasReached(host) ? now : nil
       hosts[index] = host
     }
   }
@@ -68,6 +68,13 @@ struct LaunchMachine {
     host.hasLeft && desire.goal != .removed
       ? HostDesire(launchedAt: desire.launchedAt.nextDown, goal: .stopped) : desire
   }
+
+  private func hasReached(_ host: HostView) -> Bool {
+    host.status.map(desire(for: host).isReached) == true && !cannotDeliver(host)
+  }
+
+  /// Such a host is like one that cannot be reached: a later command asks it again.
+  private func cannotDeliver(_ host: HostView) -> Bool { desire.goal == .stopped && host.lacksFiles }
 
   /// Whether `host` has anything to do for the goal.
   func concerns(_ host: HostView) -> Bool {
@@ -136,7 +143,8 @@ extension LaunchMachine {
 
   /// Whether `host` has not reached the goal, and still has time.
   func awaits(_ host: HostView, at now: Int) -> Bool {
-    guard concerns(host), host.reachedAt == nil, host.link != .abandoned, !isSuperseded(host) else { return false }
+    guard concerns(host), host.reachedAt == nil, host.link != .abandoned, !isSuperseded(host), !cannotDeliver(host)
+    else { return false }
     let isExpected = host.hasPassed && isRunning && now < since + Heartbeat.timeout
     return (host.failures < Self.attempts || isExpected || host.isTalking(at: now)) && now < deadline(of: host)
   }
@@ -187,7 +195,7 @@ extension LaunchMachine {
       guard let status else { return }
       (host.status, host.isSeen) = (status, host.isSeen || status.isSent)
       if status.launchedAt == desire.launchedAt { host.hasLaunch = true }
-      if host.reachedAt == nil && desire(for: host).isReached(on: status) { host.reachedAt = now }
+      if host.reachedAt == nil && hasReached(host) { host.reachedAt = now }
     // A host that has its launch may refuse for a while, for example until its home directory is mounted.
     case (.refused, .open) where !host.hasLaunch, (.violated, .open):
       host.link = .abandoned

@@ -31,13 +31,15 @@ package struct LaunchRecord: Codable {
   package internal(set) var goal = LaunchGoal.running
   /// Whether all hosts have stopped their nodes, and sent their files.
   var isReached = false
+  /// The labels of the hosts that have sent all their files, or have never got this launch.
+  var fetchedHosts: [String] = []
   /// `launchedAt` of the launch that this one resumes. It is not saved.
   private(set) var previousLaunch: Double?
 
   private enum CodingKeys: String, CodingKey {
     case shell = "means"
     case directory = "folder"
-    case parent, launchedAt, hosts, formerHosts, goal, isReached
+    case parent, launchedAt, hosts, formerHosts, goal, isReached, fetchedHosts
   }
 
   /// - Parameter previous: the record of the last launch if the run is resumed.
@@ -70,6 +72,7 @@ package struct LaunchRecord: Codable {
     formerHosts = try fields.decodeIfPresent([FormerHost].self, forKey: .formerHosts) ?? []
     goal = try fields.decodeIfPresent(LaunchGoal.self, forKey: .goal) ?? .running
     isReached = try fields.decodeIfPresent(Bool.self, forKey: .isReached) ?? false
+    fetchedHosts = try fields.decodeIfPresent([String].self, forKey: .fetchedHosts) ?? []
   }
 
   /// The run's directory on the hosts: absolute, or relative to the home directory.

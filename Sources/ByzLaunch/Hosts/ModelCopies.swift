@@ -9,17 +9,18 @@ struct ModelCopies {
   var modelStep: Int?
   /// By server: the steps of its checkpoints in the run directory.
   var fetched: [NodeID: Set<Int>]
-  /// The servers whose hosts have not finished. They may have any step.
+  /// The servers whose hosts have not finished, or whose files could not be written here. They may have any step.
   var unfinished: Set<NodeID>
 
   /// Whether a removal could destroy a newer model than the one here.
   ///
-  /// f servers are not waited for, since they may never send anything. If they pretend to have finished, the others
-  /// have still sent theirs.
+  /// f servers may never send anything. They are not waited for if a model is here, and the others are enough for one.
   func mayLackNewestModel(in topology: Topology) -> Bool {
     let bound = topology.quorums.servers.byzantine
+    let areOthersEnough = topology.quorums.servers.count - bound > 2 * bound
+    if unfinished.count <= bound && modelStep != nil && areOthersEnough { return false }
     let later = Set(fetched.values.joined()).union([topology.training.steps]).filter { $0 > modelStep ?? 0 }
-    return unfinished.count > bound
+    return !unfinished.isEmpty
       && later.contains { step in unfinished.union(fetched.filter { $1.contains(step) }.keys).count > 2 * bound }
   }
 }

@@ -49,6 +49,7 @@ extension RemoteNodes {
     if hasEnded || hasFailed || interruption.isByUser || !record.isDetached { return try launcher.conclude() }
     display.finish()
     disconnect(isOnPurpose: !interruption.isRaised)
+    saveFetchedHosts()
     return nil
   }
 
@@ -111,8 +112,15 @@ extension RemoteNodes {
       record.formerHosts[index].mayRun = false
     }
     record.isReached = hosts.allSatisfy { isFetched($0) || $0.view.hasLeft && !$0.view.mayRun }
-    try? directory.write(record)
+    saveFetchedHosts(where: isFetched)
     return isSettled
+  }
+
+  /// A later command cannot tell a host that has never got the launch from one whose directory is not mounted.
+  private func saveFetchedHosts(where isFetched: ((contact: HostContact, view: HostView)) -> Bool = { _ in false }) {
+    let fetched = hosts.filter { !$0.view.hasLeft && ($0.view.wasFetched || !$0.view.mayRun || isFetched($0)) }
+    record.fetchedHosts = fetched.map(\.contact.host.label)
+    try? directory.write(record)
   }
 
   private func isFetched(_ host: (contact: HostContact, view: HostView)) -> Bool {
@@ -121,6 +129,10 @@ extension RemoteNodes {
 
   func showWhatIsLeft() {
     let rest = hosts.filter { $0.view.mayRun && !isFetched($0) && !machine.isLost($0.view, at: now) }
+    if machine.hosts.contains(where: \.lacksFiles) {
+      display.show(
+        "the run is missing in \(record.path.harmless) on \(self.names(where: \.lacksFiles)); is it mounted?")
+    }
     guard !rest.isEmpty else { return }
     let names = rest.map(\.contact.host.name).joined(separator: ", ")
     display.show(
@@ -176,7 +188,8 @@ extension RemoteNodes {
   }
 
   private func checkModel() throws {
-    guard contacts.allSatisfy({ $0.connection?.files.areComplete != false }) else {
+    let unwritten = hosts.filter { $0.contact.connection?.files.areComplete == false }.flatMap(\.view.nodes)
+    guard topology.weakQuorums(in: unwritten).isEmpty else {
       throw Failure(description: "nothing was removed, because some files of the nodes could not be written here")
     }
     let servers = topology.quorums.serverIDs
@@ -186,7 +199,7 @@ extension RemoteNodes {
         uniqueKeysWithValues: servers.map {
           ($0, Set(NodeFile.checkpoint.steps(among: directory.names(of: $0), in: topology)))
         }),
-      unfinished: Set(machine.hosts.filter { $0.reachedAt == nil }.flatMap(\.nodes)).intersection(servers))
+      unfinished: Set(hosts.filter { !isFetched($0) }.flatMap(\.view.nodes)).intersection(servers))
     guard copies.mayLackNewestModel(in: topology) else { return }
     let holders = names { $0.nodes.contains(where: copies.unfinished.contains) }
     throw Failure(

@@ -47,6 +47,7 @@ package final class RemoteNodes {
     contacts = (record.hosts + record.formerHosts.map(\.host)).map(HostContact.init)
     let members = record.hosts.map { host in
       var view = HostView(nodes: host.nodes, mayRun: orders == nil, hasLaunch: orders == nil)
+      view.wasFetched = record.fetchedHosts.contains(host.label)
       view.hasPassed = orders?.hasPassed(host) == true
       // It has had its attempts in the preflight.
       if orders?.preflight != nil && !view.hasPassed { view.failures = LaunchMachine.attempts - 1 }
@@ -226,8 +227,9 @@ extension HostView {
   ///
   /// - Parameter said: the exit in the node's files.
   func nodeExit(said: NodeExit?, on name: String, isLost: Bool) -> NodeExit? {
-    // A host that shuts down stops its nodes. They are started again when it is back.
-    if let said, said.isFinal, said != .stopped || isLost || hasEnded { return said }
+    // A host that shuts down stops its nodes, or makes them fail. They are started again when it is back.
+    let isCurrent = isSeen && status?.phase != .down && status?.phase != .starting && said != .stopped
+    if let said, said.isFinal, said.outlastsReboot || isCurrent || isLost || hasEnded { return said }
     if hasEnded { return .unknown("its host \(name) did not report how it ended") }
     if isLost { return .unknown("its host \(name) is lost") }
     return said?.isReturning == true ? said : nil

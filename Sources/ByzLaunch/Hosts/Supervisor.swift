@@ -33,13 +33,7 @@ package enum Supervisor {
     }
     for node in order.nodes { try hostDirectory.directory.makeDirectory(of: node) }
     if hostDirectory.launch?.wasStarted == true {
-      let unfinished = order.nodes.filter { node in
-        // A host that shuts down signals all processes at once, and takes away what they need. So a node may have
-        // ended in any other way.
-        let last = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.crashed].map { NodeExit.ended(.exited($0)) }
-        return !last.contains { $0 == hostDirectory.directory.readExit(of: node) }
-      }
-      try processes.start(unfinished, again: true)
+      try processes.start(hostDirectory.revokeExits(of: order.nodes), again: true)
     } else {
       try processes.start(order.nodes)
       try hostDirectory.write(HostDirectory.Launch(launchedAt: order.launchedAt, wasStarted: true))

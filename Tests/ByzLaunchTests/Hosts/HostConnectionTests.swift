@@ -10,7 +10,7 @@ import Testing
 /// Connections to hosts.
 @Suite final class HostConnectionTests {
   private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-  private let greeting = #"printf '\nbyzsgd host 1\n'"#
+  private let greeting = #"printf '\nbyzsgd host 2\n'"#
 
   init() throws { try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true) }
 
@@ -80,6 +80,28 @@ import Testing
     #expect(host.nodeExit(said: said, on: "a", isLost: false) == (["again", "stopped"].contains(text) ? nil : said))
     let last = said?.isFinal == true ? said : .unknown("its host a is lost")
     #expect(host.nodeExit(said: said, on: "a", isLost: true) == last)
+  }
+
+  /// A shutdown may make nodes fail.
+  @Test(arguments: [nil, .down, .starting, .running, .stopping] as [HostStatus.Phase?], [true, false])
+  func aFailureCountsOnlyIfTheHostWillNotRevokeIt(phase: HostStatus.Phase?, isSeen: Bool) {
+    var host = HostView(nodes: [.server(0)], mayRun: true, hasLaunch: true)
+    (host.status, host.isSeen) = (phase.map { HostStatus(launchedAt: 1, phase: $0) }, isSeen && phase != nil)
+    let counts = isSeen && (phase == .running || phase == .stopping)
+    #expect((host.nodeExit(said: .ended(.exited(1)), on: "a", isLost: false) != nil) == counts)
+  }
+
+  @Test func exitsOfAShutdownAreRevoked() throws {
+    let host = HostDirectory(path: rootPath)
+    let exits: [NodeExit] = [.ended(.exited(0)), .ended(.exited(1)), .stopped]
+    let nodes = exits.indices.map(NodeID.worker)
+    for (node, nodeExit) in zip(nodes, exits) {
+      try host.directory.makeDirectory(of: node)
+      host.directory.write(nodeExit, of: node)
+    }
+    #expect(host.revokeExits(of: nodes) == [.worker(1), .worker(2)])
+    let texts = try nodes.map { try String(contentsOfFile: host.directory.ending(of: $0), encoding: .utf8) }
+    #expect(texts == ["exit 0\n", "again\n", "again\n"])
   }
 
   /// Nothing more is sent, and the closed pipe is not polled. The output of the host is still read.

@@ -231,6 +231,16 @@ import Testing
   }
 
   /// Until the disk has room, bytes are buffered.
+  /// Otherwise the file would look as if it could not be written here.
+  @Test func aCheckpointIsNotContinuedAfterTheExit() throws {
+    var files = HostFiles(of: nodes, in: directory, topology)
+    let part = "checkpoint-5.safetensors.part"
+    try files.write([1, 2], node: "server-0", file: part, offset: 0)
+    try files.write(Array("exit 0\n".utf8), node: "server-0", file: "ending", offset: 0)
+    #expect(throws: Failure.self) { try files.write([3], node: "server-0", file: part, offset: 2) }
+    #expect(files.areComplete && files.lengths["server-0/\(part)"] == nil)
+  }
+
   @Test func aFullDiskDelaysWriting() throws {
     var files = HostFiles(of: nodes, in: directory, topology)
     let nodeDirectory = directory.nodeDirectory(of: .server(0))

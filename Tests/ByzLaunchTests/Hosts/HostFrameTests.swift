@@ -21,7 +21,7 @@ import Testing
   }
 
   private func conversation() throws -> (bytes: [UInt8], texts: [String]) {
-    let contents: [[UInt8]] = [[], Array("\nbyzsgd host 1\n".utf8), Array(0...255), [10]]
+    let contents: [[UInt8]] = [[], Array("\nbyzsgd host 2\n".utf8), Array(0...255), [10]]
     var bytes = Array("Welcome!\nLast login: never".utf8) + Array(HostFrame.greeting.utf8)
     var texts: [String] = []
     for (index, content) in contents.enumerated() {
@@ -90,6 +90,14 @@ import Testing
       reader.append(damaged)
       _ = try? texts(&reader)
     }
+  }
+
+  @Test(arguments: [1, 20]) func anotherVersionIsNamed(version: Int) {
+    var reader = Reader(awaitsGreeting: true)
+    reader.append(Array("\nbyzsgd host of the lab\n\nbyzsgd host \(version)\n".utf8))
+    let failure = #expect(throws: Failure.self) { try reader.next() }
+    let expected = "version \(version) of the host protocol, and this command version \(HostFrame.version)"
+    #expect(failure?.description.contains(expected) == true)
   }
 
   @Test func textBeforeTheGreetingIsBounded() throws {

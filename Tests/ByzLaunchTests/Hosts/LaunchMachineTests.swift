@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzTopology
 import Testing
 
 @testable import ByzLaunch
@@ -72,6 +73,19 @@ import Testing
     #expect(run.hosts[0].preparations == 1 && run.hosts[0].facts.phase == .running)
   }
 
+  /// Their directories are mounted later, or are gone for good.
+  @Test func hostsThatDoNotSeeTheirFilesHaveNotSentThem() throws {
+    var run = try DrawnHosts(isNew: false)
+    for index in 0..<3 { run.hosts[index].facts = HostStatus(phase: .absent) }
+    #expect(run.settle(.stopped) < 5_000)
+    #expect(run.machine.hosts.map { $0.reachedAt != nil } == [false, false, false, true, true])
+    run.hosts[0].facts = HostStatus(launchedAt: DrawnHosts.launch, phase: .down)
+    run.run(for: 2_000)
+    #expect(run.machine.hosts[0].reachedAt != nil)
+    run.settle(.removed)
+    #expect(run.machine.hosts.allSatisfy { $0.reachedAt != nil })
+  }
+
   @Test(arguments: [1, 5]) func loginsThatAreResetAfterAPreflightLoseNoNode(resets: Int) throws {
     var run = try DrawnHosts(isNew: true)
     for index in 0..<5 { run.hosts[index].resets = resets }
@@ -125,6 +139,8 @@ import Testing
     arguments: [
       // One host is dead, or never ends its transfer.
       (10, [10, 11], [4], false), (nil, [], [4], false),
+      // It may have the third copy of the only model.
+      (nil, [11], [4], true),
       // Two hosts may have the other copies of step 11, but not three of any later step.
       (10, [10, 11], [3, 4], true), (10, [10], [3, 4], false),
       (10, [10], [2, 3, 4], true), (nil, [], [0, 1, 2, 3, 4], true), (100, [100], [2, 3, 4], false),
@@ -135,5 +151,18 @@ import Testing
       modelStep: model, fetched: [.server(0): steps, .server(1): steps, .server(2): common],
       unfinished: Set(unfinished.map(NodeID.server)))
     #expect(copies.mayLackNewestModel(in: try DrawnHosts.topology.get()) == isRefused)
+  }
+
+  @Test(arguments: [nil, 10], [10, 11]) func aModelOfThreeServersNeedsThemAll(model: Int?, step: Int) throws {
+    let topology = try Topology(
+      yaml: """
+        model: {analytic: quadratic, dimension: 2}
+        training: {steps: 100, mode: synchronous}
+        servers: {count: 3, byzantine: 1}
+        workers: {count: 5, byzantine: 1}
+        """, file: "test.yaml")
+    let copies = ModelCopies(
+      modelStep: model, fetched: [.server(0): [step], .server(1): [step]], unfinished: [.server(2)])
+    #expect(copies.mayLackNewestModel(in: topology) == (step != model))
   }
 }

@@ -27,11 +27,16 @@ import Testing
   deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   /// The nodes of one host, which sends only statuses with these phases.
-  private func nodeGroup(_ phases: [HostStatus.Phase], telling output: FileHandle = .nullDevice) throws -> RemoteNodes {
+  private func nodeGroup(
+    _ phases: [HostStatus.Phase], wasFetched: Bool = false, telling output: FileHandle = .nullDevice
+  ) throws -> RemoteNodes {
     let host = RemoteHost(name: "a", label: "a", nodes: topology.quorums.nodeIDs)
-    let record = LaunchRecord(name: "test", shell: .ssh, hosts: [host])
+    var record = LaunchRecord(name: "test", shell: .ssh, hosts: [host])
+    record.fetchedHosts = wasFetched ? [host.label] : []
     try directory.prepare(for: topology, record)
-    let events = phases.map { HostEvent.status(HostStatus(launchedAt: record.launchedAt, phase: $0, isSent: true)) }
+    let events = phases.map {
+      HostEvent.status(HostStatus(launchedAt: $0 == .absent ? nil : record.launchedAt, phase: $0, isSent: true))
+    }
     let said = try Array(HostFrame.greeting.utf8) + events.flatMap { try HostFrame.encode($0) }
     try Data(said).write(to: URL(filePath: "\(rootPath)/said"))
     // In place of ssh.
@@ -50,6 +55,14 @@ import Testing
     let end = ContinuousClock.now + .seconds(10)
     while nodeGroup.unreachable.count < 2 && ContinuousClock.now < end { nodeGroup.wait(milliseconds: 20) }
     #expect(nodeGroup.unreachable.count == 2 && nodeGroup.exits.isEmpty)
+  }
+
+  /// Once the files are here, the host may lose them.
+  @Test(arguments: [true, false]) func aMissingDirectoryPreventsARemoval(wasFetched: Bool) throws {
+    let nodeGroup = try nodeGroup([.absent], wasFetched: wasFetched)
+    #expect(((try? nodeGroup.remove()) != nil) == wasFetched)
+    let record = try directory.readLaunchRecord()
+    #expect(record.isReached == wasFetched && record.goal == (wasFetched ? .removed : .stopped))
   }
 
   /// A launcher that gives up records exits itself. Checkpoints may still be on the host then.
