@@ -30,6 +30,7 @@ public struct StartPolicy: Codable, Sendable {
 /// Nodes as child processes. Their exits are written to the run directory.
 ///
 /// A killed node is restarted with exponential backoff, but not a node that exits by itself: it would exit again.
+/// After a restart of the host it may not, since data may appear later than the SSH server.
 /// Nodes that users start by hand are watched, too.
 final class NodeProcesses {
   private let directory: RunDirectory
@@ -42,6 +43,8 @@ final class NodeProcesses {
   /// The last recorded exit of each node; `.restarted` if it runs again.
   private var known: [NodeID: NodeExit] = [:]
   private var restarts: [NodeID: Restarts] = [:]
+  /// The size of each node's metrics when its last process began.
+  private var earlierBytes: [NodeID: Int] = [:]
   private var isStopping = false
   private let childWatch: any DispatchSourceSignal
   /// Signalled when a node has ended; ends `wait`.
@@ -54,11 +57,20 @@ final class NodeProcesses {
     private static let stableLife = 10_000
     /// `stableLife` before the first step: large models start slowly on a busy host.
     private static let stableStart = 600_000
+    /// For how long after a restart of the host a node is started again whenever it ends early, in milliseconds.
+    private static let bootTime = 600_000
 
     private var startedAt = MonotonicTime.now
+    /// Until when the host may still be starting; nil once the node has run.
+    private var bootEnd: MonotonicTime?
     private var earlyEnds = 0
     private(set) var nextStart: MonotonicTime?
     private(set) var signal: Int32?
+
+    /// - Parameter reboot: when the node was found dead with its host; nil for its first start.
+    init(after reboot: MonotonicTime? = nil) {
+      bootEnd = reboot.map { MonotonicTime(milliseconds: $0.milliseconds + Self.bootTime) }
+    }
 
     mutating func begin(at now: MonotonicTime = .now) { (startedAt, nextStart) = (now, nil) }
 
@@ -69,6 +81,13 @@ final class NodeProcesses {
     mutating func plan(after signal: Int32?, hasCompletedStep: Bool, at now: MonotonicTime = .now) -> Bool {
       let life = now.milliseconds - startedAt.milliseconds
       let isEarly = life < Self.stableLife || !hasCompletedStep && life < Self.stableStart
+      if !isEarly { bootEnd = nil }
+      if let bootEnd, now < bootEnd {
+        // The pauses stay at 4 s, so that the run continues soon after the host is ready.
+        earlyEnds = min(earlyEnds + 1, 4)
+        postpone(at: now)
+        return true
+      }
       // After a kill, a restart may fail for a temporary reason, such as a full disk or a used address.
       guard signal != nil || isEarly && earlyEnds > 0, !isEarly || earlyEnds < Self.maxEarlyEnds else { return false }
       self.signal = signal ?? self.signal
@@ -94,11 +113,13 @@ final class NodeProcesses {
     childWatch = ChildProcess.watchExits { [wake] in wake.signal() }
   }
 
-  /// - Parameter again: whether the nodes have died in this launch, while others continued.
+  /// - Parameter again: whether the nodes have died in this launch, while others continued. Their exits must have been
+  ///   revoked.
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
   func start(_ nodes: [NodeID], again: Bool = false) throws {
     for node in nodes {
-      if again { directory.write(.restarted, of: node) } else { unlink(directory.ending(of: node)) }
+      if !again { unlink(directory.ending(of: node)) }
+      restarts[node] = Restarts(after: again ? .now : nil)
       try start(node, again ? ["--resume"] : policy.isResuming ? ["--resume", "--with-others"] : [])
     }
   }
@@ -110,6 +131,7 @@ final class NodeProcesses {
         "--launched-by", "\(getpid())",
       ] + (keys.map { ["--keys", $0] } ?? []) + (policy.metrics(of: node).map { ["--metrics", "\($0)"] } ?? [])
       + code.flatMap { ["--code", $0] } + options
+    earlierBytes[node] = directory.metricsBytes(of: node)
     children[node] = try ChildProcess("\(node)", arguments, errors: directory.log(of: node))
     restarts[node, default: Restarts()].begin()
   }
@@ -151,9 +173,11 @@ final class NodeProcesses {
     guard !isStopping else { return exitReason == .exited(0) ? .ended(exitReason) : .stopped }
     let killer: Int32? = if case .signalled(let signal) = exitReason { signal } else { nil }
     let orderly = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.interrupted].map(ExitReason.exited)
-    guard policy.restarts, !orderly.contains(exitReason),
-      restarts[node]?.plan(after: killer, hasCompletedStep: directory.hasCompletedStep(node)) == true
-    else { return .ended(exitReason) }
+    guard policy.restarts, !orderly.contains(exitReason) else { return .ended(exitReason) }
+    let hasCompletedStep = directory.hasCompletedStep(node, sinceBytes: earlierBytes[node] ?? 0)
+    guard restarts[node]?.plan(after: killer, hasCompletedStep: hasCompletedStep) == true else {
+      return .ended(exitReason)
+    }
     return .returning(restarts[node]?.signal ?? SIGKILL)
   }
 
@@ -185,5 +209,22 @@ final class NodeProcesses {
     update()
     while areRunning && MonotonicTime.now.milliseconds < deadline { wait(milliseconds: 50) }
     childWatch.cancel()
+  }
+}
+
+extension RunDirectory {
+  func metricsBytes(of node: NodeID) -> Int { (try? open(metrics(of: node)))?.size ?? 0 }
+
+  /// Whether a process that began when the metrics had `bytes` has completed a step. Until it writes its first line,
+  /// they end with the steps of an earlier one.
+  func hasCompletedStep(_ node: NodeID, sinceBytes bytes: Int) -> Bool {
+    metricsBytes(of: node) != bytes && hasCompletedStep(node)
+  }
+
+  /// Removes the nodes' records of their generations. They must survive restarts, but a new launch begins at the first.
+  func forgetGenerations(of nodes: [NodeID]) throws {
+    for node in nodes where names(of: node).contains("generations") {
+      try FileManager.default.removeItem(atPath: "\(nodeDirectory(of: node))/generations")
+    }
   }
 }

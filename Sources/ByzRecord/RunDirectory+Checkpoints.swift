@@ -25,7 +25,7 @@ extension RunDirectory {
     let steps = steps(of: .checkpoint, node, in: topology)
     removeFiles(
       of: .checkpoint, node, in: topology,
-      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery))
+      keeping: Checkpoint.kept(of: steps, savedEvery: topology.settings.checkpointEvery, at: checkpoint.step))
   }
 
   /// Calls `write`, and while the disk is full, deletes the oldest checkpoint of `node` and tries again.
@@ -60,14 +60,16 @@ extension RunDirectory {
 
   /// The steps of the files of one kind that `node` has saved, in order.
   func steps(of file: NodeFile, _ node: NodeID, in topology: Topology) -> [Int] {
-    names(of: node).compactMap { NodeFile.called($0, in: topology) }.filter { $0.file.name == file.name }
-      .compactMap(\.step).sorted()
+    file.steps(among: names(of: node), in: topology)
   }
 
   /// The checkpoints of `node`, and what is wrong with unusable ones.
+  ///
+  /// - Throws: if a file of `node` has a format that this program cannot use.
   package func checkpoints(
     of node: NodeID, in topology: Topology
   ) throws -> (found: [Checkpoint], problems: [String]) {
+    try checkFormats(of: node)
     let steps = steps(of: .checkpoint, node, in: topology)
     var (found, problems) = ([Checkpoint](), [String]())
     do {
@@ -85,13 +87,16 @@ extension RunDirectory {
     return (found, problems)
   }
 
+  /// The directory in which `node` records its generations if vectors are not signed.
+  package func generations(of node: NodeID) -> String { "\(nodeDirectory(of: node))/generations" }
+
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
   ///
   /// - Returns: the directory; nil if there are no checkpoints.
   package func archiveCheckpoints(of node: NodeID) -> String? {
     let directory = nodeDirectory(of: node)
     // Checkpoints of any step, since the new run may be shorter.
-    let checkpoints = names(of: node).filter { $0.hasPrefix("checkpoint-") || $0.hasPrefix("best-") }
+    let checkpoints = names(of: node).filter(Self.isModelFile)
     guard !checkpoints.isEmpty, let number = (1...1000).first(where: { mkdir("\(directory)/former-\($0)", 0o777) == 0 })
     else { return nil }
     for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/former-\(number)/\(name)") }
@@ -114,16 +119,14 @@ extension RunDirectory {
     return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
   }
 
-  func readTensors(of node: NodeID, step: Int, in topology: Topology, from file: NodeFile = .checkpoint) throws
-    -> Safetensors.File
-  {
-    let path = path(of: file, node, step: step)
-    return try Safetensors.File(contents(of: path, atMost: file.limit(in: topology)), path: path)
+  func readTensors(of node: NodeID, step: Int, in topology: Topology) throws -> Safetensors.File {
+    let path = checkpoint(of: node, step: step)
+    return try Safetensors.File(contents(of: path, atMost: NodeFile.checkpoint.limit(in: topology)), path: path)
   }
 
-  /// Identifies a checkpoint's node and run.
+  /// Identifies a checkpoint's node, run and format.
   func notes(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
-    ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)"]
+    ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)", FileFormat.key: FileFormat.version]
   }
 
   /// Deletes the files of one kind, except those of `steps`. No other thread may be writing that kind.

@@ -15,7 +15,7 @@ public final class Transport: Links {
   public let waker: Waker
   public private(set) var counters = TrafficCounters()
 
-  let codec: Codec
+  private(set) var codec: Codec
   private let vectorWriter: SharedVectorWriter?
   private let vectorReader: SharedVectorReader?
   private let listener: Listener?
@@ -35,12 +35,11 @@ public final class Transport: Links {
   private var nextHeartbeat: ContinuousClock.Instant?
   private var session: Session
   private var reportedTopologies: Set<NodeID?> = []
+  private var versions = PeerVersions()
   private var reportedRejections: Set<String> = []
   private var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
 
   private static let maxReportedRejections = 32
-
-  private static let messagesPerTurn = 16
 
   /// Opens the links of `codec.node`.
   ///
@@ -118,11 +117,12 @@ extension Transport {
     let start = ContinuousClock.now - time
     func isSilent(_ peer: NodeID) -> Bool { lastReceived[peer].map { $0 < start } ?? true }
     let servers = dialed.filter { $0.peer < codec.node && isSilent($0.peer) }.map {
-      LinkReport.SilentPeer(peer: $0.peer, reason: $0.status)
+      LinkReport.SilentPeer(peer: $0.peer, reason: versions.problem(of: $0.peer) ?? $0.status)
     }
     let others = listener == nil ? [] : codec.connectingPeers
     let clients = others.filter(isSilent).map {
-      LinkReport.SilentPeer(peer: $0, reason: lastReceived[$0] == nil ? "has not connected" : "sends nothing")
+      let silence = lastReceived[$0] == nil ? "has not connected" : "sends nothing"
+      return LinkReport.SilentPeer(peer: $0, reason: versions.problem(of: $0) ?? silence)
     }
     return LinkReport(
       counters: counters, silentPeers: servers + clients,
@@ -133,6 +133,13 @@ extension Transport {
 // MARK: - Sending
 
 extension Transport {
+  public func enter(generation: Int) {
+    guard generation != codec.generation else { return }
+    codec.generation = generation
+    session.enter(generation: generation)
+    vectorWriter?.releaseSlots()
+  }
+
   public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
     var links: [NodeID: DialedLink] = [:]
     // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
@@ -188,7 +195,7 @@ extension Transport {
   /// first needed.
   private struct Encodings {
     let slot: Int
-    let codec: Codec
+    var codec: Codec
     let vectorWriter: SharedVectorWriter?
     /// The message number and payload length of the encodings below.
     var number: UInt32 = 0
@@ -198,6 +205,7 @@ extension Transport {
 
     mutating func encoding(of envelope: Envelope, isShared: Bool, payloadBytes: Int) throws -> OutgoingMessage {
       let (message, number) = (envelope.message, envelope.number)
+      codec.generation = envelope.generation
       let signature = envelope.signed?.signature ?? []
       if (number, payloadBytes) != (self.number, self.payloadBytes) {
         (self.number, self.payloadBytes, full, shared) = (number, payloadBytes, nil, nil)
@@ -303,7 +311,7 @@ extension Transport {
 
   private func serve(_ link: DialedLink, _ handle: LinkHandler) throws {
     try link.flush()
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try link.socket.receive(atMost: 3) else { return }
       let connection = Connection(socket: link.socket, owner: link.peer, isShared: link.isShared)
       let sender = try deliver(frames, over: connection, handle)
@@ -316,7 +324,7 @@ extension Transport {
   }
 
   private func serveAccepted(_ listener: Listener, at now: ContinuousClock.Instant, _ handle: LinkHandler) throws {
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try listener.socket.receive(atMost: 4) else { return }
       guard let route = frames.first.map({ Array($0.bytes) }) else { continue }
       // On protected links, the authenticator identifies the sender.
@@ -327,11 +335,11 @@ extension Transport {
       }
       let message = Array(frames.dropFirst())
       let connection = Connection(socket: listener.socket, route: route, owner: owner, isShared: listener.isShared)
-      let sender = try deliver(message, over: connection, handle)
+      let sender = try deliver(message, over: connection, handle) ?? owner
       // The connection may have opened after the last update.
       try updateConnections(of: listener, at: now)
-      if listener.connections.received(message, from: sender), let sender {
-        authenticator?.noteValidMessage(from: sender)
+      if listener.connections.received(message, from: sender, over: route), let sender {
+        authenticator?.noteFirstMessage(from: sender)
       }
       // A peer that sends probably reads as well.
       if let peer = accepted.peer(over: route) { try flush(toAccepted: peer) }
@@ -339,7 +347,7 @@ extension Transport {
   }
 
   private func serveBus(_ socket: ZeroMQSocket, _ handle: LinkHandler) throws {
-    for _ in 0..<Self.messagesPerTurn {
+    for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try socket.receive(atMost: 3) else { return }
       let frame = withExtendedLifetime(frames) {
         frames.last.flatMap { try? codec.decode(frames.map(\.bytes), owner: $0) }
@@ -362,7 +370,7 @@ extension Transport {
 
   /// Decodes a message and passes it to `handle`, or counts and drops it.
   ///
-  /// - Returns: the sender, if it is known and the message is valid or of another topology.
+  /// - Returns: the sender, if it is known and the message is valid.
   private func deliver(
     _ frames: [ReceivedFrame], over connection: Connection, _ handle: LinkHandler
   ) throws -> NodeID? {
@@ -393,7 +401,8 @@ extension Transport {
     do {
       switch try codec.decode(bytes, owner: memory) {
       case .message(let message, let claimed):
-        return try deliver(message, signature, codec.number(in: bytes[0]), claimed: claimed, over: connection, handle)
+        let header = (number: codec.number(in: bytes[0]), generation: codec.generation(in: bytes[0]))
+        return try deliver(message, signature, header, claimed: claimed, over: connection, handle)
       case .hello(let claimed):
         return try deliver(nil, claimed: claimed, over: connection, handle)
       case .foreign(let claimed, let theirs):
@@ -401,9 +410,6 @@ extension Transport {
         let refusal = try OutgoingMessage(header: codec.refusalHeader, payload: SharedBytes(theirs))
         _ = try connection.socket.send(refusal, route: connection.route)
         try reportTopology(of: peer ?? claimed, theirs: theirs, handle)
-        // The peer counts as the sender of a valid message. Otherwise `ConnectionRate` would lock it out, even after
-        // its topology is corrected.
-        return peer
       case .refusal(let claimed, let theirs, let seen):
         countDropped(from: peer, "refusal")
         // A refusal counts only if the peer has another topology, and answers a message with this one.
@@ -413,6 +419,7 @@ extension Transport {
       }
     } catch let error as WireError {
       countDropped(from: peer, error.name)
+      if case .version(let theirs) = error { try reject(version: theirs, in: last, over: connection, handle) }
     }
     return nil
   }
@@ -421,7 +428,8 @@ extension Transport {
   ///
   /// - Returns: the sender; nil if the message was rejected.
   private func deliver(
-    _ message: Message?, _ signature: [UInt8] = [], _ number: UInt32 = 0, claimed: NodeID, over connection: Connection,
+    _ message: Message?, _ signature: [UInt8] = [], _ header: (number: UInt32, generation: Int) = (0, 0),
+    claimed: NodeID, over connection: Connection,
     _ handle: LinkHandler
   ) throws -> NodeID? {
     // Without keys, the first message of a connection names its owner.
@@ -430,6 +438,7 @@ extension Transport {
       countDropped(from: connection.owner, "impostor")
       return nil
     }
+    versions.forget(peer)
     // A heartbeat shows only that the server's links run.
     if message == nil && connection.route == nil { return peer }
     if message != nil, receiving.note(peer, overDialedLink: connection.route == nil) {
@@ -443,7 +452,9 @@ extension Transport {
     }
     var isValid = true
     if let message {
-      switch session.receive(Envelope(message, signature: signature, sentBy: peer, number: number), from: peer) {
+      let envelope = Envelope(
+        message, signature: signature, sentBy: peer, number: header.number, generation: header.generation)
+      switch session.receive(envelope, from: peer) {
       case .success(let event): try handle(.event(event))
       case .failure(let refusal):
         countDropped(from: peer, refusal.rawValue)
@@ -453,6 +464,16 @@ extension Transport {
     if isValid { lastReceived[peer] = .now }
     if hasReconnected { try handle(.status(.reconnected(peer))) }
     return isValid ? peer : nil
+  }
+
+  private func reject(
+    version theirs: UInt16, in frame: ReceivedFrame, over connection: Connection, _ handle: LinkHandler
+  ) throws {
+    if let route = connection.route {
+      _ = try connection.socket.send(OutgoingMessage(header: codec.hello), route: route)
+    }
+    guard let name = versions.note(theirs, of: connection.owner, at: frame.property("Peer-Address")) else { return }
+    try handle(.status(.differingVersion(name: name, theirs: theirs)))
   }
 
   private func reportTopology(of peer: NodeID?, theirs: [UInt8], _ handle: LinkHandler) throws {

@@ -8,7 +8,7 @@ import Testing
   /// Many parameters make steps slow, so that the launcher on a busy host keeps up.
   private func launchEndless(_ hosts: Hosts) throws -> Running {
     let run = try hosts.launch("--set", "training.steps=1000000", "--set", "model.dimension=100000")
-    #expect(run.waits(for: "steps/s"))
+    #expect(run.waitsForSteps())
     return run
   }
 
@@ -86,7 +86,7 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     let run = try launchEndless(hosts)
-    let mark = "\(try hosts.remoteDirectory("alpha"))/launched"
+    let mark = "\(try hosts.remoteDirectory("alpha"))/launch.json"
     rename(mark, "\(mark).away")
     try hosts.unplug("alpha")
     hosts.plugIn("alpha")

@@ -34,7 +34,14 @@ package struct Preflight {
   package func run() throws {
     let order = try hostDirectory.enter(orderAt: hostDirectory.preflightOrder)
     let topology = try Topology(file: hostDirectory.preflightTopology)
+    // The launcher has written this topology, with files to which its user has consented.
+    PermittedCode.add(topology.code(of: order.nodes).map(\.path))
     var report = PreflightReport(problems: topology.missingData(for: order.nodes))
+    do {
+      for node in order.nodes { try hostDirectory.directory.checkNoLaterCheckpoints(of: node, in: topology) }
+    } catch {
+      report.problems.append("\(error)")
+    }
     report.busyPorts = order.nodes.filter { $0.role == .server }.compactMap { node in
       topology.nodes[node].flatMap { $0.bind ?? $0.address }.flatMap(busyPort)
     }
@@ -127,16 +134,16 @@ package struct PreflightResults: CustomStringConvertible {
   /// The hosts without a result, and why.
   private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
 
-  init(of connections: [HostConnection]) {
-    for connection in connections {
-      if let report = connection.preflight {
-        reports.append((connection.host, report))
-      } else if case .refused(let reason) = connection.state {
-        reports.append((connection.host, PreflightReport(problems: reason.components(separatedBy: "\n"))))
+  init(of contacts: [HostContact]) {
+    for contact in contacts {
+      if let report = contact.connection?.status?.preflight {
+        reports.append((contact.host, report))
+      } else if case .refused(let reason) = contact.connection?.state {
+        reports.append((contact.host, PreflightReport(problems: reason.components(separatedBy: "\n"))))
       } else {
         // The last line is what ssh has said.
-        let line = connection.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
-        unreachable.append((connection.host, line ?? "it has sent no result"))
+        let line = contact.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
+        unreachable.append((contact.host, line ?? "it has sent no result"))
       }
     }
   }

@@ -32,16 +32,11 @@ package enum Supervisor {
       inputWatch?.cancel()
     }
     for node in order.nodes { try hostDirectory.directory.makeDirectory(of: node) }
-    if hostDirectory.wasStarted {
-      let unfinished = order.nodes.filter { node in
-        // A host that shuts down signals all processes at once.
-        guard case .ended(let exitReason) = hostDirectory.directory.readExit(of: node) else { return true }
-        return exitReason == .exited(ExitStatus.interrupted)
-      }
-      try processes.start(unfinished, again: true)
+    if hostDirectory.launch?.wasStarted == true {
+      try processes.start(hostDirectory.revokeExits(of: order.nodes), again: true)
     } else {
       try processes.start(order.nodes)
-      try Data().write(to: URL(filePath: hostDirectory.startedMark))
+      try hostDirectory.write(HostDirectory.Launch(launchedAt: order.launchedAt, wasStarted: true))
     }
     while processes.areRunning && !interruption.isRaised { processes.wait(milliseconds: Display.refreshMilliseconds) }
     processes.stop()

@@ -101,6 +101,8 @@ public struct WorkerMachine: Machine {
     nextStep == 0 ? [] : [Checkpoint(step: nextStep, momentum: estimator.state)]
   }
 
+  public var keptVectors: [Message] { keptQuorum.forwarded }
+
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.holds(step, from: author))
   }
@@ -167,7 +169,8 @@ public struct WorkerMachine: Machine {
       // Workers do not communicate with each other.
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
-    case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard):
+    case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
+      (_, .cannotSign):
       return []
     }
   }
@@ -207,10 +210,10 @@ public struct WorkerMachine: Machine {
       counts[sender] = received
       return reportCounts()
     case .arrival(let arrival):
-      workPolicy.note(arrival, from: sender)
+      workPolicy.note(arrival, from: sender, at: now)
       return []
-    case .resumption, .forwarded, .statements:
-      // `rejection` drops votes and forwarded vectors, which only servers get. `SigningMachine` handles statements.
+    case .resumption, .forwarded, .statements, .generation:
+      // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
       departures.note(sender, leftAt: step)

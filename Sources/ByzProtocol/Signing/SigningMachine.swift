@@ -20,6 +20,8 @@ public struct SigningMachine: Machine {
   /// The signatures of kept vectors that arrived long before their step. They are reported when it is near: others
   /// would not keep them earlier.
   private var early: [NodeID: [SignedStatement]] = [:]
+  private var inherited: InheritedQuorum
+  private var generation: Int
   /// The peers that have sent a message, and so can be reached.
   private var contacted: Set<NodeID> = []
   private var step = 0
@@ -30,12 +32,13 @@ public struct SigningMachine: Machine {
     self.machine = machine
     self.configuration = configuration
     signer = signing.signer
+    (inherited, generation) = (InheritedQuorum(configuration), signing.generation)
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
-    peers = servers + (machine.id.role == .server ? configuration.quorums.workerIDs : [])
+    peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
     let persisted = signing.persistedStatements.filter(signing.signer.isGenuine)
     firstStatements = Dictionary(persisted.map { ($0.statement.author, $0) }) { first, _ in first }
-    equivocationDetector = EquivocationDetector(configuration, checkedBy: signing.signer)
+    equivocationDetector = EquivocationDetector(configuration, signing)
   }
 
   public var id: NodeID { machine.id }
@@ -47,30 +50,37 @@ public struct SigningMachine: Machine {
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     switch event {
     case .start:
+      let convicted = equivocationDetector.proofs.keys.filter { $0 != id }.sorted()
       return process(event, at: time, after: introduce(to: peers))
+        + convicted.flatMap { process(.convicted($0), at: time) }
+    case .received(.generation(let vote), let sender, _):
+      let deferred = peers.contains(sender) ? signingGuard.note(sender, in: vote.record.entered, at: time) : []
+      return process(event, at: time, after: deferred + noteContact(with: sender))
+    case .restored:
+      return process(event, at: time) + reportSilence(at: time)
     case .received(.statements(let topic, let statements), let sender, _):
       return receive(topic, statements, from: sender, at: time)
     case .received(let message, let sender, let signed):
       let isEarly = signed.map { equivocationDetector.isEarly($0, at: step) } ?? false
-      // A peer that connected later has missed the first introduction.
-      let preceding =
-        (signed.map { record($0, at: time) } ?? []) + (contacted.insert(sender).inserted ? introduce(to: [sender]) : [])
+      let preceding = (signed.map { record($0, at: time) } ?? []) + noteContact(with: sender)
       guard case .forwarded(let kind, let step, let vector, let author) = message else {
-        return preceding + receive(event, signed, isEarly: isEarly, at: time)
+        return preceding + receive(event, signed, as: message.subject, isEarly: isEarly, at: time)
+          + forwardInherited(for: message, to: sender, at: time)
       }
       if let rejection = configuration.rejection(of: message, from: sender, to: id) {
         return preceding + [.reject(from: sender, rejection)]
       }
       // The forwarded vector counts for its author, but a rejection counts against the peer that forwarded it.
-      let event = Event.received(.vector(kind, step: step, vector), from: author)
-      let actions = receive(event, signed, isEarly: isEarly, at: time)
+      let isInherited = signed?.statement.generation ?? generation < generation
+      let own = Message.vector(isInherited ? .checkpoint : kind, step: step, vector)
+      let actions = receive(.received(own, from: author), signed, as: own.subject, isEarly: isEarly, at: time)
       return preceding
         + actions.map { if case .reject(author, let reason) = $0 { .reject(from: sender, reason) } else { $0 } }
     case .reconnected(let peer):
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted:
+    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign:
       return process(event, at: time)
     }
   }
@@ -82,6 +92,16 @@ public struct SigningMachine: Machine {
     return (isOthers ? persist(signed) : [])
       + convict([equivocationDetector.record(signed, at: step)].compactMap(\.self), at: time)
       + (equivocationDetector.isFull ? report() : [])
+  }
+
+  /// A peer that connected later has missed the first introduction.
+  private mutating func noteContact(with peer: NodeID) -> [Action] {
+    contacted.insert(peer).inserted ? introduce(to: [peer]) : []
+  }
+
+  /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
+  private mutating func reportSilence(at time: Duration) -> [Action] {
+    signingGuard.needsNewGeneration ? process(.cannotSign, at: time) : []
   }
 
   /// Asks those of `peers` that have not replied yet whether this node is new.
@@ -98,13 +118,13 @@ public struct SigningMachine: Machine {
     for action in machine.handle(event, at: time) {
       if let reached = action.reachedStep, reached > step {
         step = reached
+        inherited.forget(before: reached)
         proofs += recordEarly()
       }
+      if case .enter(let generation, _) = action { enter(generation) }
       if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
-      if case .send(let message, let receivers) = action, case .forwarded(let kind, let step, _, let author) = message {
-        if let signed = signatures[author]?[.vector(kind, step: step)] {
-          actions.append(.forward(message, signed, to: receivers))
-        }
+      if case .send(let message, let receivers) = action, case .forwarded = message {
+        if let (original, signed) = withSignature(message) { actions.append(.forward(original, signed, to: receivers)) }
       } else {
         signingGuard.perform(action, at: time, in: &actions)
       }
@@ -112,26 +132,48 @@ public struct SigningMachine: Machine {
     return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + convict(proofs, at: time)
   }
 
-  /// Passes a message to the machine, and keeps its signature while it may be needed.
+  /// A forwarded vector as its author has signed it. An inherited model was passed to the machine as a checkpoint.
+  private func withSignature(_ message: Message) -> (message: Message, signed: SignedStatement)? {
+    guard case .forwarded(let kind, let step, let vector, let author) = message,
+      let signed = signatures[author]?[.vector(kind, step: step)],
+      case .vector(let signedKind, _) = signed.statement.subject
+    else { return nil }
+    return (.forwarded(signedKind, step: step, vector, of: author), signed)
+  }
+
+  private mutating func forwardInherited(for message: Message, to peer: NodeID, at time: Duration) -> [Action] {
+    guard case .request(.model, let first) = message, servers.contains(peer) else { return [] }
+    return inherited.send(from: first, to: peer, at: time)
+  }
+
+  private mutating func enter(_ generation: Int) {
+    if configuration.forwardsCheckpoints { inherited.replace(with: machine.keptVectors.compactMap(withSignature)) }
+    self.generation = generation
+    signingGuard.enter(generation: generation)
+    equivocationDetector.enter(generation: generation)
+    (signatures, early, step, reportedAt) = ([:], [:], 0, 0)
+  }
+
+  /// Passes a message to the machine, and keeps its signature while the machine keeps the vector as `subject`.
   private mutating func receive(
-    _ event: Event, _ signed: SignedStatement?, isEarly: Bool, at time: Duration
+    _ event: Event, _ signed: SignedStatement?, as subject: Statement.Subject?, isEarly: Bool, at time: Duration
   ) -> [Action] {
     let actions = process(event, at: time)
-    guard let signed, !actions.contains(where: \.isRejection) else { return actions }
+    guard let signed, let subject, !actions.contains(where: \.isRejection) else { return actions }
     let author = signed.statement.author
-    if case .vector(let kind, _) = signed.statement.subject, kind == .model || kind == .checkpoint {
-      signatures[author, default: [:]][signed.statement.subject] = signed
-      signatures[author] = signatures[author]?.filter { isKept($0.value.statement) }
+    if case .vector(let kind, _) = subject, kind == .model || kind == .checkpoint {
+      signatures[author, default: [:]][subject] = signed
+      signatures[author] = signatures[author]?.filter { isKept($0.key, of: author) }
     }
     guard isEarly else { return actions }
-    early[author] = (early[author] ?? []).filter { isKept($0.statement) } + [signed]
+    early[author] = (early[author] ?? []).filter { isKept($0.statement.subject, of: author) } + [signed]
     // The vector may have moved the machine to its step.
     return actions + convict(recordEarly(), at: time)
   }
 
-  private func isKept(_ statement: Statement) -> Bool {
-    guard case .vector(let kind, let step) = statement.subject else { return false }
-    return machine.holds(kind, of: step, by: statement.author)
+  private func isKept(_ subject: Statement.Subject, of author: NodeID) -> Bool {
+    guard case .vector(let kind, let step) = subject else { return false }
+    return machine.holds(kind, of: step, by: author)
   }
 
   private mutating func recordEarly() -> [Evidence] {
@@ -179,7 +221,7 @@ public struct SigningMachine: Machine {
       } else {
         signingGuard.noteUnable(sender)
       }
-      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions
+      return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + reportSilence(at: time)
     case .news, .proof:
       let (proofs, isFalseAccusation) = equivocationDetector.receive(statements, from: sender, at: step)
       return convict(proofs, at: time) + (isFalseAccusation ? [.reject(from: sender, .falseAccusation)] : [])
@@ -225,12 +267,7 @@ extension ProtocolConfiguration {
 extension Action {
   fileprivate var isRejection: Bool { if case .reject = self { true } else { false } }
 
-  fileprivate var isFarewell: Bool {
-    switch self {
-    case .send(.done, _), .send(.left, _): true
-    default: false
-    }
-  }
+  fileprivate var isFarewell: Bool { if case .send(let message, _) = self { message.isFarewell } else { false } }
 
   /// The step that the machine has reached, if the action shows it.
   fileprivate var reachedStep: Int? {

@@ -34,6 +34,14 @@ public struct PythonModel: Hashable, Sendable {
     return model
   }
 
+  /// The same model with the program that the user has named on the command line, and has thereby permitted.
+  ///
+  /// - Parameter path: an absolute path.
+  package func running(permitted path: String) -> PythonModel {
+    PermittedCode.add([path])
+    return running(path)
+  }
+
   /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
   package func started(with options: ProgramOptions) -> PythonModel {
     var model = self
@@ -311,8 +319,10 @@ private final class PythonGradientSource: DescendingSource {
   let run: WorkloadRun
   /// The processes for an attacker's further mini-batches, which a program with its own loop cannot draw.
   private var others: [Int: PythonModel] = [:]
-  /// By draw, the last step requested of a program with its own loop.
+  /// By draw, the last step that was requested.
   private var lastSteps: [Int: Int] = [:]
+  /// The last result of the worker's own loop.
+  private var lastSample: GradientSample?
   /// The draws whose loops have ended, by leaving or with the final model. Their processes get no more tasks.
   private var endedDraws: Set<Int> = []
   private lazy var validation = run.validation
@@ -354,7 +364,9 @@ private final class PythonGradientSource: DescendingSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
-    restartLoop(of: draw, unlessBefore: step)
+    // A new generation of the run usually repeats only the last step, for which the loop need not start again.
+    if draw == 0, step == lastSteps[0], !endedDraws.contains(0), let lastSample { return lastSample }
+    restartProgram(of: draw, unlessBefore: step)
     if endedDraws.contains(draw) { return leave(draw) }
     var (answer, gradient) = try compute(
       at: parameters, step: step, draw: draw, poison: poison, work: work)
@@ -366,6 +378,7 @@ private final class PythonGradientSource: DescendingSource {
     }
     var sample = try answer.sample(of: gradient, by: model.program.path)
     if draw == 0 { sample.resets = newResets(in: answer) }
+    if draw == 0, model.hasOwnLoop { lastSample = GradientSample(gradient: sample.gradient, loss: sample.loss) }
     return sample
   }
 
@@ -410,9 +423,12 @@ private final class PythonGradientSource: DescendingSource {
       partitionValue: model.partition.value)
   }
 
-  /// A training loop cannot go back, so a step that it has passed needs a new process.
-  private func restartLoop(of draw: Int, unlessBefore step: Int) {
-    guard model.hasOwnLoop, let last = lastSteps.updateValue(step, forKey: draw), step <= last else { return }
+  /// A training loop cannot go back, so a step that it has passed needs a new process. So does an earlier step of a
+  /// program with an optimizer of its own: the new process loads that of the step.
+  private func restartProgram(of draw: Int, unlessBefore step: Int) {
+    guard let last = lastSteps.updateValue(step, forKey: draw),
+      model.hasOwnLoop ? step <= last : draw == 0 && step < last && run.state != nil && model.hasOwnOptimizer
+    else { return }
     process(for: draw).program.stop()
     endedDraws.remove(draw)
   }
@@ -423,8 +439,9 @@ private final class PythonGradientSource: DescendingSource {
   }
 
   func finish(with parameters: Vector) throws -> Evaluation? {
-    restartLoop(of: 0, unlessBefore: run.steps)
-    guard model.hasOwnLoop, endedDraws.insert(0).inserted else { return nil }
+    guard model.hasOwnLoop, lastSteps[0] != run.steps else { return nil }
+    restartProgram(of: 0, unlessBefore: run.steps)
+    guard endedDraws.insert(0).inserted else { return nil }
     var request = request(step: run.steps, draw: 0, poison: nil, work: nil)
     (request.task, request.savesState) = (.finish, request.savesState.map { _ in false })
     let (answer, _): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)

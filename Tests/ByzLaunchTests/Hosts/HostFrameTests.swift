@@ -21,15 +21,15 @@ import Testing
   }
 
   private func conversation() throws -> (bytes: [UInt8], texts: [String]) {
-    let contents: [[UInt8]] = [[], Array("\nbyzsgd host 1\n".utf8), Array(0...255), [10]]
+    let contents: [[UInt8]] = [[], Array("\nbyzsgd host 2\n".utf8), Array(0...255), [10]]
     var bytes = Array("Welcome!\nLast login: never".utf8) + Array(HostFrame.greeting.utf8)
     var texts: [String] = []
     for (index, content) in contents.enumerated() {
       bytes += try piece("log.txt", index, content)
       texts.append("\(HostEvent.piece(node: "server-0", file: "log.txt", offset: index)) \(content)")
     }
-    bytes += try HostFrame.encode(HostEvent.over)
-    return (bytes, texts + ["\(HostEvent.over) []"])
+    bytes += try HostFrame.encode(HostEvent.status(HostStatus(phase: .ended)))
+    return (bytes, texts + ["\(HostEvent.status(HostStatus(phase: .ended))) []"])
   }
 
   @Test(arguments: 0..<200 as Range<UInt64>) func framesSurviveAnySplit(seed: UInt64) throws {
@@ -79,7 +79,8 @@ import Testing
   /// Damaged frames are other frames or errors.
   @Test func damagedFramesNeverTrap() throws {
     var generator = SeededGenerator(seed: 5)
-    let bytes = try piece("metrics.jsonl", 4096, Array(0...99)) + HostFrame.encode(HostEvent.running)
+    let bytes =
+      try piece("metrics.jsonl", 4096, Array(0...99)) + HostFrame.encode(HostEvent.status(HostStatus(phase: .running)))
     for _ in 0..<5_000 {
       var damaged = bytes
       for _ in 0...generator.index(below: 3) {
@@ -89,6 +90,14 @@ import Testing
       reader.append(damaged)
       _ = try? texts(&reader)
     }
+  }
+
+  @Test(arguments: [1, 20]) func anotherVersionIsNamed(version: Int) {
+    var reader = Reader(awaitsGreeting: true)
+    reader.append(Array("\nbyzsgd host of the lab\n\nbyzsgd host \(version)\n".utf8))
+    let failure = #expect(throws: Failure.self) { try reader.next() }
+    let expected = "version \(version) of the host protocol, and this command version \(HostFrame.version)"
+    #expect(failure?.description.contains(expected) == true)
   }
 
   @Test func textBeforeTheGreetingIsBounded() throws {

@@ -1,0 +1,52 @@
+/// T, the time without a step after which a server wants to leave its generation.
+///
+/// T is four usual steps, and at least 20 retries. It doubles with each generation until the server passes the highest
+/// step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
+struct Patience {
+  private let configuration: ProtocolConfiguration
+  private var stepTimes = RecentTimes()
+  private var doublings = 0
+  private var highestStep: Int
+  /// When the server reached `highestStep`; nil if an earlier process did.
+  private var highestStepAt: Duration?
+  /// When the present wait began.
+  private(set) var since = Duration.zero
+
+  /// T of a million times its minimum is as good as infinite.
+  private static let maxDoublings = 20
+
+  static func minimum(in configuration: ProtocolConfiguration) -> Duration {
+    .milliseconds(20 * configuration.settings.retryMilliseconds)
+  }
+
+  init(_ configuration: ProtocolConfiguration, highestStep: Int) {
+    (self.configuration, self.highestStep) = (configuration, highestStep)
+  }
+
+  mutating func restart(at time: Duration) { since = time }
+
+  mutating func reach(_ step: Int, at time: Duration) {
+    since = time
+    guard step > highestStep else { return }
+    // A step counts with all generations that it took. Otherwise attackers could interrupt each step equally often.
+    // But an outage must not count in full.
+    if let highestStepAt {
+      stepTimes.record(min((time - highestStepAt) / (step - highestStep), limit * 2))
+      doublings = 0
+    }
+    (highestStep, highestStepAt) = (step, time)
+  }
+
+  mutating func enterGeneration(at time: Duration) {
+    doublings = min(doublings + 1, Self.maxDoublings)
+    restart(at: time)
+  }
+
+  func isOver(at time: Duration) -> Bool {
+    time - since >= limit + .milliseconds(highestStep == 0 ? configuration.startGraceMilliseconds : 0)
+  }
+
+  private var limit: Duration {
+    max(Self.minimum(in: configuration), (stepTimes.median ?? .zero) * 4) * (1 << doublings)
+  }
+}

@@ -1,0 +1,92 @@
+import ByzRecord
+import Foundation
+import TestSupport
+import Testing
+
+/// Nodes that are started by hand, always with the same command, as a supervisor does.
+@Suite(.tier(.commands), .serialized) final class RecoveryTests {
+  private let directory: TemporaryDirectory
+  private let files: RunFiles
+  /// server-4 and worker-3 never start, like attackers that are silent.
+  private let nodes = (0..<4).map { "server-\($0)" } + (0..<3).map { "worker-\($0)" }
+  private var running: [String: Running] = [:]
+
+  init() throws {
+    directory = try TemporaryDirectory()
+    files = RunFiles(path: "\(directory.path)/run")
+  }
+
+  deinit { for node in running.values where node.process.isRunning { kill(node.process.processIdentifier, SIGKILL) } }
+
+  private func start(_ names: [String]) throws {
+    for node in names {
+      running[node] = try Running([
+        "node", node, "\(directory.path)/topology.yaml", "--run-directory", files.path, "--resume", "--quiet",
+      ])
+    }
+  }
+
+  /// Kills nodes once server-2 has saved `step`, and starts them again.
+  private func reboot(_ names: [String], after step: Int) throws {
+    let own = files.nodeDirectory(of: "server-2")
+    try #require(
+      eventually(in: own) {
+        let saved = (try? FileManager.default.contentsOfDirectory(atPath: own)) ?? []
+        return saved.contains { $0.wholeMatch(of: /checkpoint-(\d+).safetensors/).flatMap { Int($0.1) } ?? 0 >= step }
+      }, "\(files.log(of: "server-2"))")
+    let dying = names.compactMap { running[$0] }
+    for node in dying { kill(node.process.processIdentifier, SIGKILL) }
+    for node in dying { _ = try node.wait() }
+    try start(names)
+  }
+
+  @Test(arguments: [false, true]) func aRunContinuesWhicheverNodesRestart(isSigned: Bool) throws {
+    // Over TCP, the links are in processes of their own.
+    let addresses =
+      try isSigned ? freePorts(5).map { "tcp://127.0.0.1:\($0)" } : (0..<5).map { "ipc://\(directory.path)/\($0)" }
+    let servers = addresses.enumerated().map { "{id: server-\($0), address: \"\($1)\"}" }
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 900}
+      servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      workers: {byzantine: 1, nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3}]}
+      quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500, signatures: \(isSigned)}
+      checkpoint: {every: 50}
+      """, to: "topology.yaml")
+    if isSigned { try #require(try Program.run("keys", topology).status == 0) }
+    try start(nodes)
+    try reboot(nodes, after: 200)
+    try reboot(nodes.filter { $0.hasPrefix("server") }, after: 400)
+    try reboot(["server-0", "server-1", "worker-0", "worker-1"], after: 600)
+    for node in nodes {
+      let hasEnded = eventually(in: files.nodeDirectory(of: node)) { running[node]?.process.isRunning == false }
+      try #require(hasEnded && running[node]?.process.terminationStatus == 0, "\(files.log(of: node))")
+      #expect(try files.summary(of: node).step == 900 && !files.log(of: node).contains("signed two different"))
+    }
+    let log = files.log(of: "server-2")
+    let resumed = log.matches(of: /resumed from its checkpoint of step (\d+)/).compactMap { Int($0.1) }
+    #expect(resumed.count { $0 == 0 } <= 1 && resumed.last ?? 0 >= 350, "\(log)")
+  }
+
+  /// The server lingers for the absent worker, and the others have ended.
+  @Test func aServerThatIsKilledAfterItsLastStepKeepsItsModel() throws {
+    _ = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 30}
+      servers: {nodes: [{id: server-0, address: "ipc://\(directory.path)/0"}]}
+      workers: {count: 4, byzantine: 1}
+      quorum: {workers: 3, retry_ms: 5, start_grace_ms: 100, linger_ms: 600000}
+      """, to: "topology.yaml")
+    try start(["server-0"] + nodes.suffix(3))
+    for worker in nodes.suffix(3) { #expect(try running[worker]?.wait().status == 0) }
+    let server = try #require(running["server-0"])
+    kill(server.process.processIdentifier, SIGKILL)
+    _ = try server.wait()
+    let again = try Program.run(
+      "node", "server-0", "\(directory.path)/topology.yaml", "--run-directory", files.path, "--resume", "--set",
+      "quorum.linger_ms=5")
+    #expect(try again.status == 0 && files.summary(of: "server-0").step == 30, "\(again)")
+  }
+}
