@@ -23,7 +23,7 @@ jobs:
           - scripts/test guides
           - scripts/test integrations
           - scripts/test hosts
-          - scripts/test hosts outages bare
+          - scripts/test hosts loops outages bare
           - scripts/test package
           - scripts/test package full
           - scripts/test package source

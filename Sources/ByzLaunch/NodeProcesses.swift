@@ -223,8 +223,8 @@ extension RunDirectory {
 
   /// Removes the nodes' records of their generations. They must survive restarts, but a new launch begins at the first.
   func forgetGenerations(of nodes: [NodeID]) throws {
-    for node in nodes where names(of: node).contains("generations") {
-      try FileManager.default.removeItem(atPath: "\(nodeDirectory(of: node))/generations")
+    for node in nodes where names(of: node).contains(NodeFile.generations.name) {
+      try FileManager.default.removeItem(atPath: generations(of: node))
     }
   }
 }

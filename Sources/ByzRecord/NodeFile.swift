@@ -43,6 +43,8 @@ package struct NodeFile: Sendable {
   package static let best = NodeFile(name: "best-*.safetensors", isLarge: true) { $0.modelBytes + 1 << 16 }
   /// The directory of the user's program on a worker, with the site's secret, its local layers and its optimizer.
   package static let programState = NodeFile(name: "program-state", isPrivate: true) { _ in 0 }
+  /// The directory of the node's `RestartRecord`, in a run without signatures.
+  package static let generations = NodeFile(name: "generations", isPrivate: true) { _ in 0 }
   package static let summary = NodeFile(name: "summary.json") { _ in 1 << 20 }
   /// A `NodeExit`, written by the process that watches the node.
   package static let ending = NodeFile(name: "ending") { _ in NodeExit.maxBytes }
@@ -52,7 +54,7 @@ package struct NodeFile: Sendable {
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
-    metrics, recent, log, validation, checkpoint, best, programState, evidence, summary, lock, ending,
+    metrics, recent, log, validation, checkpoint, best, programState, generations, evidence, summary, lock, ending,
   ]
 }
 

@@ -88,7 +88,7 @@ extension RunDirectory {
   }
 
   /// The directory in which `node` records its generations if vectors are not signed.
-  package func generations(of node: NodeID) -> String { "\(nodeDirectory(of: node))/generations" }
+  package func generations(of node: NodeID) -> String { path(of: .generations, node) }
 
   /// Moves the checkpoints and best models of `node` into a new directory, so that a new run does not use them.
   ///

@@ -41,7 +41,7 @@ public struct RunDirectory: Sendable {
     path(of: .evidence, node).replacing("*", with: "\(author)")
   }
 
-  private func path(of file: NodeFile, _ node: NodeID) -> String { "\(nodeDirectory(of: node))/\(file.name)" }
+  func path(of file: NodeFile, _ node: NodeID) -> String { "\(nodeDirectory(of: node))/\(file.name)" }
 
   /// Locked while a process of `node` runs.
   package func lock(of node: NodeID) -> FileLock { FileLock(path: path(of: .lock, node)) }

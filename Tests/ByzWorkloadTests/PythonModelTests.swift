@@ -157,21 +157,22 @@ import Testing
   }
 
   /// A worker's state is available after a restart of the program.
+  /// An optimizer whose state is the number of its steps.
+  private static let counting = """
+    import byzsgd, numpy as np, os
+    count = None
+    for task in byzsgd.tasks({"w": np.zeros(3)}, moves=True):
+        if count is None:
+            count = int(open(task.state).read()) if task.state else 0
+        count += 1
+        task.gradient["w"][...] = count
+        if task.saves_state:
+            task.save(lambda file: file.write(str(count).encode()))
+        task.answer(loss=1)
+    """
+
   @Test func savedState() throws {
-    let model = try model(
-      """
-      import byzsgd, numpy as np, os
-      count = None
-      for task in byzsgd.tasks({"w": np.zeros(3)}, moves=True):
-          if count is None:
-              count = int(open(task.state).read()) if task.state else 0
-          count += 1
-          task.gradient["w"][...] = count
-          if task.saves_state:
-              task.save(lambda file: file.write(str(count).encode()))
-          task.answer(loss=1)
-      """
-    ).described(seed: 5)
+    let model = try model(Self.counting).described(seed: 5)
     let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 2)
     let run = WorkloadRun(seed: 5, workers: 1, batch: 1, state: state)
     func counts(_ steps: Range<Int>) throws -> [Float] {
@@ -193,6 +194,16 @@ import Testing
     let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: unsaved))
     _ = try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0)
     #expect(try FileManager.default.contentsOfDirectory(atPath: unsaved.path).isEmpty)
+  }
+
+  /// After a restart of other nodes, the run can go back while this worker keeps running.
+  @Test func anOptimizerGoesBackWithTheRun() throws {
+    let model = try model(Self.counting).described(seed: 5)
+    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 2)
+    try #require(mkdir(state.path, 0o700) == 0)
+    let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: state))
+    let counts = try [0, 1, 2, 3, 4, 2, 3].map { try source.gradient(at: Vector([0, 0, 0]), step: $0, draw: 0) }
+    #expect(counts.map { $0.gradient[0] } == [1, 2, 3, 4, 5, 3, 4])
   }
 
   /// A killed program is restarted, even if it has not completed a task yet.

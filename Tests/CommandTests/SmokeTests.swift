@@ -155,7 +155,9 @@ import Testing
       // The lock file is always empty. Checkpoints stay on the hosts, except the final ones of servers.
       let kept = names.filter { $0.hasPrefix("checkpoint-") && $0 != "checkpoint-200.safetensors" }
       for name in names
-      where !["lock", "generations"].contains(name) && !kept.contains(name) && (node.hasPrefix("server") || !name.hasPrefix("check")) {
+      where !["lock", "generations"].contains(name) && !kept.contains(name)
+        && (node.hasPrefix("server") || !name.hasPrefix("check"))
+      {
         #expect(FileManager.default.contentsEqual(atPath: "\(here)/\(name)", andPath: "\(there)/\(name)"))
       }
     }
