@@ -178,7 +178,8 @@ let package = Package(
     .testTarget(
       name: "ByzNodeTests",
       dependencies: [
-        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology", "ByzTransport", logging,
+        "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWeb",
+        logging,
       ]),
     .testTarget(
       name: "ByzLaunchTests",

@@ -1,16 +1,16 @@
-"""DistilGPT-2 learns to write like Shakespeare: only LoRA adapters are trained, and travel.
+"""DistilGPT-2 learns to write like Shakespeare: only LoRA adapters are trained, or with --all its 82 million parameters.
 
-It needs `pip install transformers peft`.
+It needs `pip install transformers`, and for adapters `peft`.
 
-topologies/language.yaml trains it. `byzsgd export RUN adapter topologies/language.py` writes the adapters as peft reads
-them.
+topologies/language.yaml and language-all.yaml train it. `byzsgd export RUN DIRECTORY topologies/language.py` writes the
+result as these libraries read it.
 """
 
+import argparse
 import gzip
 import os
 
 import torch
-from peft import LoraConfig, get_peft_model
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
 import byzsgd
@@ -18,9 +18,15 @@ import byzsgd
 BASE, LENGTH = "distilbert/distilgpt2", 32
 
 
-def model():
+def whole_model():
+    return AutoModelForCausalLM.from_pretrained(BASE)
+
+
+def model_with_adapters():
+    from peft import LoraConfig, get_peft_model
+
     adapters = LoraConfig(task_type="CAUSAL_LM", r=4, target_modules=["c_attn"], fan_in_fan_out=True)
-    return get_peft_model(AutoModelForCausalLM.from_pretrained(BASE), adapters)
+    return get_peft_model(whole_model(), adapters)
 
 
 def read(path, first, last):
@@ -35,10 +41,13 @@ def read(path, first, last):
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--all", action="store_true", help="train all parameters instead of adapters")
+    trains_all = parser.parse_args().all
     byzsgd.train(
-        model,
+        whole_model if trains_all else model_with_adapters,
         lambda output, batch: output.loss,
         lambda worker: worker.share(read(worker.path, 0, 0.9)),
         test=lambda server: read(server.path, 0.99, 1),
-        optimizer=lambda parameters: torch.optim.AdamW(parameters, lr=2e-3),
+        optimizer=lambda parameters: torch.optim.AdamW(parameters, lr=1e-4 if trains_all else 2e-3),
     )

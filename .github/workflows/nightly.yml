@@ -28,6 +28,7 @@ jobs:
           - scripts/test package full
           - scripts/test package source
           - scripts/test stress
+          - scripts/test kubernetes
           - scripts/test viewers
           - scripts/setup && swift test
           - scripts/setup && scripts/fuzz

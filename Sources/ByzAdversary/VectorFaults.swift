@@ -20,8 +20,18 @@ extension VectorFault {
 
 struct Forging: VectorFault {
   let forge: @Sendable (Vector) -> Vector
+  /// A server sends one model many times. A large one takes longer to forge than the next request to come.
+  private var last: (honest: Vector, forged: Vector)?
 
-  func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector { forge(vector) }
+  init(forge: @escaping @Sendable (Vector) -> Vector) { self.forge = forge }
+
+  mutating func forged(_ vector: Vector, _ kind: VectorKind, step: Int) -> Vector {
+    if let last, last.honest === vector { return last.forged }
+    last = nil
+    let forged = forge(vector)
+    last = (vector, forged)
+    return forged
+  }
 }
 
 extension Forging {

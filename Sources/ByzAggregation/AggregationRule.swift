@@ -75,6 +75,8 @@ public struct Round: Sendable {
   /// The lasting deviation of each input's sender, for ``GuardedMinimumDiameterAveraging``. Nil stands for zeros, and
   /// so does an empty array.
   public var deviations: [Vector?] = []
+  /// Whether the rule may overwrite `deviations` with the new ones, because nothing else refers to them.
+  package var ownsDeviations = false
   /// Whether no later round follows from this one, so that it needs no new deviations.
   public var isTrial = false
   /// The maximum number of threads. It does not affect the result.

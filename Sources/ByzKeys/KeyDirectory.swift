@@ -35,7 +35,11 @@ public struct KeyDirectory: Sendable {
     guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
       throw KeyFailure(description: "the secret key \(path) is not a file")
     }
-    guard status.st_mode & 0o077 == 0 else {
+    // A Secret of Kubernetes is mounted read-only, belongs to root, and reaches the pod's user through its group.
+    var system = statvfs()
+    let isMounted =
+      status.st_uid != geteuid() && fstatvfs(descriptor, &system) == 0 && system.f_flag & UInt(ST_RDONLY) != 0
+    guard status.st_mode & (isMounted ? 0o007 : 0o077) == 0 else {
       throw KeyFailure(
         description: "other users can read the secret key \(path): run chmod 600, or better, make a new key")
     }

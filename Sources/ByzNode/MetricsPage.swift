@@ -3,15 +3,40 @@ import ByzWeb
 import Foundation
 import Synchronization
 
-/// Serves a node's metrics to Prometheus.
+/// Whether a node makes steps. Other threads can read it while the node is busy.
+final class Health: Sendable {
+  enum State: Equatable {
+    case starting
+    case running(step: Int)
+    case stalled(step: Int)
+  }
+
+  private let state = Mutex(State.starting)
+
+  func noteStall(at step: Int) { state.withLock { $0 = .stalled(step: step) } }
+
+  /// Records the node's step. A stall lasts until that changes.
+  func note(step: Int) { state.withLock { if $0 != .stalled(step: step) { $0 = .running(step: step) } } }
+
+  var response: WebServer.Response {
+    switch state.withLock({ $0 }) {
+    case .starting: .unavailable("starting")
+    case .running(let step): WebServer.Response("running at step \(step)\n", type: "text/plain; charset=utf-8")
+    case .stalled(let step): .unavailable("stalled at step \(step)")
+    }
+  }
+}
+
+/// Serves a node's metrics to Prometheus, and its health to a supervisor.
 struct MetricsPage {
+  let health: Health
   let mailbox: Mailbox
   let steps: Int
 
   private static let timeout = DispatchTimeInterval.seconds(5)
 
   func open(at address: WebAddress) throws -> WebServer {
-    try WebServer(at: address) { $0.path == "/metrics" ? response : .notFound }
+    try WebServer(at: address) { $0.path == "/metrics" ? response : $0.path == "/health" ? health.response : .notFound }
   }
 
   /// Requests the metrics from the node's main thread, and waits for its answer.

@@ -17,6 +17,11 @@ extension Node {
     meter.charge(\.machine)
     if let failure = CustomFunctions.shared.failure { return end(.failed, "\(failure)") }
     for action in actions where conclusion == nil { try perform(action) }
+    if conclusion == nil, let failure = VectorStore.current?.failure { end(ofStore: failure) }
+  }
+
+  func end(ofStore failure: String) {
+    end(.failed, "\(failure); free some space or set \(VectorPlacement.variable), and resume the node")
   }
 
   func perform(_ action: Action) throws {

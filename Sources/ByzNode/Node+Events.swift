@@ -21,6 +21,7 @@ extension Node {
       logTrimmedAt = .now
     }
     guard conclusion == nil else { return }
+    health.note(step: record.step)
     if let time = stall.duration(at: record.step, now: .now) { try logStall(of: time) }
     if let time = nextReachCheck, time <= .now { try logUnconnectedPeers() }
     if let time = peers.silence(at: record.step, now: .now) {
@@ -41,7 +42,11 @@ extension Node {
 
   private func logStall(of time: Duration) throws {
     let silent = try links.report(silentFor: time).silentPeers
-    logger.notice("\(topology.stallMessage(of: id, at: record.step, for: time, silent: silent))")
+    let isStalled = stall.isStall(
+      time, hasQuorum: topology.hasQuorum(for: id, without: silent),
+      startGrace: .milliseconds(topology.settings.startGraceMilliseconds))
+    if isStalled { health.noteStall(at: record.step) }
+    logger.notice("\(topology.stallMessage(of: id, at: record.step, for: time, silent: silent, isStalled: isStalled))")
     guard !topology.quorums.hasServerMajority, restartRecord.previousGenerations != nil else { return }
     logger.notice(
       """
@@ -104,6 +109,8 @@ extension Node {
     case .rejected(let key, let owner, let address):
       let reason = owner.map { "\($0) does not connect to \(id)" } ?? "no node of this topology has it"
       logger.warning("rejected a connection from \(address) with the key \(key): \(reason)")
+    case .storeFailed(let reason):
+      end(ofStore: reason)
     case .restarted(let reason):
       let line = "all links were lost and are reopened: \(reason)"
       if let line = logThrottle.note(line) { logger.warning("\(line)") }

@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzNumerics
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -24,7 +25,9 @@ extension Topology {
       setUp: { isAgain in
         Array(
           try JSONEncoder().encode(
-            LinkSetUp(node: node, topology: yaml, secretKey: secretKey?.text, isAgain: isAgain)))
+            LinkSetUp(
+              node: node, topology: yaml, secretKey: secretKey?.text, isAgain: isAgain,
+              vectorDirectory: VectorStore.current?.directory, headroom: VectorStore.current?.headroom ?? 0)))
       })
   }
 
@@ -105,6 +108,9 @@ private struct LinkSetUp: Codable {
   let topology: String
   let secretKey: String?
   let isAgain: Bool
+  /// Those of the node's `VectorStore`.
+  let vectorDirectory: String?
+  let headroom: Int
 }
 
 private final class LinkChild: LinkProcess {
@@ -135,6 +141,7 @@ public func hostLinks() {
   let hasEndedNormally = LinkHost.run(on: STDIN_FILENO) { bytes in
     let setUp = try JSONDecoder().decode(LinkSetUp.self, from: Data(bytes))
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
+    VectorStore.current = setUp.vectorDirectory.map { VectorStore(in: $0, headroom: setUp.headroom) }
     return try topology.transport(
       of: setUp.node, setUp.secretKey.flatMap { SecretKey($0) }, host: HostedLinks(isRestart: setUp.isAgain))
   }

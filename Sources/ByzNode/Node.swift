@@ -37,6 +37,7 @@ public final class Node {
   let started = ContinuousClock.now
   var timers = TimerQueue()
   var stall = StallWatch()
+  let health: Health
   var peers = PeerWatch()
   /// When a server on TCP next looks for peers that have never connected; nil once all have.
   var nextReachCheck: ContinuousClock.Instant?
@@ -98,7 +99,8 @@ public final class Node {
     links = try topology.openLinks(of: id, secretKey, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
-    metricsPage = try metrics.map { try MetricsPage(mailbox: mailbox, steps: topology.training.steps).open(at: $0) }
+    let page = MetricsPage(health: Health(), mailbox: mailbox, steps: topology.training.steps)
+    (health, metricsPage) = (page.health, try metrics.map(page.open))
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger)
     let hasProgram = id.role == .worker && !topology.model.sources.isEmpty

@@ -1,3 +1,4 @@
+import ByzSystem
 import Foundation
 
 enum Processors {
@@ -5,7 +6,7 @@ enum Processors {
   ///
   /// The fourth field of `/proc/loadavg` is the number of runnable threads.
   static func free() -> Int {
-    let all = ProcessInfo.processInfo.activeProcessorCount
+    let all = HostLimits.current.processors
     guard let load = try? String(contentsOfFile: "/proc/loadavg", encoding: .utf8),
       let running = load.split(separator: " ").dropFirst(3).first?.split(separator: "/").first.flatMap({ Int($0) })
     else { return 1 }

@@ -2,21 +2,38 @@ import ByzProtocol
 import ByzTopology
 import ByzTransport
 
+/// Notices that a step takes much longer than usual.
 struct StallWatch {
   private var step: Int?
+  private var stepTimes = RecentTimes()
   private var since = ContinuousClock.now
   private var nextMessage = ContinuousClock.now
 
-  /// How long a node is at one step before it logs that it is stalled, and then until it logs this again.
+  /// How long a node is at one step before it logs that it is stalled, if that is more than `usualSteps` usual steps;
+  /// and then until it logs this again.
   static let timeout = Duration.seconds(10)
+  static let usualSteps = 4
   static let pause = Duration.seconds(30)
+
+  /// The first step can take any time, and a worker's includes no waiting for servers.
+  private var knowsUsualStep: Bool { stepTimes.count > 1 }
+
+  /// Whether the node has stalled after `time` at its step, or may be in one of the first steps of a slow run.
+  ///
+  /// - Parameters:
+  ///   - hasQuorum: whether enough peers have sent anything meanwhile.
+  ///   - startGrace: for how long peers may be loading their programs.
+  func isStall(_ time: Duration, hasQuorum: Bool, startGrace: Duration) -> Bool {
+    knowsUsualStep || (!hasQuorum && time >= stepTimes.median.map { $0 * Self.usualSteps } ?? startGrace)
+  }
 
   /// For how long the node has been stalled at `step`; nil if no log line is due.
   mutating func duration(at step: Int, now: ContinuousClock.Instant) -> Duration? {
     if self.step != step {
+      if self.step != nil { stepTimes.record(now - since) }
       self.step = step
       since = now
-      nextMessage = now + Self.timeout
+      nextMessage = now + max(Self.timeout, (knowsUsualStep ? stepTimes.median ?? .zero : .zero) * Self.usualSteps)
     }
     guard now >= nextMessage else { return nil }
     nextMessage = now + Self.pause
@@ -94,16 +111,25 @@ extension Topology {
       + "run, open that port for them, or forward it, for example with ssh -R: see Documentation/hosts/firewalls.md"
   }
 
-  func stallMessage(of node: NodeID, at step: Int, for time: Duration, silent: [LinkReport.SilentPeer]) -> String {
+  /// Whether `node` hears from a quorum of the other role, if these peers are `silent`.
+  func hasQuorum(for node: NodeID, without silent: [LinkReport.SilentPeer]) -> Bool {
+    let group = node.role == .worker ? quorums.servers : quorums.workers
+    return group.count - silent.count { $0.peer.role != node.role } >= group.quorum
+  }
+
+  /// - Parameter isStalled: false if the step may merely be slow.
+  func stallMessage(
+    of node: NodeID, at step: Int, for time: Duration, silent: [LinkReport.SilentPeer], isStalled: Bool = true
+  ) -> String {
     let needed = node.role == .worker ? Role.server : .worker
     let group = node.role == .worker ? quorums.servers : quorums.workers
     let stall =
-      "stalled at step \(step) for \(time.components.seconds) s: needs \(group.quorum) of \(group.count) "
+      "\(isStalled ? "stalled" : "still") at step \(step) for \(time.components.seconds) s: needs \(group.quorum) of \(group.count) "
       + "\(needed.rawValue)s"
     let peers = quorums.nodeIDs.count { $0 != node && ($0.role == .server || node.role == .server) }
     let names = silent.map { "\($0.peer) (\($0.reason))" }.joined(separator: ", ")
     if silent.isEmpty { return "\(stall); no peer is silent" }
-    guard silent.count == peers, peers > 1 else { return "\(stall); silent: \(names)" }
+    guard isStalled, silent.count == peers, peers > 1 else { return "\(stall); silent: \(names)" }
     return "\(stall); all peers are silent: check the network of this host, and whether the other nodes run: \(names)"
   }
 }

@@ -5,7 +5,11 @@ extension Vector {
   public var isFinite: Bool {
     let known = finiteness.load(ordering: .relaxed)
     if known != 0 { return known == 1 }
-    let isFinite = withUnsafeBufferPointer { byz_is_finite(byz_best_instructions(), $0.baseAddress, $0.count) }
+    let length = halves > 0 ? 16_384 : max(count, 1)
+    let isFinite = stride(from: 0, to: count, by: length).allSatisfy { start in
+      let piece = start..<min(count, start + length)
+      return withElements(of: [self], in: piece) { byz_is_finite(byz_best_instructions(), $0[0], piece.count) }
+    }
     finiteness.store(isFinite ? 1 : 2, ordering: .relaxed)
     return isFinite
   }
@@ -28,9 +32,10 @@ extension Vector {
     for other in [second, third].compactMap(\.self) {
       precondition(count == other.count, "a norm needs vectors of one length, not \(count) and \(other.count)")
     }
-    return withExtendedLifetime((self, second, third)) {
+    let (first, second, third) = (decoded, second?.decoded, third?.decoded)
+    return withExtendedLifetime((first, second, third)) {
       let sum = byz_sum(
-        first: withUnsafeBufferPointer(\.baseAddress), second: second?.withUnsafeBufferPointer(\.baseAddress),
+        first: first.withUnsafeBufferPointer(\.baseAddress), second: second?.withUnsafeBufferPointer(\.baseAddress),
         subtracted: third?.withUnsafeBufferPointer(\.baseAddress), factor: factor)
       return byz_squared_norm(byz_best_instructions(), sum, count).squareRoot()
     }
@@ -46,14 +51,14 @@ extension Vector {
   /// 1996).
   public func projection(seed: UInt64) -> [Float] {
     var sums = [Double](repeating: 0, count: Self.projectionCount)
-    withUnsafeBufferPointer { byz_project(byz_best_instructions(), $0.baseAddress, $0.count, seed, &sums) }
+    decoded.withUnsafeBufferPointer { byz_project(byz_best_instructions(), $0.baseAddress, $0.count, seed, &sums) }
     return sums.map { Float($0) }
   }
 
   /// `factor * self`.
   public func scaled(by factor: Float) -> Vector {
     Vector(uninitialized: count) { result in
-      withUnsafeBufferPointer { elements in
+      decoded.withUnsafeBufferPointer { elements in
         for index in 0..<count { result[index] = factor * elements[index] }
       }
     }
@@ -66,8 +71,8 @@ extension Vector {
   public func scaled(by ownFactor: Float, adding factor: Float, times other: Vector) -> Vector {
     precondition(count == other.count, "a sum needs vectors of one length, not \(count) and \(other.count)")
     return Vector(uninitialized: count) { result in
-      withUnsafeBufferPointer { left in
-        other.withUnsafeBufferPointer { right in
+      decoded.withUnsafeBufferPointer { left in
+        other.decoded.withUnsafeBufferPointer { right in
           for index in 0..<count { result[index] = ownFactor * left[index] + factor * right[index] }
         }
       }
@@ -80,9 +85,10 @@ extension Vector {
   public func part(_ range: Range<Int>) -> Vector {
     precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is no part of \(count) elements")
     guard range.count < count else { return self }
-    return withUnsafeBufferPointer { elements in
-      elements.baseAddress.map { Vector(borrowing: $0 + range.lowerBound, count: range.count, owner: self) } ?? self
-    }
+    if halves == 0 { return Vector(borrowing: base + 4 * range.lowerBound, count: range.count, halves: 0, owner: self) }
+    // Elements after those in half precision are few, and need not be aligned.
+    guard range.upperBound <= halves, !range.isEmpty else { return decoding(range) }
+    return Vector(borrowing: base + 2 * range.lowerBound, count: range.count, halves: range.count, owner: self)
   }
 
   /// All elements but the last `length`, without a copy: the trained parameters, if the others are a model's

@@ -7,7 +7,12 @@ extension Vector {
   ///
   /// - Parameter exact: how many of the last elements stay as they are.
   public func roundedToHalf(keeping exact: Int = 0) -> Vector {
-    Vector(uninitialized: count) { result in
+    if halves > 0, halves == count - exact { return self }
+    if let file = VectorStore.current?.makeFile(byteCount: 2 * (count + exact)) {
+      writeHalf(to: file.bytes, keeping: exact)
+      return Vector(halfIn: file, keeping: exact)
+    }
+    return Vector(uninitialized: count) { result in
       withUnsafeBufferPointer { source in
         guard let from = source.baseAddress, let to = result.baseAddress else { return }
         byz_round_to_half(byz_best_instructions(), from, count - exact, to)
@@ -18,7 +23,8 @@ extension Vector {
 
   /// Whether rounding would change none of the elements before the last `exact` ones.
   public func isRoundedToHalf(keeping exact: Int = 0) -> Bool {
-    withUnsafeBufferPointer { $0.dropLast(exact).reduce(into: UInt32(0)) { $0 |= $1.bitPattern & 0xFFFF } } == 0
+    if halves >= count - exact { return true }
+    return withUnsafeBufferPointer { $0.dropLast(exact).reduce(into: UInt32(0)) { $0 |= $1.bitPattern & 0xFFFF } } == 0
   }
 
   /// Writes the rounded elements in two bytes each, then the last `exact` ones unchanged in four, all little-endian.
@@ -46,4 +52,46 @@ extension Vector {
       UnsafeMutableRawPointer(target + halves).copyMemory(from: source + 2 * halves, byteCount: 4 * exact)
     }
   }
+
+  /// The output of `writeHalf` in a file, which is decoded piece by piece whenever it is read.
+  package convenience init(halfIn file: VectorFile, keeping exact: Int = 0) {
+    guard let base = file.bytes.baseAddress else { preconditionFailure("a file has a vector") }
+    let halves = (file.bytes.count - 4 * exact) / 2
+    self.init(borrowing: base, count: halves + exact, halves: halves, owner: file)
+  }
+
+  /// This vector, or if it is stored in half precision, a copy in full precision.
+  package var decoded: Vector { halves == 0 ? self : decoding(0..<count) }
+
+  func decoding(_ range: Range<Int>) -> Vector {
+    Vector(uninitialized: range.count) { if let target = $0.baseAddress { decode(range, to: target) } }
+  }
+
+  fileprivate func decode(_ range: Range<Int>, to target: UnsafeMutablePointer<Float>) {
+    let (short, long) = (range.clamped(to: 0..<halves), range.clamped(to: halves..<count))
+    byz_read_half(byz_best_instructions(), base + 2 * short.lowerBound, short.count, target)
+    UnsafeMutableRawPointer(target + short.count)
+      .copyMemory(from: base + 4 * long.lowerBound - 2 * halves, byteCount: 4 * long.count)
+  }
+}
+
+/// Calls `body` with a pointer to the elements in `range` of each vector. The pointers are not nil.
+///
+/// Vectors in half precision are decoded for the call, so `range` should fit into a cache.
+///
+/// - Parameter range: nil for all elements.
+package func withElements<Result>(
+  of vectors: [Vector], in range: Range<Int>? = nil, _ body: ([UnsafePointer<Float>?]) -> Result
+) -> Result {
+  var decoded: [UnsafeMutablePointer<Float>] = []
+  defer { for memory in decoded { memory.deallocate() } }
+  let rows = vectors.map { vector -> UnsafePointer<Float>? in
+    let range = range ?? 0..<vector.count
+    guard vector.halves > 0 else { return vector.base.assumingMemoryBound(to: Float.self) + range.lowerBound }
+    let memory = UnsafeMutablePointer<Float>.allocate(capacity: range.count)
+    decoded.append(memory)
+    vector.decode(range, to: memory)
+    return UnsafePointer(memory)
+  }
+  return withExtendedLifetime(vectors) { body(rows) }
 }

@@ -5,13 +5,19 @@ import Synchronization
 ///
 /// Its memory is its own, aligned to 64 bytes, or borrowed from an owner that it retains, such as a received message.
 /// So retained steps, outgoing messages and aggregations use one vector without copies.
-public final class Vector: @unchecked Sendable {  // Safe: nothing writes to the memory after `init`.
+///
+/// In a process with a `VectorStore`, a large vector is a file, and stays in half precision if it has travelled so.
+public final class Vector: @unchecked Sendable {  // Safe: the memory never changes once it is shared.
   /// The number of elements, d.
   public let count: Int
 
-  private let base: UnsafePointer<Float>
+  /// The elements. The first `halves` of them have two bytes each.
+  let base: UnsafeRawPointer
+  let halves: Int
   /// Nil if the vector owns its memory.
   private let owner: AnyObject?
+  /// For code that needs all elements of a vector in half precision at once.
+  private let decoding = Mutex<Vector?>(nil)
   /// 1 if all elements are finite, 2 if not, 0 if not computed yet.
   let finiteness = Atomic<UInt8>(0)
   /// The bits of the norm; `unknownNorm` if not computed yet.
@@ -24,21 +30,24 @@ public final class Vector: @unchecked Sendable {  // Safe: nothing writes to the
   /// Clearing the memory would take as long as a copy. Under `scripts/test` it contains NaNs, which reveal
   /// elements that were not written.
   package init(uninitialized count: Int, writing body: (UnsafeMutableBufferPointer<Float>) throws -> Void) rethrows {
-    let lease = VectorFile.shared.withLock { $0?.count == count ? $0?.allocate() : nil }
-    let memory = lease?.base ?? MemoryPool.allocate(max(count, 1) * 4)
+    let file = VectorStore.current?.makeFile(byteCount: 4 * count)
+    let lease = file != nil ? nil : SlotFile.shared.withLock { $0?.count == count ? $0?.allocate() : nil }
+    let memory = file?.bytes.baseAddress ?? lease?.base ?? MemoryPool.allocate(max(count, 1) * 4)
     let buffer = UnsafeMutableBufferPointer(start: memory.bindMemory(to: Float.self, capacity: count), count: count)
     if fillsWithNaNs { buffer.initialize(repeating: .nan) }
     self.count = count
-    self.base = UnsafePointer(memory.assumingMemoryBound(to: Float.self))
-    self.owner = lease
+    (base, halves) = (UnsafeRawPointer(memory), 0)
+    owner = file as AnyObject? ?? lease
     try body(buffer)
   }
 
   /// Makes a vector in memory that `owner` keeps alive and unchanged, aligned for `Float`.
-  public init(borrowing base: UnsafePointer<Float>, count: Int, owner: AnyObject) {
-    self.count = count
-    self.base = base
-    self.owner = owner
+  public convenience init(borrowing base: UnsafePointer<Float>, count: Int, owner: AnyObject) {
+    self.init(borrowing: UnsafeRawPointer(base), count: count, halves: 0, owner: owner)
+  }
+
+  init(borrowing base: UnsafeRawPointer, count: Int, halves: Int, owner: AnyObject) {
+    (self.count, self.base, self.halves, self.owner) = (count, base, halves, owner)
   }
 
   public convenience init(_ elements: some Collection<Float>) {
@@ -49,8 +58,14 @@ public final class Vector: @unchecked Sendable {  // Safe: nothing writes to the
     self.init(uninitialized: count) { $0.initialize(repeating: element) }
   }
 
-  /// The vector's slot in a `VectorFile`; nil if it has none.
-  var lease: VectorFile.Lease? { owner as? VectorFile.Lease }
+  /// The vector's slot in a `SlotFile`; nil if it has none.
+  var lease: SlotFile.Lease? { owner as? SlotFile.Lease }
+
+  /// The elements as they are stored: in half precision or not. Valid as long as the vector lives.
+  package var storedBytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: 4 * count - 2 * halves) }
+
+  /// The file that has exactly `storedBytes`; nil if there is none.
+  package var file: VectorFile? { (owner as? VectorFile).flatMap { $0.bytes.count == storedBytes.count ? $0 : nil } }
 
   deinit {
     if owner == nil { MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), max(count, 1) * 4) }
@@ -58,38 +73,62 @@ public final class Vector: @unchecked Sendable {  // Safe: nothing writes to the
 
   public subscript(index: Int) -> Float {
     precondition(index >= 0 && index < count, "index \(index) outside a vector of \(count) elements")
-    return base[index]
+    if index < halves { return Float(bitPattern: UInt32(base.load(fromByteOffset: 2 * index, as: UInt16.self)) << 16) }
+    return base.loadUnaligned(fromByteOffset: 4 * index - 2 * halves, as: Float.self)
   }
 
   /// A copy, for tests and small vectors.
-  public var elements: [Float] { Array(UnsafeBufferPointer(start: base, count: count)) }
+  public var elements: [Float] { withUnsafeBufferPointer(Array.init) }
 
-  /// Gives `body` access to the elements.
+  /// Gives `body` access to the elements. A vector in half precision keeps a decoded copy from then on, which
+  /// `withElements(of:in:_:)` and `decoded` avoid.
   public func withUnsafeBufferPointer<Result>(
     _ body: (UnsafeBufferPointer<Float>) throws -> Result
   ) rethrows -> Result {
-    try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: base, count: count)) }
+    let start = (halves == 0 ? base : keptDecoding.base).assumingMemoryBound(to: Float.self)
+    return try withExtendedLifetime(self) { try body(UnsafeBufferPointer(start: start, count: count)) }
+  }
+
+  private var keptDecoding: Vector {
+    decoding.withLock { known in
+      let vector = known ?? decoded
+      known = vector
+      return vector
+    }
+  }
+
+  /// Lets `body` change the elements of `vectors`, which are in full precision. No other code may refer to them.
+  package static func overwrite(_ vectors: [Vector], _ body: ([UnsafeMutablePointer<Float>]) -> Void) {
+    for vector in vectors {
+      precondition(vector.halves == 0, "a vector in half precision cannot be overwritten")
+      vector.finiteness.store(0, ordering: .relaxed)
+      vector.normBits.store(unknownNorm, ordering: .relaxed)
+    }
+    withExtendedLifetime(vectors) {
+      body(vectors.map { UnsafeMutableRawPointer(mutating: $0.base).assumingMemoryBound(to: Float.self) })
+    }
   }
 }
 
-/// Returns true, for use in `assert`.
 /// A variable and not an assertion, because the tests run the release build.
 private let fillsWithNaNs = getenv("BYZSGD_FILL_WITH_NANS") != nil
 
 extension Vector: Hashable {
   /// Compares bits: 0 and -0 differ, equal NaNs do not.
   public static func == (left: Vector, right: Vector) -> Bool {
-    left.count == right.count && memcmp(left.base, right.base, 4 * left.count) == 0
+    guard left.count == right.count else { return false }
+    guard left.halves == right.halves else { return left.decoded == right.decoded }
+    return memcmp(left.base, right.base, left.storedBytes.count) == 0
   }
 
   public func hash(into hasher: inout Hasher) {
-    hasher.combine(bytes: UnsafeRawBufferPointer(UnsafeBufferPointer(start: base, count: count)))
+    decoded.withUnsafeBufferPointer { hasher.combine(bytes: UnsafeRawBufferPointer($0)) }
   }
 }
 
 extension Vector: CustomStringConvertible {
   public var description: String {
-    let shown = elements.prefix(4).map { "\($0)" }.joined(separator: ", ")
+    let shown = (0..<min(4, count)).map { "\(self[$0])" }.joined(separator: ", ")
     return count > 4 ? "[\(shown), ... \(count) elements]" : "[\(shown)]"
   }
 }

@@ -1,96 +1,46 @@
 import Glibc
-import Synchronization
 
-/// A file in memory for vectors of one length, shared with another process without copies. Slots of released vectors
-/// are reused.
-package final class VectorFile: Sendable {
-  /// The file for new vectors of this process that have its length; nil if no other process needs them.
-  package static let shared = Mutex<VectorFile?>(nil)
+/// A mapped file without a name, with one vector as it travels, and then a random serial number.
+///
+/// It is written once and never reused. So a node, its links and its Python can use it at the same time, and it
+/// disappears with the last of them, however that ends.
+package final class VectorFile: @unchecked Sendable {  // Safe: written only before it is shared.
+  package let descriptor: Int32
+  /// The vector, without the serial number.
+  package let bytes: UnsafeMutableRawBufferPointer
+  /// Tells this file from a later one with the same descriptor.
+  package let serial: UInt64
 
-  package let count: Int
+  package static let serialBytes = MemoryLayout<UInt64>.size
 
-  private let descriptor: Int32
-  private let slots = Mutex(Slots())
-
-  private struct Slots {
-    var made = 0
-    /// Unused slots: those that keep their memory, and those that returned it.
-    var warm: [Slot] = []
-    var cold: [Slot] = []
-  }
-
-  fileprivate struct Slot: @unchecked Sendable {  // Safe: at most one lease uses a slot.
-    let offset: Int
-    let base: UnsafeMutableRawPointer
-  }
-
-  /// Keeps a slot reserved for a vector.
-  package final class Lease: @unchecked Sendable {  // Safe: immutable.
-    fileprivate let file: VectorFile
-    fileprivate let slot: Slot
-
-    fileprivate init(_ slot: Slot, in file: VectorFile) { (self.file, self.slot) = (file, slot) }
-
-    var base: UnsafeMutableRawPointer { slot.base }
-
-    deinit { file.release(slot) }
-  }
-
-  /// A file for vectors of `count` elements.
-  ///
-  /// - Parameter descriptor: of an empty file in memory. The caller closes it.
-  package init(_ descriptor: Int32, count: Int) {
-    self.descriptor = fcntl(descriptor, F_DUPFD_CLOEXEC, 0)
-    self.count = count
+  /// Maps a file that a process of this node has made, and takes ownership of `descriptor`; nil if that fails.
+  package init?(owning descriptor: Int32, byteCount: Int) {
+    guard let serial = Self.serial(of: descriptor, byteCount: byteCount),
+      let base = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0), base != MAP_FAILED
+    else {
+      close(descriptor)
+      return nil
+    }
+    (self.descriptor, self.serial) = (descriptor, serial)
+    bytes = UnsafeMutableRawBufferPointer(start: base, count: byteCount)
   }
 
   deinit {
-    slots.withLock { for slot in $0.warm + $0.cold { munmap(slot.base, byteCount) } }
+    munmap(bytes.baseAddress, bytes.count)
     close(descriptor)
   }
 
-  /// The size of a slot: whole pages, of 16 or 64 KiB on some hosts.
-  private var byteCount: Int { (4 * count + Self.pageSize - 1) / Self.pageSize * Self.pageSize }
+  /// The path by which other processes of this user open the file, as long as this object lives.
+  package var path: String { Self.path(of: descriptor, in: getpid()) }
 
-  private static let pageSize = sysconf(Int32(_SC_PAGESIZE))
+  package static func path(of descriptor: Int32, in process: pid_t) -> String { "/proc/\(process)/fd/\(descriptor)" }
 
-  /// Reserves a slot; nil if there is no memory.
-  func allocate() -> Lease? {
-    slots.withLock { slots in
-      if let slot = slots.warm.popLast() ?? slots.cold.popLast() { return Lease(slot, in: self) }
-      let offset = slots.made * byteCount
-      guard ftruncate(descriptor, offset + byteCount) == 0,
-        let base = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, offset), base != MAP_FAILED
-      else { return nil }
-      slots.made += 1
-      return Lease(Slot(offset: offset, base: base), in: self)
-    }
-  }
-
-  private static let maxWarmSlots = 4
-
-  private func release(_ slot: Slot) {
-    slots.withLock { slots in
-      if slots.warm.count >= Self.maxWarmSlots {
-        madvise(slot.base, byteCount, MADV_REMOVE)
-        slots.cold.append(slot)
-      } else {
-        slots.warm.append(slot)
-      }
-    }
-  }
-
-  /// The offset of `vector` in the file, in bytes; nil if it is not there.
-  package func offset(of vector: Vector) -> Int? {
-    guard let lease = vector.lease, lease.file === self else { return nil }
-    return lease.slot.offset
-  }
-
-  /// A vector in the file, written by `body`; nil if there is no memory for it.
-  package func makeVector(_ body: (UnsafeMutableBufferPointer<Float>) throws -> Void) rethrows -> Vector? {
-    guard let lease = allocate() else { return nil }
-    let elements = lease.base.assumingMemoryBound(to: Float.self)
-    try body(UnsafeMutableBufferPointer(start: elements, count: count))
-    return Vector(borrowing: elements, count: count, owner: lease)
+  /// The serial number of an open file; nil unless it has a vector of this size.
+  package static func serial(of descriptor: Int32, byteCount: Int) -> UInt64? {
+    var (status, serial) = (stat(), UInt64(0))
+    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+      status.st_size - serialBytes == byteCount, pread(descriptor, &serial, serialBytes, byteCount) == serialBytes
+    else { return nil }
+    return serial
   }
 }

@@ -249,7 +249,8 @@ package final class NodeRecord {
   ///   logged: they cost only some steps if the run is resumed.
   package func keep(_ checkpoints: [Checkpoint], hasCompleted: Bool, traffic: TrafficCounters) throws {
     do {
-      for checkpoint in checkpoints { try directory.write(checkpoint, of: id, in: topology) }
+      // The newest first, since the disk may have room for only one.
+      for checkpoint in checkpoints.reversed() { try directory.write(checkpoint, of: id, in: topology) }
     } catch {
       guard hasCompleted && id.role == .server else {
         logger?.warning("\(error); \(id) ends without it")

@@ -104,24 +104,32 @@ extension RunDirectory {
   }
 
   private func readCheckpoint(of node: NodeID, step: Int, in topology: Topology) throws -> Checkpoint {
-    let file = try readTensors(of: node, step: step, in: topology)
+    let path = checkpoint(of: node, step: step)
+    let opened = try openTensors(at: path)
+    let file = try Safetensors.File(opened, atMost: NodeFile.checkpoint.limit(in: topology), path: path)
     for (key, own) in notes(of: node, step: step, in: topology).sorted(by: { $0.key < $1.key }) {
       guard let theirs = file.notes[key], theirs != own else { continue }
       throw Safetensors.Malformed(path: file.path, reason: "its \(key) is \(theirs.harmless), not \(own)")
     }
     let trained = topology.model.trainedTensors
-    let model = node.role == .server ? try file.model(topology.model.tensors) : nil
-    let momentum = try file.vector(trained, prefix: "momentum.")
-    let aggregate = try file.vector(trained, prefix: "aggregate.")
-    guard [model, momentum, aggregate].allSatisfy({ $0?.isFinite ?? true }) else {
-      throw Safetensors.Malformed(path: file.path, reason: "not all of its numbers are finite")
+    // Only a node has a store, and it replaces its files as a whole. Most of its checkpoints are never used.
+    let mapping = VectorStore.takes(topology.vectorBytes) ? opened.mapped() : nil
+    func vector(at range: Range<Int>) throws -> Vector {
+      guard let mapping, let base = mapping.bytes.baseAddress, range.lowerBound.isMultiple(of: 4) else {
+        return try file.vector(at: range)
+      }
+      let elements = (base + range.lowerBound).assumingMemoryBound(to: Float.self)
+      return Vector(borrowing: elements, count: range.count / 4, owner: mapping)
     }
+    let model = node.role == .server ? try vector(at: file.modelRange(topology.model.tensors)) : nil
+    let momentum = try file.range(of: trained, prefix: "momentum.").map(vector)
+    let aggregate = try file.range(of: trained, prefix: "aggregate.").map(vector)
+    guard [model, momentum, aggregate].allSatisfy({ $0?.isFinite ?? true }) else { throw file.notFinite }
     return Checkpoint(step: step, model: model, momentum: momentum, aggregate: aggregate)
   }
 
-  func readTensors(of node: NodeID, step: Int, in topology: Topology) throws -> Safetensors.File {
-    let path = checkpoint(of: node, step: step)
-    return try Safetensors.File(contents(of: path, atMost: NodeFile.checkpoint.limit(in: topology)), path: path)
+  func openTensors(at path: String) throws(RunDirectoryFailure) -> UntrustedFile {
+    do { return try open(path) } catch { throw RunDirectoryFailure(description: "cannot read \(path): \(error)") }
   }
 
   /// Identifies a checkpoint's node, run and format.

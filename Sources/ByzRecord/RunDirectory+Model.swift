@@ -41,6 +41,11 @@ extension RunDirectory {
     modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }.keys.max()
   }
 
+  /// The path of a server's checkpoint of the highest step; nil if there is none. It is as trustworthy as that server.
+  package func newestCheckpoint(in topology: Topology) -> String? {
+    modelFiles([.checkpoint], in: topology).max { $0.key < $1.key }.map { checkpoint(of: $1[0].server, step: $0) }
+  }
+
   /// Whether the file at `path`, which the host of `server` has sent, is usable. If not, the reason is kept for the
   /// error of `medianModel(in:)`.
   package func admitModel(at path: String, _ kind: NodeFile, of server: NodeID, in topology: Topology) -> Bool {
@@ -115,7 +120,7 @@ extension RunDirectory {
   /// - Parameter problems: gets what is wrong with files.
   func medianModel(of step: Int, _ files: ModelFiles, in topology: Topology, problems: inout [String]) -> MedianModel? {
     guard let files = files[step], files.count >= topology.modelsNeeded else { return nil }
-    var models: [(server: NodeID, parameters: Vector)] = []
+    var models: [(server: NodeID, stored: StoredModel)] = []
     for (server, file) in files {
       do {
         models.append((server, try model(at: path(of: file, server, step: step), file, in: topology)))
@@ -123,45 +128,75 @@ extension RunDirectory {
         problems.append("\(error)")
       }
     }
-    guard models.count >= topology.modelsNeeded else { return nil }
-    return MedianModel(
-      parameters: coordinatewiseMedian(of: models.map(\.parameters)), step: step, servers: models.map(\.server))
+    while models.count >= topology.modelsNeeded {
+      var reading = 0
+      do {
+        let parameters = try Vector(uninitialized: topology.model.dimension) { result in
+          for piece in Self.pieces(of: result.count, length: Self.maxElements / models.count) {
+            let parts = try models.indices.map { index in
+              reading = index
+              return try models[index].stored.part(piece)
+            }
+            coordinatewiseMedian(of: parts).withUnsafeBufferPointer { _ = result[piece].update(fromContentsOf: $0) }
+          }
+        }
+        return MedianModel(parameters: parameters, step: step, servers: models.map(\.server))
+      } catch {
+        // The file has changed since it was checked.
+        problems.append("\(error)")
+        models.remove(at: reading)
+      }
+    }
+    return nil
+  }
+
+  /// A model in a file. Only parts of it are in memory at a time.
+  private struct StoredModel {
+    let file: Safetensors.File
+    let range: Range<Int>
+
+    /// - Throws: unless the `elements` can be read, and are finite.
+    func part(_ elements: Range<Int>) throws -> Vector {
+      let start = range.lowerBound + 4 * elements.lowerBound
+      let part = try file.vector(at: start..<start + 4 * elements.count)
+      guard part.isFinite else { throw file.notFinite }
+      return part
+    }
+  }
+
+  /// The number of elements of all models that are in memory at a time.
+  static let maxElements = 1 << 22
+
+  private static func pieces(of count: Int, length: Int) -> [Range<Int>] {
+    stride(from: 0, to: count, by: max(1, length)).map { $0..<min($0 + max(1, length), count) }
   }
 
   /// - Throws: unless the file is whole, and has finite parameters of the run's model.
-  private func model(at path: String, _ kind: NodeFile, in topology: Topology) throws -> Vector {
-    let file = try Safetensors.File(contents(of: path, atMost: kind.limit(in: topology)), path: path)
-    let parameters = try file.model(topology.model.tensors)
-    guard parameters.isFinite else {
-      throw Safetensors.Malformed(path: file.path, reason: "not all of its numbers are finite")
-    }
-    return parameters
+  private func model(at path: String, _ kind: NodeFile, in topology: Topology) throws -> StoredModel {
+    let model = try storedModel(at: path, kind, in: topology)
+    try model.file.checkFinite(model.range)
+    return model
+  }
+
+  private func storedModel(at path: String, _ kind: NodeFile, in topology: Topology) throws -> StoredModel {
+    let file = try Safetensors.File(openTensors(at: path), atMost: kind.limit(in: topology), path: path)
+    return StoredModel(file: file, range: try file.modelRange(topology.model.tensors))
   }
 
   /// The largest distance between two of the servers' final models, divided by their mean norm; nil with fewer than two
   /// models.
   ///
-  /// - Parameter maxElements: the number of elements in memory at a time, besides one whole checkpoint.
-  func modelSpread(of servers: [NodeID], in topology: Topology, holding maxElements: Int = 1 << 24) -> Double? {
-    let (step, tensors) = (topology.training.steps, topology.model.tensors)
+  /// - Parameter maxElements: the number of elements in memory at a time.
+  func modelSpread(of servers: [NodeID], in topology: Topology, holding maxElements: Int = maxElements) -> Double? {
     let models = servers.compactMap { server in
-      (try? readTensors(of: server, step: step, in: topology).range(of: tensors)).map {
-        (path: checkpoint(of: server, step: step), start: $0.lowerBound)
-      }
+      try? storedModel(at: checkpoint(of: server, step: topology.training.steps), .checkpoint, in: topology)
     }
     guard models.count > 1 else { return nil }
     // Sums of squares: norms by model, distances by pair.
     var norms = [Double](repeating: 0, count: models.count)
     var distances = [[Double]](repeating: norms, count: models.count)
-    let length = max(1, maxElements / models.count)
-    for first in stride(from: 0, to: tensors.dimension, by: length) {
-      let count = min(length, tensors.dimension - first)
-      let parts = models.compactMap { model -> Vector? in
-        guard let bytes = try? open(model.path).part(from: model.start + 4 * first, atMost: 4 * count),
-          bytes.count == 4 * count
-        else { return nil }
-        return Vector(uninitialized: count) { _ = bytes.copyBytes(to: $0) }
-      }
+    for piece in Self.pieces(of: topology.model.dimension, length: maxElements / models.count) {
+      let parts = models.compactMap { try? $0.part(piece) }
       guard parts.count == models.count else { return nil }
       for (left, part) in parts.enumerated() {
         norms[left] += part.norm * part.norm

@@ -69,7 +69,7 @@ enum Safetensors {
       }
     }
     let elements = parts.map { part in part.vector.withUnsafeBufferPointer { UnsafeRawBufferPointer($0) } }
-    header[notesKey] = .notes(notes.merging([checksumKey: checksum(of: elements)]) { $1 })
+    header[notesKey] = .notes(notes.merging([checksumKey: String(checksum(of: elements), radix: 16)]) { $1 })
     let encoder = JSONEncoder()
     encoder.outputFormatting = .sortedKeys
     var text = try encoder.encode(header)
@@ -81,12 +81,8 @@ enum Safetensors {
     }
   }
 
-  private static func checksum(of pieces: [UnsafeRawBufferPointer]) -> String {
-    var checksum = crc32(0, nil, 0)
-    for piece in pieces {
-      checksum = crc32_z(checksum, piece.baseAddress?.assumingMemoryBound(to: UInt8.self), piece.count)
-    }
-    return String(checksum, radix: 16)
+  private static func checksum(of pieces: [UnsafeRawBufferPointer], after previous: UInt = 0) -> UInt {
+    pieces.reduce(previous) { crc32_z($0, $1.baseAddress?.assumingMemoryBound(to: UInt8.self), $1.count) }
   }
 
   /// Three times what the names and shapes of any model take.
@@ -115,22 +111,48 @@ enum Safetensors {
     data.prefix(8).enumerated().reduce(UInt64(0)) { $0 | UInt64($1.element) << (8 * UInt64($1.offset)) }
   }
 
+  /// A file whose header and checksum are valid. Its elements are read in pieces when they are needed.
   struct File {
     let path: String
     let notes: [String: String]
     private let tensors: [String: Tensor]
-    private let elements: Data
+    /// The positions of the elements in the file.
+    private let elements: Range<Int>
+    private let read: (Range<Int>) throws -> Data
+
+    /// In bytes.
+    private static let pieceLength = 1 << 20
 
     /// - Parameter path: for errors.
     init(_ data: Data, path: String) throws {
+      try self.init(size: data.count, path: path) { data.dropFirst($0.lowerBound).prefix($0.count) }
+    }
+
+    /// - Parameters:
+    ///   - limit: the largest valid size, in bytes.
+    ///   - path: for errors.
+    init(_ file: UntrustedFile, atMost limit: Int, path: String) throws {
+      func failure(_ reason: some CustomStringConvertible) -> RunDirectoryFailure {
+        RunDirectoryFailure(description: "cannot read \(path): \(reason)")
+      }
+      guard file.size <= limit else { throw failure(UntrustedFile.tooLarge(limit)) }
+      try self.init(size: file.size, path: path) { range in
+        let data: Data
+        do { data = try file.part(from: range.lowerBound, atMost: range.count) } catch { throw failure("\(error)") }
+        guard data.count == range.count else { throw failure("it has become shorter") }
+        return data
+      }
+    }
+
+    private init(size: Int, path: String, read: @escaping (Range<Int>) throws -> Data) throws {
       func malformed(_ reason: String) -> Malformed { Malformed(path: path, reason: reason) }
-      self.path = path
-      guard data.count >= 8 else { throw malformed("it is too short") }
-      let length = headerLength(in: data)
-      guard length <= UInt64(data.count - 8) else { throw malformed("its header is cut off") }
+      (self.path, self.read) = (path, read)
+      guard size >= 8 else { throw malformed("it is too short") }
+      let length = headerLength(in: try read(0..<8))
+      guard length <= UInt64(size - 8) else { throw malformed("its header is cut off") }
       guard length <= maxHeaderBytes else { throw malformed("its header is longer than that of any model") }
-      elements = data.dropFirst(8 + Int(length))
-      let text = data.dropFirst(8).prefix(Int(length))
+      elements = 8 + Int(length)..<size
+      let text = try read(8..<elements.lowerBound)
       try FileFormat.check(formatVersion(inHeader: text), of: path)
       guard let header = try? JSONDecoder().decode([String: Entry].self, from: text) else {
         throw malformed("its header cannot be read")
@@ -140,27 +162,54 @@ enum Safetensors {
       guard tensors.values.compactMap(\.dataOffsets.last).max() ?? 0 == elements.count else {
         throw malformed("it is cut short, or something follows its last tensor")
       }
-      if let written = notes[checksumKey], written != elements.withUnsafeBytes({ checksum(of: [$0]) }) {
+      guard let written = notes[checksumKey] else { return }
+      let found = try Self.pieces(of: elements).reduce(0 as UInt) { sum, piece in
+        try read(piece).withUnsafeBytes { checksum(of: [$0], after: sum) }
+      }
+      guard written == String(found, radix: 16) else {
         throw malformed("it is damaged: its elements do not have the checksum that was written with them")
       }
     }
 
-    /// The parameters, which consist of `tensors`.
-    func model(_ tensors: [ParameterShape]) throws -> Vector {
-      guard let parameters = try vector(tensors) else {
+    private static func pieces(of range: Range<Int>) -> [Range<Int>] {
+      stride(from: range.lowerBound, to: range.upperBound, by: pieceLength).map {
+        $0..<min($0 + pieceLength, range.upperBound)
+      }
+    }
+
+    /// Copies the bytes at the positions `range` to the start of `target`.
+    func copy(_ range: Range<Int>, to target: UnsafeMutableBufferPointer<Float>) throws {
+      for piece in Self.pieces(of: range) {
+        let rest = UnsafeMutableRawBufferPointer(target)[(piece.lowerBound - range.lowerBound)...]
+        try read(piece).copyBytes(to: UnsafeMutableRawBufferPointer(rebasing: rest))
+      }
+    }
+
+    /// The elements at the positions `range`.
+    func vector(at range: Range<Int>) throws -> Vector {
+      try Vector(uninitialized: range.count / 4) { try copy(range, to: $0) }
+    }
+
+    /// - Throws: unless all elements at the positions `range` are finite.
+    func checkFinite(_ range: Range<Int>) throws {
+      for piece in Self.pieces(of: range) where try !vector(at: piece).isFinite { throw notFinite }
+    }
+
+    var notFinite: Malformed { Malformed(path: path, reason: "not all of its numbers are finite") }
+
+    /// The position of the parameters, which consist of `tensors`.
+    func modelRange(_ tensors: [ParameterShape]) throws -> Range<Int> {
+      guard let range = try range(of: tensors) else {
         throw Malformed(path: path, reason: "it has no \(tensors.first?.text ?? "tensors")")
       }
-      return parameters
+      return range
     }
 
-    /// The vector that consists of the tensors in `model`, whose names have `prefix`; nil if the file has none of them.
-    func vector(_ model: [ParameterShape], prefix: String = "") throws -> Vector? {
-      try range(of: model, prefix: prefix).map { range in
-        Vector(uninitialized: model.dimension) { _ = elements[range].copyBytes(to: $0) }
-      }
-    }
+    /// The parameters, which consist of `tensors`.
+    func model(_ tensors: [ParameterShape]) throws -> Vector { try vector(at: modelRange(tensors)) }
 
-    /// The vector's position in the file; nil if the file has none of its tensors.
+    /// The position of the vector that consists of the tensors in `model`, whose names have `prefix`; nil if the file
+    /// has none of them.
     func range(of model: [ParameterShape], prefix: String = "") throws -> Range<Int>? {
       guard let first = model.first, let start = tensors[prefix + first.name]?.dataOffsets.first else { return nil }
       // Checked before any addition, which could overflow.

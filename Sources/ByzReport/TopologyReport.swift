@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzProtocol
+import ByzRecord
 import ByzText
 import ByzTopology
 import ByzWorkload
@@ -20,7 +21,8 @@ public struct TopologyReport {
   public var text: String {
     // A program must be started to learn its examples.
     let shares = topology.model.sources.isEmpty ? shares : nil
-    let parts = [bounds, leaving, topology.isDescribed ? costs : nil, waiting, sites, shares, code, warnings, digest]
+    let sized: [String?] = topology.isDescribed ? [costs, needs] : []
+    let parts = [bounds, leaving] + sized + [waiting, sites, shares, code, warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
@@ -124,7 +126,7 @@ public struct TopologyReport {
         + "Byzantine:\n  \(proven.first { $0.lambda == nil }?.remark ?? "")"
     }
     func values(_ coefficient: (Guarantee) -> Double?) -> String {
-      proven.map { coefficient($0).map { Self.short($0) } ?? "none" }.joined(separator: ", ")
+      proven.map { coefficient($0).map { short($0) } ?? "none" }.joined(separator: ", ")
     }
     return """
       proven guarantees of \(topology.aggregation) for \(numbers) momentums, of which \(byzantine) may be Byzantine \
@@ -146,7 +148,7 @@ public struct TopologyReport {
     let bound = topology.varianceToNorm
     if bound.isInfinite { return "variance to norm: no bound, since the aggregate is the mean of all momentums" }
     return """
-      variance to norm < \(Self.short(bound, .down)): while the standard deviation of all honest momentums, divided by \
+      variance to norm < \(short(bound, .down)): while the standard deviation of all honest momentums, divided by \
       the
           length of their mean, is below this, the angle between the aggregate and that mean is less than 90 degrees,
           whichever momentums arrive (Distributed Momentum)
@@ -160,9 +162,9 @@ public struct TopologyReport {
     if !topology.training.mode.isSynchronous, workers.quorum < workers.count {
       let share = settings.graceShare
       lines = [
-        "after its quorum, a server waits \(Self.short(100 * share)) % longer (quorum.grace_share), at most "
+        "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
           + "\(settings.graceMilliseconds) ms",
-        "workers that use up this time, Byzantine or not, can cost \(Self.short(100 * share / (1 + share))) % of the "
+        "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
           + "steps a second",
         settings.adaptAboveMilliseconds > 0
           ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
@@ -173,7 +175,7 @@ public struct TopologyReport {
     for worker in topology.quorums.workerIDs {
       guard let share = topology.nodes[worker]?.workShare else { continue }
       let full = GradientPlan(topology.training, on: topology.model).full
-      lines.append("\(worker) does at most \(Self.short(100 * full.reduced(to: share).share(of: full))) % of the work")
+      lines.append("\(worker) does at most \(short(100 * full.reduced(to: share).share(of: full))) % of the work")
     }
     return lines.isEmpty ? nil : (["slow workers:"] + lines).joined(separator: "\n  ")
   }
@@ -235,33 +237,49 @@ public struct TopologyReport {
     let vector = 4 * Double(topology.model.dimension)
     let models = modelsToWorkers
     let gathers = Double(n_ps * (n_ps - 1)) / Double(topology.training.gatherEvery)
-    let retained = topology.protocolConfiguration.settings.retainedSteps
-    // Per peer: the current and the newest vector, 2 R in libzmq in each direction, and R of each of two kinds before
-    // that. In addition: the vectors of R steps, as much for each other server to catch up with, and a few in use.
-    let link = 2 + 4 * retained + 2 * retained
-    let serverVectors = Double((n_w + n_ps - 1) * link + 2 * retained * n_ps + 4)
-    let workerVectors = Double(n_ps * link + retained + 6)
     let (encoding, dimension) = (topology.protocolConfiguration.encoding, topology.model.dimension)
     let modelBytes = models * Double(encoding.byteCount(of: .model, to: .worker, elements: dimension))
     let momentumBytes = Double(n_ps * n_w * encoding.byteCount(of: .momentum, to: .server, elements: dimension))
     let gatherBytes = gathers * vector
     let total = modelBytes + momentumBytes + gatherBytes
     return """
-      a step with d = \(topology.model.dimension), a vector of \(Self.size(vector)):
-        models to workers: \(Self.short(models)) messages\(models == models.rounded() ? "" : " on average"), \
-      \(Self.size(modelBytes))
-        momentums to servers: \(n_ps * n_w) messages, \(Self.size(momentumBytes))
-        models among servers: \(Self.short(gathers)) messages on average, \(Self.size(gatherBytes))
-        vectors held at most: \(Self.size(serverVectors * vector)) in a server, \
-      \(Self.size(workerVectors * vector)) in a worker
-        all \(topology.training.steps) steps: \(Self.size(total * Double(topology.training.steps)))
+      a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
+        models to workers: \(short(models)) messages\(models == models.rounded() ? "" : " on average"), \
+      \(byteSize(modelBytes))
+        momentums to servers: \(n_ps * n_w) messages, \(byteSize(momentumBytes))
+        models among servers: \(short(gathers)) messages on average, \(byteSize(gatherBytes))
+        all \(topology.training.steps) steps: \(byteSize(total * Double(topology.training.steps)))
       \(linkTimes(bytes: total / Double(n_ps)))
       """
   }
 
+  /// What the processes of a node take without a model.
+  private static let nodeBytes = 40e6
+
+  /// Memory and disk of a node, and whether this host has them for all nodes.
+  private var needs: String {
+    let (placement, all) = (VectorPlacement(topology), topology.quorums.nodeIDs)
+    let groups = [
+      ("a server", [NodeID.server(0)], topology.neighbours(of: .server(0))),
+      ("a worker", [.worker(0)], topology.neighbours(of: .worker(0))), ("all nodes on one host", all, all),
+    ]
+    let lines = groups.map { name, nodes, neighbours in
+      let (needs, usesFiles) = (topology.footprint(of: nodes), placement.usesFiles(among: neighbours))
+      let memory = Self.nodeBytes * Double(nodes.count) + needs.tensors + needs.optimizer + (usesFiles ? 0 : needs.vectors)
+      let files = usesFiles ? "\(byteSize(needs.vectors)) of disk for vectors, and " : ""
+      return "  \(name): \(byteSize(memory)) of memory, \(files)\(byteSize(needs.checkpoints)) of disk for checkpoints"
+    }
+    let problem = placement.problem(running: all, in: ".").map { ["  warning: on this host, \($0)"] } ?? []
+    return
+      (["needs, beside data, activations and Python's libraries:"] + lines
+      + ["  hostile peers can add at most \(byteSize(topology.hostileBytes(at: .server))) of vectors to a server"]
+      + problem)
+      .joined(separator: "\n")
+  }
+
   /// The time for which a step occupies a server's link, the busiest one. Models go out before momentums come in.
   private func linkTimes(bytes: Double) -> String {
-    let times = [20, 100, 1000].map { "\(Self.short(8 * bytes / Double($0) / 1e6)) s at \($0) Mbit/s" }
+    let times = [20, 100, 1000].map { "\(short(8 * bytes / Double($0) / 1e6)) s at \($0) Mbit/s" }
     let halving =
       topology.training.precision == .float32
       ? "training.precision: bfloat16 would halve this"
@@ -280,19 +298,6 @@ public struct TopologyReport {
   private var warnings: String? {
     let warnings = ([topology.programProblem].compactMap(\.self) + topology.warnings)
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
-  }
-
-  package static func size(_ bytes: Double) -> String {
-    let units = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")]
-    let (unit, name) = units.first { bytes >= $0.0 } ?? (1, "B")
-    return "\(short(bytes / unit)) \(name)"
-  }
-
-  /// Rounds to three digits, but never before the point; small values to two.
-  private static func short(_ value: Double, _ rule: FloatingPointRoundingRule = .toNearestOrAwayFromZero) -> String {
-    let digits = value >= 100 ? 1.0 : value >= 10 ? 10 : value >= 0.1 ? 100 : 10_000
-    let rounded = (value * digits).rounded(rule) / digits
-    return rounded == rounded.rounded() ? "\(Int(rounded))" : "\(rounded)"
   }
 }
 

@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzFields
 import ByzProtocol
+import ByzSystem
 import ByzWorkload
 import Foundation
 
@@ -14,13 +15,11 @@ extension Topology {
   package func run(
     of node: NodeID, keepingIn state: String? = nil, sharing common: CommonExamples? = nil
   ) -> WorkloadRun {
-    // Nodes on one host share its cores.
-    let neighbours = nodes.values.count { $0.resolvedHost == nodes[node]?.resolvedHost }
     let work = GradientPlan(training, on: model)
     var run = WorkloadRun(
       seed: seed, workers: quorums.workers.count, batch: training.batch, dataPath: nodes[node]?.dataPath,
       localSteps: work.gradientsPerCall, steps: work.calls * training.steps,
-      threads: max(1, ProcessInfo.processInfo.activeProcessorCount / max(1, neighbours)),
+      threads: max(1, HostLimits.current.processors / neighbours(of: node).count),
       state: state.map { WorkloadRun.StateDirectory(path: $0, every: work.calls * settings.checkpointEvery) },
       common: common
     )
@@ -30,6 +29,11 @@ extension Topology {
     run.targetedPoison = targetedPoison
     run.isReproducible = common != nil
     return run
+  }
+
+  /// The nodes that share a host with `node`, as far as the topology tells, and that node.
+  package func neighbours(of node: NodeID) -> [NodeID] {
+    quorums.nodeIDs.filter { $0 == node || nodes[$0]?.resolvedHost == nodes[node]?.resolvedHost }
   }
 
   /// The attack whose success servers measure; nil if no fault has a target. All such faults have the same one.

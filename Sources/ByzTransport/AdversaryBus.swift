@@ -15,7 +15,7 @@ struct BusSockets {
   private var publisher: ZeroMQSocket?
   private(set) var subscriptions: [Dialer] = []
 
-  init(_ bus: AdversaryBus, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits) throws {
+  init(_ bus: AdversaryBus, in context: ZeroMQContext, keys: LinkKeys?, limits: SocketLimits, usesPieces: Bool) throws {
     switch bus {
     case .none:
       break
@@ -29,6 +29,8 @@ struct BusSockets {
       subscriptions = try addresses.sorted { $0.key < $1.key }.map { server, address in
         let socket = try ZeroMQSocket(ZMQ_SUB, in: context, under: limits)
         try keys?.protect(dialing: server, socket)
+        // Pieces wait at the publisher, which has their vectors anyway.
+        if usesPieces { try socket.set(ZMQ_RCVHWM, to: Int32(Pieces.window)) }
         try socket.subscribeToAll()
         return try Dialer(socket, named: "bus-\(server)", to: Endpoint(address: address, proxy: proxy), in: context)
       }
@@ -54,5 +56,9 @@ struct BusSockets {
     }
   }
 
-  func publish(_ message: OutgoingMessage) throws { _ = try publisher?.send(message) }
+  func publish(_ message: OutgoingMessage) throws {
+    for offset in stride(from: 0, to: message.divided?.bytes.count ?? 1, by: Pieces.length) {
+      _ = try publisher?.send(message.piece(at: offset, sequence: 0))
+    }
+  }
 }

@@ -59,6 +59,8 @@ public enum LinkStatus: Codable, Sendable {
   case rejected(LinkKey, of: NodeID?, address: String)
   /// The process with the sockets was replaced.
   case restarted(reason: String)
+  /// That process could not make a file for a vector.
+  case storeFailed(reason: String)
 }
 
 /// The state of a node's links.

@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzNumerics
 import ByzProtocol
 import CZeroMQ
 import Glibc
@@ -9,8 +10,8 @@ import Glibc
 /// connects to those with higher numbers that do not connect to it, so two servers have a link if either can reach the
 /// other. Lost links are reopened. Except for `waker`, only one thread may use this object.
 ///
-/// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, an `Outbox`
-/// keeps the newest R vectors of each kind, and `Connections` closes connections that exceed their bounds.
+/// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, a `SendQueue`
+/// keeps the newest R vectors of each kind, an `Assembly` one unfinished vector, and `Connections` closes connections that exceed their bounds.
 public final class Transport: Links {
   public let waker: Waker
   public private(set) var counters = TrafficCounters()
@@ -18,6 +19,8 @@ public final class Transport: Links {
   private(set) var codec: Codec
   private let vectorWriter: SharedVectorWriter?
   private let vectorReader: SharedVectorReader?
+  private var sharedFiles: SharedFiles
+  private var assemblies: [Inlet: Assembly] = [:]
   private let listener: Listener?
   let dialed: [DialedLink]
   private let bus: BusSockets
@@ -58,9 +61,11 @@ public final class Transport: Links {
     self.codec = codec
     waker = try Waker()
     let context = try ZeroMQContext(linkCount: 2 * endpoints.count)
+    let window = codec.usesPieces ? Pieces.window : 0
     let limits = SocketLimits(
-      largestFrame: codec.largestFrame, queuedMessages: codec.maxBurst, isProtected: keys != nil,
-      hasUnboundedReceiveQueue: host != nil)
+      largestFrame: codec.largestFrame, queuedMessages: codec.maxBurst + window, isProtected: keys != nil,
+      hasUnboundedReceiveQueue: host != nil, firstVectors: max(2, window))
+    sharedFiles = SharedFiles(retaining: codec.retainedSteps)
     let shared = SharedDirectory(besideSocketsAt: endpoints.values, dimension: codec.dimension)
     let layout = SlotLayout(
       dimension: codec.dimension, slotCount: Message.vectorSlots(retaining: codec.retainedSteps))
@@ -82,7 +87,7 @@ public final class Transport: Links {
       .map { peer, endpoint in
         let link = try DialedLink(
           to: peer, at: endpoint, isShared: isShared(endpoint), hello: OutgoingMessage(header: codec.hello),
-          in: context, keys: keys, limits: limits, isRestart: host?.isRestart == true)
+          in: context, keys: keys, limits: limits, isRestart: host?.isRestart == true, handlingTime: codec.handlingTime)
         if peer < codec.node { try link.open() }
         return link
       }
@@ -90,10 +95,11 @@ public final class Transport: Links {
     session = Session(of: codec.node, in: codec.configuration, signingBy: signer, isHonest: isHonest)
     accepted = AcceptedLinks(knowing: host?.isRestart == true ? Array(admitted) : [])
     // The queues have room for the momentums of two steps.
+    let pieces = codec.usesPieces ? 4 * codec.dimension / Pieces.length + 1 : 1
     let busLimits = SocketLimits(
-      largestFrame: codec.largestFrame, queuedMessages: 2 * codec.configuration.quorums.workers.count,
+      largestFrame: codec.largestFrame, queuedMessages: 2 * codec.configuration.quorums.workers.count * pieces,
       isProtected: keys != nil)
-    bus = try BusSockets(adversaryBus, in: context, keys: keys, limits: busLimits)
+    bus = try BusSockets(adversaryBus, in: context, keys: keys, limits: busLimits, usesPieces: codec.usesPieces)
     sockets =
       dialed.flatMap { [$0.socket, $0.dialer.monitor.socket] }
       + (listener.map { [$0.socket, $0.monitor.socket] } ?? [])
@@ -115,7 +121,11 @@ extension Transport {
 
   public func report(silentFor time: Duration) -> LinkReport {
     let start = ContinuousClock.now - time
-    func isSilent(_ peer: NodeID) -> Bool { lastReceived[peer].map { $0 < start } ?? true }
+    let connections = dialed.map(\.connections) + [listener?.connections].compactMap(\.self)
+    func isSilent(_ peer: NodeID) -> Bool {
+      (lastReceived[peer].map { $0 < start } ?? true)
+        && !connections.contains { $0.isReceiving(from: peer, since: start) }
+    }
     let servers = dialed.filter { $0.peer < codec.node && isSilent($0.peer) }.map {
       LinkReport.SilentPeer(peer: $0.peer, reason: versions.problem(of: $0.peer) ?? $0.status)
     }
@@ -138,6 +148,7 @@ extension Transport {
     codec.generation = generation
     session.enter(generation: generation)
     vectorWriter?.releaseSlots()
+    sharedFiles.releaseAll()
   }
 
   public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
@@ -150,18 +161,18 @@ extension Transport {
       return true
     }
     let slot = message.slot(retaining: codec.retainedSteps)
-    var encodings = Encodings(slot: slot, codec: codec, vectorWriter: vectorWriter)
+    var encodings: [Encoding: OutgoingMessage] = [:]
     for (peer, envelope) in session.send(message, signed, to: connected) {
       let payloadBytes = codec.configuration.encoding.payloadBytes(of: envelope.message, to: peer.role)
       counters.countSent(envelope.message, payloadBytes: payloadBytes)
+      let isShared = links[peer]?.isShared ?? (listener?.isShared == true)
+      let encoding = Encoding(number: envelope.number, payloadBytes: payloadBytes, isShared: isShared)
+      let outgoing = try encodings[encoding] ?? encode(envelope, as: encoding, in: slot)
+      encodings[encoding] = outgoing
       if let link = links[peer] {
-        try link.send(
-          encodings.encoding(of: envelope, isShared: link.isShared, payloadBytes: payloadBytes), in: slot,
-          atMost: message.maxInSlot)
-      } else if let listener {
-        accepted.outboxes[peer, default: Outbox()].put(
-          try encodings.encoding(of: envelope, isShared: listener.isShared, payloadBytes: payloadBytes), in: slot,
-          atMost: message.maxInSlot)
+        try link.send(outgoing, in: slot, atMost: message.maxInSlot)
+      } else {
+        accepted.queues[peer, default: SendQueue()].put(outgoing, in: slot, atMost: message.maxInSlot)
         try flush(toAccepted: peer)
       }
     }
@@ -181,7 +192,7 @@ extension Transport {
 
   /// Sends `message` to `receivers` with changes to its header.
   public func garble(_ message: Message, to receivers: [NodeID], _ damages: [Damage]) throws {
-    let garbled = try OutgoingMessage(message, codec, damages)
+    let garbled = try OutgoingMessage(message, codec, damages).piece(at: 0, sequence: 0)
     for peer in receivers {
       if let link = try dialedLink(forSendingTo: peer) {
         _ = try link.socket.send(garbled)
@@ -191,44 +202,36 @@ extension Transport {
     }
   }
 
-  /// A message with its vector (`full`), and with a reference to shared memory (`shared`). Each is made when it is
-  /// first needed.
-  private struct Encodings {
-    let slot: Int
-    var codec: Codec
-    let vectorWriter: SharedVectorWriter?
-    /// The message number and payload length of the encodings below.
-    var number: UInt32 = 0
-    var payloadBytes = 0
-    var full: OutgoingMessage?
-    var shared: OutgoingMessage?
+  /// What can differ between the receivers of one message.
+  private struct Encoding: Hashable {
+    let number: UInt32
+    let payloadBytes: Int
+    let isShared: Bool
+  }
 
-    mutating func encoding(of envelope: Envelope, isShared: Bool, payloadBytes: Int) throws -> OutgoingMessage {
-      let (message, number) = (envelope.message, envelope.number)
-      codec.generation = envelope.generation
-      let signature = envelope.signed?.signature ?? []
-      if (number, payloadBytes) != (self.number, self.payloadBytes) {
-        (self.number, self.payloadBytes, full, shared) = (number, payloadBytes, nil, nil)
-      }
-      if isShared, shared == nil, case .vector(_, let step, let vector) = message,
-        let reference = vectorWriter?.reference(to: vector, of: step, in: slot)
-      {
-        shared = try OutgoingMessage(
-          header: codec.header(of: message, number: number) + signature, payload: SharedBytes(reference.bytes))
-      }
-      if isShared, let shared { return shared }
-      let encoding =
-        try full
-        ?? OutgoingMessage(
-          message, codec, number: number, payloadBytes: payloadBytes, signature: signature)
-      full = encoding
-      return encoding
+  private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Int) throws -> OutgoingMessage {
+    var codec = codec
+    codec.generation = envelope.generation
+    let (message, signature) = (envelope.message, envelope.signed?.signature ?? [])
+    if encoding.isShared, let reference = reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot) {
+      return try OutgoingMessage(
+        header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
     }
+    return try OutgoingMessage(
+      message, codec, number: encoding.number, payloadBytes: encoding.payloadBytes, signature: signature)
+  }
+
+  /// What tells a node of this host where to copy the vector from; nil if it must go over the socket.
+  private func reference(toVectorOf message: Message, byteCount: Int, in slot: Int) -> [UInt8]? {
+    guard case .vector(_, let step, let vector) = message else { return nil }
+    guard VectorStore.takes(byteCount) else { return vectorWriter?.reference(to: vector, of: step, in: slot)?.bytes }
+    return vector.file.flatMap { sharedFiles.reference(to: $0, of: step, in: slot)?.bytes }
   }
 
   private func flush(toAccepted peer: NodeID) throws {
-    guard let listener, var outbox = accepted.outboxes[peer] else { return }
-    try outbox.flush { message, _ in
+    guard let listener, var queue = accepted.queues[peer], queue.isReady else { return }
+    var hasLostRoute = false
+    try queue.flush { message in
       while let route = accepted.route(to: peer) {
         switch try listener.socket.send(message, route: route) {
         case .sent: return true
@@ -236,11 +239,13 @@ extension Transport {
         case .unreachable:
           accepted.removeRoute(to: peer)
           session.reconnect(peer)
+          hasLostRoute = true
         }
       }
-      return true
+      return false
     }
-    accepted.outboxes[peer] = accepted.route(to: peer) == nil ? nil : outbox
+    if hasLostRoute { queue.reconnect() }
+    accepted.queues[peer] = accepted.route(to: peer) == nil ? nil : queue
   }
 }
 
@@ -264,7 +269,9 @@ extension Transport {
     if let authenticator, authenticator.socket.isReady { try authenticator.serve(at: now) { try report($0, handle) } }
     for link in dialed where link.socket.isReady { try serve(link, handle) }
     if let listener, listener.socket.isReady { try serveAccepted(listener, at: now, handle) }
-    for dialer in bus.subscriptions where dialer.socket.isReady { try serveBus(dialer.socket, handle) }
+    for (index, dialer) in bus.subscriptions.enumerated() where dialer.socket.isReady {
+      try serveBus(dialer.socket, .bus(index), handle)
+    }
     // Updated just before `check`, which could otherwise shut down a reused descriptor.
     if let listener { try updateConnections(of: listener, at: now) }
     let cut = dialed.flatMap { $0.connections.check(at: now) } + (listener?.connections.check(at: now) ?? [])
@@ -346,12 +353,16 @@ extension Transport {
     }
   }
 
-  private func serveBus(_ socket: ZeroMQSocket, _ handle: LinkHandler) throws {
+  private func serveBus(_ socket: ZeroMQSocket, _ inlet: Inlet, _ handle: LinkHandler) throws {
     for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try socket.receive(atMost: 3) else { return }
-      let frame = withExtendedLifetime(frames) {
-        frames.last.flatMap { try? codec.decode(frames.map(\.bytes), owner: $0) }
+      defer { withExtendedLifetime(frames) {} }
+      var (bytes, memory) = (frames.map(\.bytes), frames.last as AnyObject?)
+      if let (header, position) = piece(in: bytes) {
+        guard case .complete(let vector) = assemble(bytes[1], at: position, of: header, in: inlet) else { continue }
+        (bytes, memory) = ([header, vector.bytes], vector.keeper)
       }
+      let frame = memory.flatMap { try? codec.decode(bytes, owner: $0) }
       if case .message(let message, let sender)? = frame {
         try handle(.event(.overheard(message, of: sender)))
       } else {
@@ -380,23 +391,16 @@ extension Transport {
       return nil
     }
     var (bytes, memory) = (frames.map(\.bytes), last as AnyObject)
+    defer { withExtendedLifetime(frames) {} }
+    switch try vector(in: &bytes, over: connection, handle) {
+    case .inFrames: break
+    case .copied(let vector): (bytes[1], memory) = (vector.bytes, vector.keeper)
+    case .absent(let sender): return sender
+    }
     var signature: [UInt8] = []
     if codec.areVectorsSigned, bytes[0].count == WireFormat.headerLength + Signature.length {
       signature = Array(bytes[0][WireFormat.headerLength...])
       bytes[0] = UnsafeRawBufferPointer(rebasing: bytes[0].prefix(WireFormat.headerLength))
-    }
-    if connection.isShared, frames.count == 2, let reference = VectorReference(bytes[1]),
-      let claimed = codec.claimedSender(ofVectorIn: bytes[0])
-    {
-      switch vectorReader?.read(reference, of: claimed) {
-      case .read(let vector)?: (bytes[1], memory) = (vector.bytes, vector)
-      case .overwritten?:
-        countDropped(from: peer, "overwritten")
-        return peer
-      case .missing?, nil:
-        countDropped(from: peer, "missing")
-        return nil
-      }
     }
     do {
       switch try codec.decode(bytes, owner: memory) {
@@ -405,6 +409,10 @@ extension Transport {
         return try deliver(message, signature, header, claimed: claimed, over: connection, handle)
       case .hello(let claimed):
         return try deliver(nil, claimed: claimed, over: connection, handle)
+      case .credit(let sequence, let claimed):
+        guard let peer = try deliver(nil, claimed: claimed, over: connection, handle) else { return nil }
+        try updateQueue(to: peer, over: connection) { $0.receiveCredit(upTo: sequence) }
+        return peer
       case .foreign(let claimed, let theirs):
         countDropped(from: peer, "topology")
         let refusal = try OutgoingMessage(header: codec.refusalHeader, payload: SharedBytes(theirs))
@@ -478,5 +486,94 @@ extension Transport {
 
   private func reportTopology(of peer: NodeID?, theirs: [UInt8], _ handle: LinkHandler) throws {
     if reportedTopologies.insert(peer).inserted { try handle(.status(.differingTopology(of: peer, theirs: theirs))) }
+  }
+}
+
+// MARK: - Vectors that are not in their message
+
+extension Transport {
+  /// Where pieces arrive. Two servers can have a link in each direction.
+  private enum Inlet: Hashable {
+    case link(NodeID, isDialed: Bool)
+    case bus(Int)
+  }
+
+  private enum Payload {
+    /// The message is complete, or invalid.
+    case inFrames
+    case copied(SharedBytes)
+    /// There is nothing to deliver. The sender is nil unless it is known, and has sent something valid.
+    case absent(from: NodeID?)
+  }
+
+  /// Finds the vector of a message that has only a piece of it, or a reference. Removes a piece's position from
+  /// `frames`.
+  private func vector(
+    in frames: inout [UnsafeRawBufferPointer], over connection: Connection, _ handle: LinkHandler
+  ) throws -> Payload {
+    guard frames.count == 2 else { return .inFrames }
+    let header = UnsafeRawBufferPointer(rebasing: frames[0].prefix(WireFormat.headerLength))
+    if let (signed, position) = piece(in: frames) {
+      frames[0] = signed
+      guard let author = codec.claimedAuthor(ofVectorIn: header) else { return .inFrames }
+      guard let peer = try deliver(nil, claimed: connection.owner ?? author, over: connection, handle) else {
+        return .absent(from: nil)
+      }
+      return try receive(piece: frames[1], at: position, of: signed, from: peer, over: connection)
+    }
+    guard connection.isShared, let claimed = codec.claimedSender(ofVectorIn: header) else { return .inFrames }
+    let outcome: SharedVectorReader.Outcome
+    if let reference = FileReference(frames[1]) {
+      outcome = reference.copy(havingOneOf: codec.vectorByteCounts).map { .read($0) } ?? .missing
+    } else if let reference = VectorReference(frames[1]) {
+      outcome = vectorReader?.read(reference, of: claimed) ?? .missing
+    } else {
+      return .inFrames
+    }
+    if case .read(let vector) = outcome { return .copied(vector) }
+    let isMissing = if case .missing = outcome { true } else { false }
+    countDropped(from: connection.owner, isMissing ? "missing" : "overwritten")
+    return .absent(from: isMissing ? nil : connection.owner)
+  }
+
+  private func piece(in frames: [UnsafeRawBufferPointer]) -> (UnsafeRawBufferPointer, Pieces.Position)? {
+    codec.usesPieces && frames.count == 2 ? Pieces.split(frames[0]) : nil
+  }
+
+  private func assemble(
+    _ piece: UnsafeRawBufferPointer, at position: Pieces.Position, of header: UnsafeRawBufferPointer, in inlet: Inlet
+  ) -> Assembly.Outcome {
+    let totals = codec.vectorByteCounts
+    return assemblies[inlet, default: Assembly(of: totals)].add(piece, at: position, of: Array(header))
+  }
+
+  private func receive(
+    piece: UnsafeRawBufferPointer, at position: Pieces.Position, of header: UnsafeRawBufferPointer, from peer: NodeID,
+    over connection: Connection
+  ) throws -> Payload {
+    let credit =
+      try position.sequence.isMultiple(of: Pieces.creditInterval)
+      ? OutgoingMessage(header: codec.credit(upTo: position.sequence)) : nil
+    try updateQueue(to: peer, over: connection) { $0.credit = credit ?? $0.credit }
+    switch assemble(piece, at: position, of: header, in: .link(peer, isDialed: connection.route == nil)) {
+    case .complete(let vector): return .copied(vector)
+    case .incomplete: break
+    case .misplaced:
+      countDropped(from: peer, "piece")
+      if position.total - position.offset == piece.count { session.lose(number: codec.number(in: header), from: peer) }
+    }
+    return .absent(from: peer)
+  }
+
+  /// Changes the queue of `connection` for a piece or a credit that has arrived, and sends what can leave then.
+  private func updateQueue(to peer: NodeID, over connection: Connection, _ change: (inout SendQueue) -> Void) throws {
+    lastReceived[peer] = .now
+    if connection.route != nil {
+      change(&accepted.queues[peer, default: SendQueue()])
+      try flush(toAccepted: peer)
+    } else if let link = dialed.first(where: { $0.peer == peer }) {
+      change(&link.queue)
+      try link.flush()
+    }
   }
 }

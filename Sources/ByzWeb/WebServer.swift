@@ -32,7 +32,9 @@ package final class WebServer: Sendable {
     }
 
     package static let notFound = Response(error: "404 Not Found", "Page not found.")
-    package static let unavailable = Response(error: "503 Service Unavailable", "The page is temporarily unavailable.")
+    package static let unavailable = unavailable("The page is temporarily unavailable.")
+
+    package static func unavailable(_ reason: String) -> Response { Response(error: "503 Service Unavailable", reason) }
   }
 
   package let port: UInt16

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <link.h>
+#include <linux/magic.h>
 #include <linux/sockios.h>
 // Newer than libc's <netinet/tcp.h>, which lacks the byte counters.
 #include <linux/tcp.h>
@@ -16,6 +17,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 const short byz_spawn_setsid = POSIX_SPAWN_SETSID;
@@ -36,6 +38,43 @@ int byz_open_memory(void) {
   // A process that reads a truncated mapping would be killed.
   if (memory >= 0) fcntl(memory, F_ADD_SEALS, F_SEAL_SHRINK);
   return memory;
+}
+
+union one_descriptor {
+  struct cmsghdr header;
+  char bytes[CMSG_SPACE(sizeof(int))];
+};
+
+ssize_t byz_send_with_file(int socket, const void *bytes, size_t count, int file) {
+  struct iovec part = {(void *)bytes, count};
+  struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1};
+  union one_descriptor control = {.bytes = {0}};
+  if (file >= 0) {
+    control.header =
+      (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof file), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(CMSG_DATA(&control.header), &file, sizeof file);
+    message.msg_control = &control;
+    message.msg_controllen = sizeof control;
+  }
+  return sendmsg(socket, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file) {
+  struct iovec part = {bytes, count};
+  union one_descriptor control;
+  struct msghdr message = {
+    .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = CMSG_LEN(sizeof *file)};
+  const ssize_t received = recvmsg(socket, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+  const struct cmsghdr *header = received < 0 ? NULL : CMSG_FIRSTHDR(&message);
+  if (header && header->cmsg_type == SCM_RIGHTS && header->cmsg_len == CMSG_LEN(sizeof *file)) {
+    memcpy(file, CMSG_DATA(header), sizeof *file);
+  }
+  return received;
+}
+
+int byz_is_in_memory(const char *path) {
+  struct statfs status;
+  return statfs(path, &status) == 0 && (status.f_type == TMPFS_MAGIC || status.f_type == RAMFS_MAGIC);
 }
 
 int64_t byz_bytes_read(int descriptor) {

@@ -4,7 +4,7 @@ import Testing
 
 /// Repeated requests for the same vector.
 @Suite struct ReplyThrottleTests {
-  private var replies = ReplyThrottle(ProtocolSettings(retryMilliseconds: 250))
+  private var replies = ReplyThrottle(ProtocolSettings(retryMilliseconds: 250), dimension: 10)
 
   /// The `times`, in milliseconds, at which a request of `peer` gets a reply.
   private mutating func answered(_ times: some Sequence<Int>, by peer: NodeID = .server(4), step: Int = 7) -> [Int] {

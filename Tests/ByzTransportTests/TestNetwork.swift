@@ -142,6 +142,7 @@ final class TestNode {
     case .differingVersion(let name, let theirs): versions.append((name, theirs))
     case .rejected(let key, let owner, let address): refused.append((key, owner, address))
     case .restarted: restarts += 1
+    case .storeFailed(let reason): Issue.record("\(reason)")
     }
   }
 

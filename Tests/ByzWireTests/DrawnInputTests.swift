@@ -62,6 +62,8 @@ import Testing
         case .hello(let claimed):
           hellos += 1
           #expect(configuration.quorums.contains(claimed) && [codec(claimed).hello] == frames, "seed \(seed)")
+        case .credit(let sequence, let claimed):
+          #expect([codec(claimed).credit(upTo: sequence)] == frames, "seed \(seed)")
         case .foreign(let claimed, let theirs):
           foreign += 1
           #expect(claimed.map(configuration.quorums.contains) ?? true, "seed \(seed)")

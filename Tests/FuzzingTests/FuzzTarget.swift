@@ -8,7 +8,7 @@ struct FuzzTarget: Sendable {
   let read: @Sendable (UnsafeRawBufferPointer) throws -> Void
 
   static let all = [
-    codec, topology, grid, draft, idx, safetensors, key, metrics, summary, host, launch, collection, python,
+    codec, pieces, topology, grid, draft, idx, safetensors, key, metrics, summary, host, launch, collection, python,
   ]
 }
 

@@ -40,7 +40,7 @@ enum CoordinateChunks {
       nonisolated(unsafe) let base = values.baseAddress
       forEach(of: length, threads: threads) { chunk, range in
         guard let base else { return }
-        withElements(of: inputs, from: range.lowerBound) { body($0, range.count, base + chunk * count) }
+        withElements(of: inputs, in: range) { body($0, range.count, base + chunk * count) }
       }
     }
     var sums = Array(repeating: 0.0, count: count)

@@ -9,14 +9,6 @@ func commonLength(of inputs: [Vector]) -> Int {
   return length
 }
 
-/// Calls `body` with a pointer to element `start` of each input. The pointers are not nil.
-func withElements<Result>(
-  of inputs: [Vector], from start: Int = 0, _ body: ([UnsafePointer<Float>?]) -> Result
-) -> Result {
-  // A vector does not move in memory, so the pointers are valid until `body` returns.
-  withExtendedLifetime(inputs) { body(inputs.map { $0.withUnsafeBufferPointer(\.baseAddress).map { $0 + start } }) }
-}
-
 /// Computes a vector coordinate by coordinate, on up to `threads` threads.
 ///
 /// `body` gets, for a range of the coordinates, a pointer to its first element in each input, its length, and where to
@@ -30,7 +22,7 @@ func coordinatewise(
     // Threads write to disjoint chunks.
     nonisolated(unsafe) let target = result.baseAddress
     CoordinateChunks.forEach(of: length, threads: threads) { _, chunk in
-      withElements(of: inputs, from: chunk.lowerBound) { rows in
+      withElements(of: inputs, in: chunk) { rows in
         body(rows, chunk.count, target.map { $0 + chunk.lowerBound })
       }
     }

@@ -22,7 +22,7 @@ import CKernels
 /// - Condition: that of MDA. Then every coordinate of a is between honest values, whatever the deviations are.
 /// - Special cases: the average for f = 0, and the median for n = 2f + 1.
 /// - Rounding: m and t as in their rules; all other operations are f32. Sums that overflow are the largest float.
-/// - Complexity: that of MDA and of two trimmed means. The deviations take n vectors of memory.
+/// - Complexity: that of MDA and of two trimmed means. The deviations take n vectors.
 /// - Example: 0, 1, 2, 9 with f = 1, gamma = 0.5 and no deviations give m = 1, t = 1.5 and a = 1.25.
 /// - References: Allen-Zhu et al., "Byzantine-Resilient Non-Convex Stochastic Gradient Descent", ICLR 2021, also
 ///   compare the workers' sums over time, to exclude workers.
@@ -75,50 +75,52 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     if f == 0 { return center }
     let deviations = round.deviations.isEmpty ? inputs.map { _ in nil } : round.deviations
     precondition(deviations.count == inputs.count, "\(inputs.count) inputs need as many deviations")
-    let guarded = guarded(center.vector, by: inputs, deviations, dropping: f, threads: round.threads)
-    let updated = round.isTrial ? [] : zip(inputs, deviations).map { deviation(of: $0, after: $1, in: guarded) }
-    return Aggregate(vector: guarded.result, selected: center.selected, deviations: updated)
-  }
-
-  /// The result a, and the limits of z_i.
-  private typealias Guarded = (result: Vector, floor: Vector, ceiling: Vector)
-
-  private func guarded(
-    _ center: Vector, by inputs: [Vector], _ deviations: [Vector?], dropping f: Int, threads: Int
-  ) -> Guarded {
-    let count = inputs.count
-    let network = SelectionNetwork(for: .middle, dropping: f, of: count)
-    let vectors = inputs + zip(inputs, deviations).map { $1 ?? $0 } + [center]
-    let length = commonLength(of: vectors)
-    let all = Vector(uninitialized: 3 * length) { all in
+    let length = commonLength(of: inputs + deviations.compactMap(\.self))
+    func newVector() -> Vector { Vector(uninitialized: length) { _ in } }
+    let result = newVector()
+    let updated = round.isTrial ? [] : deviations.map { (round.ownsDeviations ? $0 : nil) ?? newVector() }
+    let network = SelectionNetwork(for: .middle, dropping: f, of: inputs.count)
+    let vectors = inputs + zip(inputs, deviations).map { $1 ?? $0 } + [center.vector]
+    Vector.overwrite([result] + updated) { outputs in
       // Threads write to disjoint chunks.
-      nonisolated(unsafe) let base = all.baseAddress
-      CoordinateChunks.forEach(of: length, threads: threads) { _, chunk in
-        let outputs = (0..<3).map { part in base.map { $0 + part * length + chunk.lowerBound } }
-        var rows = withElements(of: vectors, from: chunk.lowerBound) { $0 }
-        for index in deviations.indices where deviations[index] == nil { rows[count + index] = nil }
-        rows.withUnsafeBufferPointer { rows in
-          network.withNetwork(extraBlocks: count) { network, scratch in
-            let arguments = byz_guard(
-              rows: rows.baseAddress, deviations: rows.baseAddress.map { $0 + count }, center: rows[2 * count],
-              count: count, dropped: f, weight: Float(weight), gain: Float(gain), margin: Self.margin, network: network)
-            let guarded = byz_guarded(result: outputs[0], floor: outputs[1], ceiling: outputs[2])
-            byz_guard_center(byz_best_instructions(), arguments, chunk.count, scratch, guarded)
-          }
+      nonisolated(unsafe) let outputs = outputs
+      CoordinateChunks.forEach(of: length, threads: round.threads) { _, chunk in
+        withElements(of: vectors, in: chunk) { rows in
+          var rows = rows
+          for index in deviations.indices where deviations[index] == nil { rows[inputs.count + index] = nil }
+          correct(rows, length: chunk.count, dropping: f, by: network, to: outputs.map { $0 + chunk.lowerBound })
         }
       }
     }
-    withExtendedLifetime(vectors) {}
-    return (all.part(0..<length), all.part(length..<2 * length), all.part(2 * length..<3 * length))
+    return Aggregate(vector: result, selected: center.selected, deviations: updated)
   }
 
-  private func deviation(of input: Vector, after previous: Vector?, in guarded: Guarded) -> Vector {
-    let vectors = [input, guarded.result, guarded.floor, guarded.ceiling] + [previous].compactMap(\.self)
-    return coordinatewise(vectors, threads: 1) { rows, length, result in
+  /// Computes some coordinates of a and of the new e_i, while their inputs are in the cache.
+  ///
+  /// - Parameters:
+  ///   - rows: the x_i, then the e_i or nil, then m.
+  ///   - outputs: a, then any new e_i, which may replace the old ones.
+  private func correct(
+    _ rows: [UnsafePointer<Float>?], length: Int, dropping f: Int, by network: SelectionNetwork,
+    to outputs: [UnsafeMutablePointer<Float>]
+  ) {
+    let count = rows.count / 2
+    let limits = UnsafeMutablePointer<Float>.allocate(capacity: 2 * length)
+    defer { limits.deallocate() }
+    rows.withUnsafeBufferPointer { rows in
+      network.withNetwork(extraBlocks: count) { network, scratch in
+        let arguments = byz_guard(
+          rows: rows.baseAddress, deviations: rows.baseAddress.map { $0 + count }, center: rows[2 * count],
+          count: count, dropped: f, weight: Float(weight), gain: Float(gain), margin: Self.margin, network: network)
+        let guarded = byz_guarded(result: outputs[0], floor: limits, ceiling: limits + length)
+        byz_guard_center(byz_best_instructions(), arguments, length, scratch, guarded)
+      }
+    }
+    for (index, output) in outputs.dropFirst().enumerated() {
       let update = byz_deviation_update(
-        row: rows[0], deviation: previous == nil ? nil : rows[4], aggregate: rows[1], floor: rows[2], ceiling: rows[3],
-        decay: Float(decay))
-      byz_update_deviation(byz_best_instructions(), update, length, result)
+        row: rows[index], deviation: rows[count + index], aggregate: outputs[0], floor: limits,
+        ceiling: limits + length, decay: Float(decay))
+      byz_update_deviation(byz_best_instructions(), update, length, output)
     }
   }
 }

@@ -37,6 +37,11 @@ package struct Preflight {
     // The launcher has written this topology, with files to which its user has consented.
     PermittedCode.add(topology.code(of: order.nodes).map(\.path))
     var report = PreflightReport(problems: topology.missingData(for: order.nodes))
+    if topology.isDescribed,
+      let problem = VectorPlacement(topology).problem(running: order.nodes, in: hostDirectory.directory.path)
+    {
+      report.problems.append(problem)
+    }
     do {
       for node in order.nodes { try hostDirectory.directory.checkNoLaterCheckpoints(of: node, in: topology) }
     } catch {
@@ -67,7 +72,7 @@ package struct Preflight {
     for node in order.nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
       do {
         if node.role == .server, topology.initialModel != nil, !order.policy.isResuming {
-          _ = try topology.initialParameters()
+          try topology.checkInitialModel()
         }
         guard model is PythonModel else { continue }
         // Each node has its own process. A program may load its data only once.

@@ -121,7 +121,7 @@ package struct Upload {
   }
 }
 
-private func size(_ bytes: Int) -> String { TopologyReport.size(Double(bytes)) }
+private func size(_ bytes: Int) -> String { byteSize(Double(bytes)) }
 
 extension Topology {
   /// The data directory if it is that of the program, as it is by default. Any other is each host's own.

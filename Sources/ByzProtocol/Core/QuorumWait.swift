@@ -25,6 +25,8 @@ struct QuorumWait {
   var requestCount = 0
   /// How many of these requests a server has sent while an honest worker was past its step.
   var requestsWhileBehind = 0
+  /// When a server began to wait, when it sent the first of these requests, and when it last repeated any.
+  var (startedAt, behindSince, retriedAt) = (Duration.zero, Duration.zero, Duration.zero)
   private var isPartRunning = false
   /// How many parts of the grace period are over.
   private(set) var passed = 0
@@ -175,9 +177,30 @@ struct WaitPolicy {
       orShare: step == 0 ? nil : share)
   }
 
-  func scheduleRetry(of wait: QuorumWait) -> Action {
-    .schedule(wait.retryTimer, afterMilliseconds: configuration.settings.retryMilliseconds)
+  func scheduleRetry(of wait: QuorumWait, at time: Duration) -> Action {
+    let pause = Int((retryPause(after: time - began) / .milliseconds(1)).rounded(.up))
+    let shortest = configuration.settings.retryMilliseconds
+    return .schedule(
+      wait.retryTimer, afterMilliseconds: pause > max(shortest, Self.quickMilliseconds) ? pause : shortest)
   }
+
+  /// Quicker steps keep `retry_ms`, which is lower only if someone wants frequent requests.
+  private static let quickMilliseconds = 250
+
+  /// The time until a node repeats its requests, if that is longer than `retry_ms`.
+  ///
+  /// A request helps only if a message was lost, and then the step takes longer than usual. So a node waits as long as
+  /// its quickest recent step took, which neither an outage nor an attacker can prolong, and asks as soon as it
+  /// `isLate`. The first step includes the start of other nodes, and says nothing alone. Until there are two, pauses
+  /// grow with the time that has passed.
+  private func retryPause(after elapsed: Duration) -> Duration {
+    guard stepTimes.count > 1, let shortest = stepTimes.shortest, let usual = stepTimes.median else {
+      return min(elapsed / 2, .milliseconds(Self.maxRetriesSkipped * configuration.settings.retryMilliseconds))
+    }
+    return elapsed < usual * 2 ? min(shortest, usual * 2 - elapsed) : shortest
+  }
+
+  private static let maxRetriesSkipped = 32
 
   func waitAfterPulling(step: Int) -> QuorumWait {
     QuorumWait(
@@ -223,16 +246,4 @@ struct WaitPolicy {
   var mayStepsSeemSlow: Bool { (stepTimes.median ?? .zero) * 2 > .milliseconds(pullBound.milliseconds) }
 
   mutating func pullArrived(after passed: Int) { pullDelay.note(passed: passed) }
-}
-
-/// The median of the last few durations. An outlier, as after a lost link, hardly changes it.
-struct RecentTimes {
-  private var times: [Duration] = []
-  private(set) var median: Duration?
-  private static let maxCount = 9
-
-  mutating func record(_ time: Duration) {
-    times = (times + [time]).suffix(Self.maxCount)
-    median = times.upperMedian
-  }
 }

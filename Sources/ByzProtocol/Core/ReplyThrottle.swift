@@ -2,7 +2,7 @@
 ///
 /// A request has a few bytes, but its reply may have millions. Because replies can be lost, a repeated request is
 /// answered again, after ever longer pauses. With `retry_ms` = 250 and a request every 3 ms, replies go out after 0,
-/// 125, 375, 875, 1875, 2875, ... ms.
+/// 125, 375, 875, 1875, 2875, ... ms. The first pause is at least as long as the vector takes at 1 Gbit/s.
 struct ReplyThrottle {
   private struct Request: Hashable {
     let kind: VectorKind
@@ -15,7 +15,9 @@ struct ReplyThrottle {
   /// When each request was last granted, and the pause after that.
   private var granted: [Request: (at: Duration, pause: Duration)] = [:]
 
-  init(_ settings: ProtocolSettings) { shortestPause = Duration.milliseconds(settings.retryMilliseconds) / 2 }
+  init(_ settings: ProtocolSettings, dimension: Int) {
+    shortestPause = max(.milliseconds(settings.retryMilliseconds) / 2, .nanoseconds(32 * dimension))
+  }
 
   /// Whether `peer` gets a vector that it requests at `time`.
   ///

@@ -14,6 +14,11 @@ public struct RuleMemory: Sendable {
   /// The memory of a server that starts, or resumes from a checkpoint with this `aggregate`.
   public init(aggregate: Vector? = nil) { self.aggregate = aggregate }
 
+  /// Whether nothing else refers to the deviations of `senders`, such as a copy of this memory.
+  mutating func ownsDeviations(of senders: [NodeID]) -> Bool {
+    senders.allSatisfy { deviations[$0] == nil || isKnownUniquelyReferenced(&deviations[$0]) }
+  }
+
   /// Remembers the `result` of `rule` for the momentums of `senders`.
   public mutating func record(_ result: Aggregate, of rule: any AggregationRule, from senders: [NodeID]) {
     if rule.usesPreviousAggregate { aggregate = result.vector }

@@ -8,14 +8,18 @@ extension ServerMachine {
 
   mutating func retry() -> [Action] {
     wait.requestCount += 1
+    wait.retriedAt = now
     return stopIfLeftBehind() ?? reportStall() + requestAgain()
   }
 
   private mutating func requestAgain() -> [Action] {
-    let again = waitPolicy.scheduleRetry(of: wait)
+    let again = waitPolicy.scheduleRetry(of: wait, at: now)
     // Unless the step is late, the missing vectors may well be in flight.
     guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }
-    if isHonestWorker(past: step) { wait.requestsWhileBehind += 1 }
+    if isHonestWorker(past: step) {
+      if wait.requestsWhileBehind == 0 { wait.behindSince = now }
+      wait.requestsWhileBehind += 1
+    }
     // The requested momentums did not arrive. The models that other servers send for the next Gather round may replace
     // them.
     if let adopted = adoptGatherModel() { return adopted }

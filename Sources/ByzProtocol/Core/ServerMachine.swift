@@ -99,7 +99,7 @@ public struct ServerMachine: Machine {
     recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
     departures = Departures(configuration.quorums)
-    replies = ReplyThrottle(configuration.settings)
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
     peerCheckpoints = PeerHistory(steps: ResumeVote.maxSteps, commonTo: configuration.quorumOfForwarded)
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
     resumption = Resumption(from: checkpoints ?? recentCheckpoints, in: configuration)
@@ -309,7 +309,8 @@ extension ServerMachine {
 
   private mutating func awaitQuorum(of kind: VectorKind) -> [Action] {
     wait = waitPolicy.wait(for: kind, step: step)
-    return [waitPolicy.scheduleRetry(of: wait)]
+    wait.startedAt = now
+    return [waitPolicy.scheduleRetry(of: wait, at: now)]
   }
 
   private mutating func advance() -> [Action] {
@@ -347,8 +348,10 @@ extension ServerMachine {
     let statistics = configuration.statistics
     let vectors = inputs.map { $0.vector.dropLast(statistics) }
     let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: momentums.missingConvicted(at: step))
-    let aggregate = configuration.rule.aggregate(
-      vectors, tolerating: tolerated, in: configuration.round(at: step, of: contributors, after: memory))
+    let ownsDeviations = memory.ownsDeviations(of: contributors)
+    var round = configuration.round(at: step, of: contributors, after: memory)
+    round.ownsDeviations = ownsDeviations
+    let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: round)
     memory.record(aggregate, of: configuration.rule, from: contributors)
     let sample =
       Report.includesNoise(of: step + 1)

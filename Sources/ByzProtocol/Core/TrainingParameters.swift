@@ -250,7 +250,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses.
   public var delay: DelayBound
-  /// The interval at which a waiting node repeats its requests.
+  /// The shortest interval at which a waiting node repeats its requests.
   public var retryMilliseconds: Int
   /// How long a node that has reached the last step serves the others.
   public var lingerMilliseconds: Int
@@ -265,7 +265,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var keptBestModels = 3
 
   public init(
-    graceMilliseconds: Int = 10_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
+    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
     retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3,
     signatures: String? = nil, checkpointEvery: Int = 100
   ) {
@@ -324,7 +324,8 @@ extension ProtocolSettings {
       }),
     .integer(
       "retry_ms", \.retryMilliseconds, in: 1...maxWait,
-      "The interval at which a waiting node repeats its requests. More frequent requests do not get more replies."),
+      "The shortest interval at which a waiting node repeats its requests. Where steps take longer than this and "
+        + "250 ms, it waits for about a step. More frequent requests do not get more replies."),
     .integer(
       "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
       "How long a node that has reached the last step serves the others."),

@@ -91,7 +91,7 @@ public struct WorkerMachine: Machine {
     estimator = MomentumEstimator(configuration.training, statistics: configuration.statistics)
     divergence = DivergenceDetector(steps: configuration.training.steps)
     momentums = Retention(steps: configuration.settings.retainedSteps)
-    replies = ReplyThrottle(configuration.settings)
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
     lingering = Lingering(for: servers)
     departures = Departures(configuration.quorums)
     filters = PullFilters(configuration)
@@ -154,7 +154,7 @@ public struct WorkerMachine: Machine {
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
-      return ask(missing) + askForNewer() + [waitPolicy.scheduleRetry(of: wait)]
+      return ask(missing) + askForNewer() + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
     case (.lingering, .timer(.linger)):
@@ -272,7 +272,7 @@ extension WorkerMachine {
     wait =
       afterPulling
       ? waitPolicy.waitAfterPulling(step: models.wanted) : waitPolicy.wait(for: .model, step: models.wanted)
-    return [waitPolicy.scheduleRetry(of: wait)]
+    return [waitPolicy.scheduleRetry(of: wait, at: now)]
   }
 
   mutating func collectFromAll(afterPulling: Bool) -> [Action] {

@@ -54,10 +54,15 @@ public struct InFlight: Sendable {
   /// Records a message that arrived from `peer`.
   public mutating func receive(_ message: Message, number: UInt32, from peer: NodeID) {
     switch message {
-    case .vector, .forwarded: if Self.isLater(number, than: received[peer] ?? 0) { received[peer] = number }
+    case .vector, .forwarded: endOfVector(number: number, from: peer)
     case .request: acknowledged[peer] = number
     case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: break
     }
+  }
+
+  /// Records that a vector from `peer` is no longer in flight, whether it was usable or not.
+  mutating func endOfVector(number: UInt32, from peer: NodeID) {
+    if Self.isLater(number, than: received[peer] ?? 0) { received[peer] = number }
   }
 
   /// Forgets the old link to `peer`: messages in flight may be lost, and the peer may have restarted.

@@ -6,6 +6,11 @@
 
   package var isEmpty: Bool { waiting.isEmpty }
 
+  /// The item that `flush` passes next.
+  @inlinable package var first: Item? { waiting.first?.item }
+
+  @inlinable package mutating func removeFirst() { waiting.removeFirst() }
+
   @inlinable package func contains(_ slot: Slot) -> Bool { waiting.contains { $0.slot == slot } }
 
   /// Removes and returns the oldest item in `slot`, if that has `maxCount` items.

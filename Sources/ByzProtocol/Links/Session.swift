@@ -146,6 +146,9 @@ public struct Session: Sendable {
     return .success(.received(message, from: peer, signed: signed))
   }
 
+  /// Records that the vector with `number` from `peer` cannot be read, so that a request gets it again.
+  public mutating func lose(number: UInt32, from peer: NodeID) { inFlight.endOfVector(number: number, from: peer) }
+
   /// Forgets the old link to `peer`. Messages in flight may be lost.
   public mutating func reconnect(_ peer: NodeID) { inFlight.reconnect(peer) }
 }

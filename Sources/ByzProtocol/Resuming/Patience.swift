@@ -1,6 +1,7 @@
 /// T, the time without a step after which a server wants to leave its generation.
 ///
-/// T is four usual steps, and at least 20 retries. It doubles with each generation until the server passes the highest
+/// T is four usual steps, and at least 20 retries and four times what a server's vectors of a step take at 1 Gbit/s,
+/// since a restarted server does not know the usual step. It doubles with each generation until the server passes the highest
 /// step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
 struct Patience {
   private let configuration: ProtocolConfiguration
@@ -16,7 +17,8 @@ struct Patience {
   private static let maxDoublings = 20
 
   static func minimum(in configuration: ProtocolConfiguration) -> Duration {
-    .milliseconds(20 * configuration.settings.retryMilliseconds)
+    let bits = 32 * Double(configuration.dimension) * Double(2 * configuration.quorums.workers.count)
+    return max(.milliseconds(20 * configuration.settings.retryMilliseconds), .seconds(4 * bits / 1e9))
   }
 
   init(_ configuration: ProtocolConfiguration, highestStep: Int) {

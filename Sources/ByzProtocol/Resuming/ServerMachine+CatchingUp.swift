@@ -98,7 +98,7 @@ extension ServerMachine {
     let settings = configuration.settings
     let retries = wait.requestsWhileBehind - 1
     guard !configuration.quorums.hasServerMajority, mayAdopt, retries >= 4,
-      retries * settings.retryMilliseconds >= 4 * settings.delay.milliseconds
+      wait.retriedAt - wait.behindSince >= .milliseconds(4 * settings.delay.milliseconds)
     else { return nil }
     // A model of step t exists only after an honest worker's momentum of step t - 1.
     return peerModels.steps(heldFrom: 1).filter { $0 > step && isHonestWorker(past: $0 - 2) }
@@ -147,7 +147,7 @@ extension ServerMachine {
     if !configuration.training.mode.isSynchronous { return true }
     let settings = configuration.settings
     return awaited.inbox.vectors(of: step).count < awaitedQuorum
-      && wait.requestCount * settings.retryMilliseconds >= settings.delay.milliseconds
+      && wait.retriedAt - wait.startedAt >= .milliseconds(settings.delay.milliseconds)
       && wait.requestCount > 0
   }
 }

@@ -9,7 +9,7 @@ struct InheritedQuorum {
   private let count: Int
 
   init(_ configuration: ProtocolConfiguration) {
-    replies = ReplyThrottle(configuration.settings)
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
     count = configuration.adoptionQuorum
   }
 

@@ -3,7 +3,7 @@ import CSodium
 
 extension Vector {
   /// The BLAKE2b-256 hash of the elements as little-endian binary32, as `b2sum -l 256` computes it.
-  package var hash: [UInt8] { withUnsafeBufferPointer { blake2b(of: UnsafeRawBufferPointer($0)) } }
+  package var hash: [UInt8] { decoded.withUnsafeBufferPointer { blake2b(of: UnsafeRawBufferPointer($0)) } }
 }
 
 /// BLAKE2b (RFC 7693) with a result of 32 bytes. `key` has at most 64 bytes.

@@ -45,9 +45,7 @@ struct SuppressedUpdates {
   }
 
   private static func share(of coordinates: [Int], in sample: AggregationSample) -> Double {
-    func magnitudes(_ vector: Vector) -> [Float] {
-      vector.withUnsafeBufferPointer { elements in coordinates.map { abs(elements[$0]) } }
-    }
+    func magnitudes(_ vector: Vector) -> [Float] { coordinates.map { abs(vector[$0]) } }
     let (rows, aggregate) = (sample.inputs.map(magnitudes), magnitudes(sample.aggregate))
     let (n, f) = (rows.count, sample.tolerated)
     let shares = rows.map { row in

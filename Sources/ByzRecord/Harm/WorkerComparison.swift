@@ -66,7 +66,8 @@ struct WorkerComparison {
   }
 
   private func projection(of vector: Vector) -> [Double] {
+    let vector = vector.decoded
     // A projection uses consecutive seeds, one for 64 elements.
-    (0..<Self.projections).flatMap { vector.projection(seed: seed &+ UInt64($0) << 48) }.map { Double($0) }
+    return (0..<Self.projections).flatMap { vector.projection(seed: seed &+ UInt64($0) << 48) }.map { Double($0) }
   }
 }

@@ -155,6 +155,22 @@ package final class UntrustedFile {
     return Data(bytesNoCopy: bytes, count: done, deallocator: .free)
   }
 
+  /// Maps the whole file, so that its pages are read when they are needed; nil if that fails.
+  ///
+  /// Only for a file that no other party can write: reading a mapping of a truncated file ends the process.
+  package func mapped() -> Mapping? {
+    guard let base = mmap(nil, size, PROT_READ, MAP_SHARED, descriptor, 0), base != MAP_FAILED else { return nil }
+    return Mapping(bytes: UnsafeRawBufferPointer(start: base, count: size))
+  }
+
+  package final class Mapping {
+    package let bytes: UnsafeRawBufferPointer
+
+    fileprivate init(bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
+    deinit { munmap(UnsafeMutableRawPointer(mutating: bytes.baseAddress), bytes.count) }
+  }
+
   package func copy(atMost limit: Int, to path: String) throws(ReadFailure) {
     guard size <= limit else { throw Self.tooLarge(limit) }
     let copy = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o644)
@@ -174,7 +190,7 @@ package final class UntrustedFile {
     }
   }
 
-  static func tooLarge(_ limit: Int) -> ReadFailure {
+  package static func tooLarge(_ limit: Int) -> ReadFailure {
     ReadFailure("it is larger than the limit of \(limit) bytes")
   }
 }

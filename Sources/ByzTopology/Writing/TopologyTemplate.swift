@@ -10,6 +10,8 @@ import ByzText
 public struct TopologyTemplate: Sendable {
   /// The hosts as ssh knows them, `HOST` or `USER@HOST`. Node k of each role runs on host k modulo their number.
   public var hosts: [String]
+  /// Whether all nodes are pods of one namespace, and the servers' addresses are Services. There are no hosts then.
+  public var usesServices = false
   public var servers: Int
   public var workers: Int
   /// The hosts that run a given number of the workers. The other hosts share the rest.
@@ -61,7 +63,12 @@ public struct TopologyTemplate: Sendable {
 
 extension TopologyTemplate {
   private var optionError: String? {
-    if hosts.isEmpty { return "--host: name at least one host, as in --host alpha --host ada@beta.example" }
+    if usesServices && !hosts.isEmpty {
+      return "--kubernetes is for one cluster, and takes no --host; if there are several sites, name only their hosts"
+    }
+    if hosts.isEmpty && !usesServices {
+      return "--host: name at least one host, as in --host alpha --host ada@beta.example"
+    }
     let (counts, bounds) = (PopulationValues.counts, 0...PopulationValues.counts.upperBound)
     for (option, number, range) in [
       ("--servers", servers, counts), ("--workers", workers, counts), ("--byzantine-servers", byzantineServers, bounds),
@@ -74,7 +81,7 @@ extension TopologyTemplate {
         "--workers-of \(unknown.shown()): there is no such --host; the hosts are "
         + "\(hosts.map { $0.shown() }.joined(separator: ", "))"
     }
-    if workerHosts.count != workers {
+    if !usesServices, workerHosts.count != workers {
       return "--workers-of gives the hosts \(workerHosts.count) workers, but --workers is \(workers)"
     }
     if !(1...65_535).contains(port) || port + servers - 1 > 65_535 {
@@ -105,12 +112,16 @@ extension TopologyTemplate {
   private func text(for hosts: [TemplateHost]) -> String {
     func host(_ index: Int) -> TemplateHost { hosts[index % hosts.count] }
     let serverLines = (0..<servers).map { index in
-      let host = host(index)
-      let server = ServerAddress(host: host.bareHost, port: port + index)
+      let service = KubernetesNames(run: name).name(of: .server(index))
+      let server = ServerAddress(host: usesServices ? service : host(index).bareHost, port: port + index)
       let bind = server.bind.map { ", bind: \"\($0)\"" } ?? ""
-      return "    - {id: server-\(index), host: \(host.name.yamlScalar), address: \"\(server.address)\"\(bind)}"
+      let place = usesServices ? "" : ", host: \(host(index).name.yamlScalar)"
+      return "    - {id: server-\(index)\(place), address: \"\(server.address)\"\(bind)}"
     }
-    let workerLines = workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
+    let workerLines =
+      usesServices
+      ? (0..<workers).map { "    - {id: worker-\($0)}" }
+      : workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
     let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
     let (model, dataset) = program.map { ("python: \($0.yamlScalar)", "") } ?? ("architecture: mlp", "dataset: mnist, ")
     return """

@@ -1,4 +1,5 @@
 import ByzNumerics
+import CProcess
 import Foundation
 
 /// A message between a node and the separate process that has its sockets (`LinkHost`).
@@ -16,6 +17,8 @@ struct ChannelMessage {
     case report, reportRequest, reportReply
     /// To the process: send what is queued, and end.
     case end
+    /// To the process: the node has read a message with a file.
+    case fileTaken
   }
 
   let kind: Kind
@@ -35,40 +38,10 @@ extension ChannelMessage {
   }
 }
 
-/// Bytes that stay valid and unchanged as long as this object lives.
-final class SharedBytes {
-  let bytes: UnsafeRawBufferPointer
-  /// Keeps the memory alive; nil if this object allocated it.
-  private let owner: AnyObject?
-
-  init(_ bytes: UnsafeRawBufferPointer, of owner: AnyObject) {
-    self.bytes = bytes
-    self.owner = owner
-  }
-
-  /// Allocates memory, which `write` must fill completely.
-  init(count: Int, _ write: (UnsafeMutableRawBufferPointer) -> Void) {
-    let memory = UnsafeMutableRawBufferPointer(start: MemoryPool.allocate(count), count: count)
-    write(memory)
-    bytes = UnsafeRawBufferPointer(memory)
-    owner = nil
-  }
-
-  convenience init(_ source: some Collection<UInt8>) {
-    self.init(count: source.count) { $0.copyBytes(from: source) }
-  }
-
-  deinit {
-    if owner == nil, let base = bytes.baseAddress {
-      MemoryPool.deallocate(UnsafeMutableRawPointer(mutating: base), bytes.count)
-    }
-  }
-}
-
 /// A nonblocking stream of messages between a node and the process with its sockets.
 ///
-/// A message begins with 16 bytes: its kind, the length of its details (4 bytes at offset 4) and that of its payload (8
-/// bytes at offset 8).
+/// A message begins with 16 bytes: its kind, 1 if its payload is a file, the length of its details (4 bytes at offset 4)
+/// and that of its payload (8 bytes at offset 8). A file is not copied: its descriptor comes with the first byte.
 final class Channel {
   struct End: Error {
     let reason: String
@@ -84,6 +57,10 @@ final class Channel {
   /// Bytes to write. `written` bytes of the first element are already in the socket.
   private var outgoing: [SharedBytes] = []
   private var written = 0
+  /// The file that goes with the next byte.
+  private var outgoingFile: VectorFile?
+  /// The descriptors of messages that are not parsed yet.
+  private var incomingFiles: [Int32] = []
 
   private static let prefixLength = 16
   private static let maxPayloadBytes: UInt64 = 1 << 40
@@ -96,7 +73,7 @@ final class Channel {
   }
 
   deinit {
-    close(descriptor)
+    for each in [descriptor] + incomingFiles { close(each) }
     buffer.deallocate()
   }
 }
@@ -109,11 +86,12 @@ extension Channel {
   /// Returns false if an earlier message is still being written.
   func write(_ channelMessage: ChannelMessage) throws(End) -> Bool {
     guard try flush() else { return false }
-    var prefix = [channelMessage.kind.rawValue, 0, 0, 0]
+    outgoingFile = channelMessage.payload?.file
+    var prefix = [channelMessage.kind.rawValue, outgoingFile == nil ? 0 : 1, 0, 0]
     withUnsafeBytes(of: UInt32(channelMessage.details.count)) { prefix += $0 }
     withUnsafeBytes(of: UInt64(channelMessage.payload?.bytes.count ?? 0)) { prefix += $0 }
     outgoing = [SharedBytes(prefix + channelMessage.details)]
-    if let payload = channelMessage.payload, !payload.bytes.isEmpty { outgoing.append(payload) }
+    if let payload = channelMessage.payload, !payload.bytes.isEmpty, payload.file == nil { outgoing.append(payload) }
     _ = try flush()
     return true
   }
@@ -121,14 +99,15 @@ extension Channel {
   /// Writes as much of `outgoing` as the socket accepts. Returns whether all of it is written.
   func flush() throws(End) -> Bool {
     while let piece = outgoing.first {
-      let rest = piece.bytes[written...]
-      let count = send(descriptor, UnsafeRawBufferPointer(rebasing: rest).baseAddress, rest.count, Self.flags)
+      let rest = UnsafeRawBufferPointer(rebasing: piece.bytes[written...])
+      let count = byz_send_with_file(descriptor, rest.baseAddress, rest.count, outgoingFile?.descriptor ?? -1)
       if count < 0 {
         if errno == EINTR { continue }
         guard errno == EAGAIN else { throw End(reason: String(cString: strerror(errno))) }
         return false
       }
       written += count
+      outgoingFile = nil
       if written == piece.bytes.count {
         outgoing.removeFirst()
         written = 0
@@ -136,8 +115,6 @@ extension Channel {
     }
     return true
   }
-
-  private static let flags = Int32(MSG_DONTWAIT | MSG_NOSIGNAL)
 }
 
 // MARK: - Reading
@@ -161,7 +138,9 @@ extension Channel {
     let room =
       incoming.map { UnsafeMutableRawBufferPointer(rebasing: $0.memory[$0.filled...]) }
       ?? UnsafeMutableRawBufferPointer(rebasing: buffer[unread.upperBound...])
-    let count = recv(descriptor, room.baseAddress, room.count, Int32(MSG_DONTWAIT))
+    var file: Int32 = -1
+    let count = byz_receive_with_file(descriptor, room.baseAddress, room.count, &file)
+    if file >= 0 { incomingFiles.append(file) }
     if count < 0 {
       if errno == EINTR { return true }
       guard errno == EAGAIN else { throw End(reason: String(cString: strerror(errno))) }
@@ -190,6 +169,12 @@ extension Channel {
     let details = Array(prefix[Self.prefixLength..<Self.prefixLength + detailCount])
     unread = unread.lowerBound + Self.prefixLength + detailCount..<unread.upperBound
     guard payloadCount > 0 else { return ChannelMessage(kind: kind, details: details) }
+    if prefix[1] == 1 {
+      guard !incomingFiles.isEmpty,
+        let file = VectorFile(owning: incomingFiles.removeFirst(), byteCount: Int(payloadCount))
+      else { throw End(reason: "the file of a vector is missing or cannot be mapped") }
+      return ChannelMessage(kind: kind, details: details, payload: SharedBytes(file))
+    }
     return begin(ChannelMessage(kind: kind, details: details), payloadCount: Int(payloadCount))
   }
 

@@ -22,7 +22,7 @@ extension ChannelMessage {
     let header = SharedBytes(details.prefix(WireFormat.headerLength))
     let frames = [header.bytes] + (payload.map { [$0.bytes] } ?? [])
     let start = WireFormat.headerLength + 8
-    guard case .message(let message, _)? = try? codec.decode(frames, owner: payload ?? header),
+    guard case .message(let message, _)? = try? codec.decode(frames, owner: payload?.keeper ?? header),
       let count = number(at: start - 4), case let end = start + 4 * count, end <= details.count
     else { throw Channel.End(reason: "invalid record") }
     let peers = stride(from: start, to: end, by: 4).compactMap { number(at: $0) }.map(Self.node)

@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 import Foundation
 
@@ -27,6 +28,11 @@ public final class LinkHost {
   private var delivered: [Slot] = []
   /// Only a flood of messages exceeds this limit. Vectors beyond it may be requested twice.
   private static let maxDelivered = 1024
+  /// Files that the node has not read. They take no room in the channel, so nothing else limits them, and newer vectors
+  /// no longer replace them.
+  private var filesInChannel = 0
+  private static let maxFilesInChannel = 4
+  private var hasReportedStore = false
   private var otherCount = 0
   private let memory: () throws -> Int
   private var lastReportAt = ContinuousClock.now
@@ -40,7 +46,9 @@ public final class LinkHost {
   private var maxMemory: Int {
     // A few bursts from and to each peer may be queued or partly received.
     let messages = 4 * (codec.maxBurst + 2) * (codec.configuration.quorums.nodeIDs.count - 1)
-    return (256 << 20) + messages * codec.largestFrame
+    let vectorBytes = VectorStore.takes(4 * codec.dimension) ? Pieces.maxWholeBytes : 4 * codec.dimension
+    let pieces = codec.usesPieces ? 4 * Pieces.window * codec.configuration.quorums.nodeIDs.count : 0
+    return (256 << 20) + messages * max(codec.largestFrame, vectorBytes) + pieces * Pieces.length
   }
 
   /// Serves a node until it ends the session or exits.
@@ -78,22 +86,31 @@ public final class LinkHost {
 
   private func serve() throws -> Bool {
     while try !reportAndCheckMemory() {
-      let isBehind = channel.isWriting || !outbox.isEmpty
+      let isBehind = channel.isWriting || outbox.first.map(mayWrite) == true
       let events = Int16(isBehind ? POLLIN | POLLOUT : POLLIN)
       let node = pollfd(fd: channel.descriptor, events: events, revents: 0)
       try transport.poll(atMost: nil, or: node) { try enqueue($0) }
+      if !hasReportedStore, let reason = VectorStore.current?.failure {
+        hasReportedStore = true
+        try enqueue(.status(.storeFailed(reason: reason)))
+      }
       while let channelMessage = try channel.next() {
         if channelMessage.kind == .end { return true }
         try perform(channelMessage)
       }
       try outbox.flush { channelMessage, slot in
-        guard try channel.write(channelMessage) else { return false }
+        guard mayWrite(channelMessage), try channel.write(channelMessage) else { return false }
+        if channelMessage.payload?.file != nil { filesInChannel += 1 }
         if channelMessage.kind == .message { delivered = delivered.suffix(Self.maxDelivered - 1) + [slot] }
         return true
       }
       _ = try channel.flush()
     }
     throw LinkFailure(description: "more than \(maxMemory >> 20) MB of memory used")
+  }
+
+  private func mayWrite(_ channelMessage: ChannelMessage) -> Bool {
+    channelMessage.payload?.file == nil || filesInChannel < Self.maxFilesInChannel
   }
 
   /// Once a second, sends the traffic counters to the node, which keeps them if this process ends, and checks the
@@ -151,14 +168,17 @@ public final class LinkHost {
     case .reportRequest:
       let time = Duration.seconds(channelMessage.decoded(Double.self) ?? 0)
       outbox.put(try ChannelMessage(.reportReply, encoding: report(silentFor: time)), in: .reportReply)
+    case .fileTaken:
+      filesInChannel -= 1
     case .setUp, .ready, .failed, .status, .report, .reportReply, .end:
       break
     }
   }
 }
 
-/// The resident memory of this process, in bytes.
+/// The resident memory of this process without mapped files, in bytes.
 public func residentBytes() throws -> Int {
   let fields = try String(contentsOfFile: "/proc/self/statm", encoding: .utf8).split(separator: " ")
-  return (fields.count > 1 ? Int(fields[1]) ?? 0 : 0) * Int(getpagesize())
+  let pages = fields.compactMap { Int($0) }
+  return (pages.count > 2 ? pages[1] - pages[2] : 0) * Int(getpagesize())
 }

@@ -14,7 +14,7 @@ public protocol LinkProcess: AnyObject {
 /// blamed, because the process served all of them.
 ///
 /// The process also reads while the node is busy, and keeps the newest messages. Each message takes one more hop, and
-/// each vector two more copies.
+/// each vector that is no file two more copies.
 public final class RemoteLinks: Links {
   public let waker: Waker
   private var codec: Codec
@@ -35,7 +35,7 @@ public final class RemoteLinks: Links {
   /// How many channel messages `poll` handles before the node handles its timers.
   private static let recordsPerTurn = 64
   private static let restartInterval = Duration.milliseconds(200)
-  /// After so long without reading or replying, a process counts as dead.
+  /// After so long without reading, a process counts as dead. Large vectors add `Codec.handlingTime` to both limits.
   private static let timeout = Duration.seconds(2)
   /// A process reports every second, but later on a busy host.
   private static let maxSilence = Duration.seconds(30)
@@ -91,8 +91,9 @@ extension RemoteLinks {
     for _ in 0..<Self.recordsPerTurn {
       guard let channelMessage = nextRecord() else {
         // All channel messages that arrived while the node was busy have been read, so the process is really silent.
-        if let channel = connection?.channel, ContinuousClock.now - channel.lastReceivedAt > Self.maxSilence {
-          disconnect("their process was silent for 30 s")
+        let limit = Self.maxSilence + codec.handlingTime
+        if let channel = connection?.channel, ContinuousClock.now - channel.lastReceivedAt > limit {
+          disconnect("their process was silent for \(limit.components.seconds) s")
         }
         break
       }
@@ -135,7 +136,7 @@ extension RemoteLinks {
       disconnect(channelMessage.text)
     case .report:
       latestReport = channelMessage.decoded(LinkReport.self) ?? latestReport
-    case .ready, .reportReply, .setUp, .reportRequest, .end:
+    case .ready, .reportReply, .setUp, .reportRequest, .end, .fileTaken:
       break
     }
   }
@@ -152,7 +153,8 @@ extension RemoteLinks {
 
   private func deliver(_ channelMessage: ChannelMessage, over channel: Channel) throws(Channel.End) -> Bool {
     // The timeout applies to each part of a channel message, since a large vector takes longer.
-    func hasRoom() -> Bool { waitUntil(ContinuousClock.now + Self.timeout, for: POLLOUT, of: channel.descriptor) }
+    let timeout = Self.timeout + codec.handlingTime
+    func hasRoom() -> Bool { waitUntil(ContinuousClock.now + timeout, for: POLLOUT, of: channel.descriptor) }
     while try !channel.write(channelMessage) { guard hasRoom() else { return false } }
     while try !channel.flush() { guard hasRoom() else { return false } }
     return true
@@ -161,7 +163,9 @@ extension RemoteLinks {
   private func nextRecord() -> ChannelMessage? {
     if !pending.isEmpty { return pending.removeFirst() }
     do {
-      return try connection?.channel.next()
+      let channelMessage = try connection?.channel.next()
+      if channelMessage?.payload?.file != nil { write(ChannelMessage(kind: .fileTaken)) }
+      return channelMessage
     } catch {
       disconnect(error.reason)
       return nil

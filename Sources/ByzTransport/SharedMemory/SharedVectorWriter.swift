@@ -4,7 +4,8 @@ import Glibc
 
 final class SharedVectorWriter {
   private struct Slot {
-    let vector: Vector
+    /// Only for its identity: the file has a copy.
+    weak var vector: Vector?
     let step: Int
     let serial: UInt64
   }

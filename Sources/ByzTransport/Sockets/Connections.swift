@@ -84,8 +84,7 @@ struct Connections {
     maxUnfinishedBytes = message + 65_536
     // Twice what an honest peer has in flight: libzmq's thread receives bytes that this one has not counted yet.
     maxHeldBytes = 2 * UInt64(limits.queuedMessages + 2) * message + 65_536
-    // A hello and two vectors of each peer may arrive before the first check.
-    maxHeldBytesOfUnknown = UInt64(peerCount) * (2 * message + 65_536)
+    maxHeldBytesOfUnknown = UInt64(peerCount) * (UInt64(limits.firstVectors) * message + 65_536)
     isProtected = limits.isProtected
   }
 
@@ -108,6 +107,13 @@ struct Connections {
   /// When a connection was last opened or received bytes; nil if none is open, or the kernel does not count bytes.
   var lastActivityAt: ContinuousClock.Instant? {
     connections.values.filter { $0.receivedBytes > 0 }.map(\.lastActivityAt).max()
+  }
+
+  /// Whether a part of a long message of `peer` has arrived since `start`.
+  func isReceiving(from peer: NodeID, since start: ContinuousClock.Instant) -> Bool {
+    connections.values.contains {
+      $0.peer == peer && $0.lastActivityAt >= start && $0.heldBytes > UInt64(Self.maxHandshakeBytes)
+    }
   }
 
   /// Counts a message, whose sender is nil if it is not known.

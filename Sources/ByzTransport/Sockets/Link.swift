@@ -20,7 +20,7 @@ final class DialedLink {
   /// The kernel's heartbeats reach only the next forwarder, which may keep a connection open after it has lost the
   /// server.
   static let heartbeat = Duration.seconds(5)
-  /// A TCP connection that delivers no byte for so long is replaced.
+  /// A TCP connection that delivers no byte for so long, and for `Codec.handlingTime`, is replaced.
   static let maxSilence = Duration.seconds(30)
 
   let peer: NodeID
@@ -34,11 +34,12 @@ final class DialedLink {
   private(set) var isOpen = false
   private let hello: OutgoingMessage
   let dialer: Dialer
-  private var outbox = Outbox<Int, OutgoingMessage>()
+  var queue = SendQueue()
+  private let maxSilence: Duration
   private var wasConnected: Bool
   /// Whether the connection ended, and libzmq has not announced that it will reconnect.
   private var isAbandoned = false
-  /// Whether messages wait in `outbox` until the next handshake. They then follow the hello, and are not lost with an
+  /// Whether messages wait in `queue` until the next handshake. They then follow the hello, and are not lost with an
   /// address that does not answer.
   private var isHolding: Bool
   private var checkedAt = ContinuousClock.now
@@ -48,12 +49,14 @@ final class DialedLink {
   /// - Parameters:
   ///   - hello: the first message of each connection. It names this node, so that the peer can send first.
   ///   - isRestart: whether an earlier process of this node had this link.
+  ///   - handlingTime: how long the server's links may be busy with a vector.
   init(
     to peer: NodeID, at endpoint: Endpoint, isShared: Bool, hello: OutgoingMessage, in context: ZeroMQContext,
-    keys: LinkKeys?, limits: SocketLimits, isRestart: Bool
+    keys: LinkKeys?, limits: SocketLimits, isRestart: Bool, handlingTime: Duration = .zero
   ) throws {
     self.peer = peer
     wasConnected = isRestart
+    maxSilence = Self.maxSilence + handlingTime
     self.hello = hello
     self.isShared = isShared
     address = endpoint.address
@@ -75,15 +78,15 @@ final class DialedLink {
     "\(address) \(problem.map { dialer.problem ?? $0.rawValue } ?? "is connected, but sends nothing")"
   }
 
-  var hasUnsentMessages: Bool { !isHolding && !outbox.isEmpty }
+  var hasUnsentMessages: Bool { !isHolding && queue.isReady }
 
   func send(_ message: OutgoingMessage, in slot: Int, atMost maxCount: Int) throws {
-    outbox.put(message, in: slot, atMost: maxCount)
+    queue.put(message, in: slot, atMost: maxCount)
     try flush()
   }
 
   func flush() throws {
-    if !isHolding { try outbox.flush { message, _ in try socket.send(message) != .full } }
+    if !isHolding { try queue.flush { [socket] in try socket.send($0) != .full } }
   }
 
   /// libzmq reconnects lost links, except after a protocol error, for example if another program had the peer's address
@@ -105,7 +108,7 @@ final class DialedLink {
     checkedAt = now
     if problem != nil {
       if isOpen { try dialer.update(at: now) }
-    } else if address.hasPrefix("tcp://"), now - max(awakeSince, connections.lastActivityAt ?? now) > Self.maxSilence {
+    } else if address.hasPrefix("tcp://"), now - max(awakeSince, connections.lastActivityAt ?? now) > maxSilence {
       problem = .mute
       try redial()
     }
@@ -123,6 +126,7 @@ final class DialedLink {
         enlargeBuffers(of: event.value, at: address)
       case ZMQ_EVENT_HANDSHAKE_SUCCEEDED:
         reconnected = wasConnected
+        if reconnected { queue.reconnect() }
         (wasConnected, isAbandoned, isHolding, problem) = (true, false, false, nil)
         // The hello names this node to the peer. If the queue is full, the messages in it do so.
         _ = try socket.send(hello)
@@ -154,7 +158,7 @@ struct AcceptedLinks {
   /// The routing IDs of each peer's connections, the last used first.
   private var routes: [NodeID: [[UInt8]]] = [:]
   private var known: Set<NodeID>
-  var outboxes: [NodeID: Outbox<Int, OutgoingMessage>] = [:]
+  var queues: [NodeID: SendQueue] = [:]
 
   init(knowing peers: [NodeID]) { known = Set(peers) }
 
@@ -170,6 +174,7 @@ struct AcceptedLinks {
     var others = (routes[peer] ?? []).filter { $0 != route }
     while others.count >= Connections.maxPerPeer { peers[others.removeLast()] = nil }
     routes[peer] = [route] + others
+    queues[peer]?.reconnect()
     return isNew && !known.insert(peer).inserted
   }
 

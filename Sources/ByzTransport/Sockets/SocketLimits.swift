@@ -13,6 +13,8 @@ struct SocketLimits {
   /// With a bound, libzmq stops reading when the queue is full. If the connection then fails while a heartbeat waits,
   /// libzmq 4.3.4 aborts the process.
   var hasUnboundedReceiveQueue = false
+  /// The most messages with vectors that a peer sends before this node has read its hello.
+  var firstVectors = 2
 
   static let lingerMilliseconds: Int32 = 1_000
   /// How long sent bytes may stay without an acknowledgement.

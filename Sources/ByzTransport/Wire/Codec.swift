@@ -33,6 +33,21 @@ public struct Codec: Sendable {
     return 2 * retainedSteps + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
+  /// Whether vectors travel in `Pieces`.
+  var usesPieces: Bool { Pieces.areUsed(for: dimension) }
+
+  /// The possible sizes of a vector on a link, in bytes.
+  var vectorByteCounts: [Int] { [4 * dimension] + [halvedByteCount].compactMap(\.self) }
+
+  private var halvedByteCount: Int? {
+    let encoding = configuration.encoding
+    return encoding.precision == .bfloat16 && dimension > encoding.statistics
+      ? encoding.halvedByteCount(elements: dimension) : nil
+  }
+
+  /// How long a busy host may take to copy, write or hash a vector: at 10 MB/s.
+  var handlingTime: Duration { .seconds(4 * Double(dimension) / 10e6) }
+
   /// Whether vectors are signed.
   public var areVectorsSigned: Bool { configuration.areVectorsSigned }
 
@@ -94,6 +109,9 @@ extension Codec {
   /// The hello, which is a single frame.
   public var hello: [UInt8] { header(.hello) }
 
+  /// The single frame that acknowledges the pieces up to `sequence`.
+  public func credit(upTo sequence: UInt64) -> [UInt8] { header(.credit, elements: Int(truncatingIfNeeded: sequence)) }
+
   /// The header of a refusal, which answers a message of another topology. The payload is that topology's digest.
   public var refusalHeader: [UInt8] { header(.refusal) }
 
@@ -107,7 +125,7 @@ extension Codec {
     bytes.append(littleEndian: number)
     bytes.append(littleEndian: UInt32(clamping: step))
     bytes.append(littleEndian: UInt32(kind.hasGeneration ? generation : 0))
-    bytes.append(littleEndian: UInt64(elements))
+    bytes.append(littleEndian: UInt64(truncatingIfNeeded: elements))
     return bytes + digest
   }
 }
@@ -141,7 +159,7 @@ extension VectorKind {
 }
 
 extension [UInt8] {
-  fileprivate mutating func append(littleEndian value: some FixedWidthInteger) {
+  mutating func append(littleEndian value: some FixedWidthInteger) {
     Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) }
   }
 }
@@ -153,7 +171,8 @@ extension Codec {
   ///
   /// - Parameters:
   ///   - frames: the frames of one message.
-  ///   - owner: keeps the memory alive. A vector borrows its elements from the second frame.
+  ///   - owner: keeps the memory alive. A vector borrows its elements from the second frame. If this is a
+  ///     `VectorFile`, it has exactly that frame.
   /// - Throws: `WireError` for the first invalid part.
   public func decode(_ frames: [UnsafeRawBufferPointer], owner: AnyObject) throws(WireError) -> Frame {
     if let first = frames.first { try WireFormat.checkVersion(of: first) }
@@ -170,6 +189,11 @@ extension Codec {
       try requireNothing(in: fields, payload)
       return .hello(claimed: claimed)
     }
+    if fields.kind == .credit {
+      guard fields.step == 0 else { throw .step(fields.step) }
+      if let payload { throw .payloadLength(payload.count) }
+      return .credit(fields.elements, claimed: claimed)
+    }
     let message = try message(fields, payload, owner: owner)
     guard message.senders.contains(claimed.role) else { throw .sender }
     return .message(message, claimed: claimed)
@@ -182,6 +206,13 @@ extension Codec {
       VectorKind.allCases.contains(where: { $0.wireKind == fields.kind })
     else { return nil }
     return sender(of: fields)
+  }
+
+  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector.
+  func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
+    guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
+    let isForwarded = fields.kind == .forwardedModel || fields.kind == .forwardedCheckpoint
+    return isForwarded ? sender(of: fields) : claimedSender(ofVectorIn: frame)
   }
 
   private func sender(of fields: HeaderFields) -> NodeID? {
@@ -244,7 +275,7 @@ extension Codec {
     case .done:
       try requireNothing(in: fields, payload)
       return .done
-    case .refusal, .hello: throw .kind(fields.kind.rawValue)
+    case .refusal, .hello, .credit: throw .kind(fields.kind.rawValue)
     }
   }
 
@@ -295,11 +326,10 @@ extension Codec {
     guard fields.elements == UInt64(configuration.dimension) else { throw .dimension(fields.elements) }
     let count = configuration.dimension
     guard let payload else { throw .payloadLength(0) }
-    let encoding = configuration.encoding
-    if encoding.precision == .bfloat16, count > encoding.statistics,
-      payload.count == encoding.halvedByteCount(elements: count)
-    {
-      return .vector(kind, step: step, Vector(half: payload, keeping: encoding.statistics))
+    if payload.count == halvedByteCount {
+      let exact = configuration.statistics
+      let stored = (owner as? VectorFile).map { Vector(halfIn: $0, keeping: exact) }
+      return .vector(kind, step: step, stored ?? Vector(half: payload, keeping: exact))
     }
     guard payload.count == 4 * count else { throw .payloadLength(payload.count) }
     // A vector borrows an aligned payload, as large frames have. Others are copied.

@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 import CZeroMQ
 import Glibc
@@ -7,26 +8,24 @@ final class OutgoingMessage {
   let header: [UInt8]
   /// Shares the payload's memory. Each peer gets a reference.
   private let payload: UnsafeMutablePointer<zmq_msg_t>?
+  /// A vector that travels in pieces. The message then has no `payload`, and only its pieces are sent.
+  let divided: SharedBytes?
 
-  /// - Parameter payloadBytes: less than the vector's length in memory if it is sent in half precision.
+  /// - Parameter payloadBytes: the size of the vector on the link; nil for that in which it is stored.
   convenience init(
     _ message: Message, _ codec: Codec, number: UInt32 = 0, payloadBytes: Int? = nil, signature: [UInt8] = [],
     _ damages: [Damage] = []
   ) throws {
     var header = codec.header(of: message, number: number) + signature
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
-    if let vector = message.vector, let payloadBytes, payloadBytes < 4 * vector.count {
-      let memory = SharedBytes(count: payloadBytes) {
-        vector.writeHalf(to: $0, keeping: codec.configuration.statistics)
-      }
-      try self.init(header: header, payload: memory)
-    } else {
-      try self.init(header: header, payload: message.payload)
-    }
+    let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
+    try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
   }
 
-  init(header: [UInt8], payload memory: SharedBytes? = nil) throws {
+  init(header: [UInt8], payload whole: SharedBytes? = nil, isDivided: Bool = false) throws {
     self.header = header
+    divided = isDivided ? whole : nil
+    let memory = isDivided ? nil : whole
     payload = memory == nil ? nil : .allocate(capacity: 1)
     guard let payload, let memory else { return }
     zmq_msg_init(payload)
@@ -50,6 +49,14 @@ final class OutgoingMessage {
 
   var hasPayload: Bool { payload != nil }
 
+  /// The message with the piece of `divided` that begins at `offset`; this message if it has no pieces.
+  func piece(at offset: Int, sequence: UInt64) throws -> OutgoingMessage {
+    guard let divided else { return self }
+    let position = Pieces.Position(offset: offset, total: divided.bytes.count, sequence: sequence)
+    let bytes = UnsafeRawBufferPointer(rebasing: divided.bytes[offset...].prefix(Pieces.length))
+    return try OutgoingMessage(header: header + position.bytes, payload: SharedBytes(bytes, of: divided))
+  }
+
   /// Sends the last frame of a message that libzmq has accepted. If the link ended in between, the message is lost.
   func sendPayload(over socket: UnsafeMutableRawPointer) throws {
     guard let payload else { return }
@@ -69,8 +76,7 @@ extension Message {
   /// The bytes after the header. A vector is not copied.
   var payload: SharedBytes? {
     switch self {
-    case .vector(_, _, let vector), .forwarded(_, _, let vector, _):
-      vector.withUnsafeBufferPointer { SharedBytes(UnsafeRawBufferPointer($0), of: vector) }
+    case .vector(_, _, let vector), .forwarded(_, _, let vector, _): SharedBytes(of: vector)
     case .digest(_, let digest): SharedBytes(digest.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
@@ -78,5 +84,14 @@ extension Message {
     case .counts(let counts): SharedBytes(counts.bytes)
     case .request, .arrival, .left, .done: nil
     }
+  }
+
+  /// As `payload`, with a vector in the precision that takes `byteCount` bytes.
+  ///
+  /// - Parameter exact: how many of the last elements are never rounded.
+  func payload(byteCount: Int?, keeping exact: Int) -> SharedBytes? {
+    guard let vector, let byteCount, byteCount != vector.storedBytes.count else { return payload }
+    guard byteCount < 4 * vector.count else { return SharedBytes(of: vector.decoded) }
+    return SharedBytes(count: byteCount) { vector.writeHalf(to: $0, keeping: exact) }
   }
 }

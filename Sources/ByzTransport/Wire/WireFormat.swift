@@ -8,25 +8,25 @@ import ByzProtocol
 ///
 /// A message has a header and, for some kinds, a payload, each in one ZeroMQ frame. So a vector is sent from its own
 /// memory, and used in that of its frame. It is little-endian binary32 or, in half precision, the upper 16 bits of each
-/// element.
+/// element. Large vectors travel in `Pieces`.
 ///
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 5                                                 |
+/// |      4 |     2 | version, 6                                                 |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
 /// |     12 |     4 | number, see `InFlight`                                     |
 /// |     16 |     4 | step                                                       |
 /// |     20 |     4 | generation of the sender, or of a forwarded vector         |
-/// |     24 |     8 | elements of the vector, topic of statements, or `Arrival`  |
+/// |     24 |     8 | elements of the vector, or see `Kind`                      |
 /// |     32 |    32 | SHA-256 digest of the sender's topology                    |
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each.
 public enum WireFormat {
-  public static let version: UInt16 = 5
+  public static let version: UInt16 = 6
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -52,33 +52,37 @@ public enum WireFormat {
     case gatherModelRequest = 19
     case checkpointRequest = 20
     case done = 32
-    /// The payload is `SignedStatement`s.
+    /// The payload is `SignedStatement`s, and their topic replaces the elements.
     case statements = 34
     /// The first message of a new connection.
     case hello = 33
     /// The payload is `MomentumCounts`.
     case counts = 35
     case left = 36
+    /// The `Arrival` replaces the elements.
     case arrival = 37
     /// The payload is a `GenerationVote`.
     case generation = 38
+    /// The sequence number of the last piece that the sender has read replaces the elements.
+    case credit = 39
     /// The peer's topology differs. The payload is the digest that it sent.
     case refusal = 64
 
-    var hasGeneration: Bool { self != .hello && self != .refusal }
+    var hasGeneration: Bool { self != .hello && self != .refusal && self != .credit }
 
     var hasNumber: Bool {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal: false
+      case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal, .credit:
+        false
       }
     }
   }
 
   /// The largest frame of an honest node with `dimension` parameters, in bytes, without signed statements.
   public static func largestFrame(dimension: Int) -> Int {
-    max(headerLength, digestLength, ResumeVote.maxBytes, 4 * dimension)
+    max(headerLength, digestLength, ResumeVote.maxBytes, Pieces.areUsed(for: dimension) ? Pieces.length : 4 * dimension)
   }
 }
 
@@ -88,6 +92,8 @@ public enum Frame: Equatable, Sendable {
   case message(Message, claimed: NodeID)
   /// The first message on a connection from `claimed`.
   case hello(claimed: NodeID)
+  /// `claimed` has read the pieces up to this sequence number.
+  case credit(UInt64, claimed: NodeID)
   /// A message of a peer with the topology `theirs`. `claimed` is nil if this run has no such node.
   case foreign(claimed: NodeID?, theirs: [UInt8])
   /// A peer with the topology `theirs` rejected a message with the topology `seen`.

@@ -15,7 +15,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   private let lock = NSLock()
   private var process: PythonProcess?
   /// Shared memory for the vectors of a call, followed by the result.
-  private var memory: VectorFile?
+  private var memory: SlotFile?
   private var firstFailure: (any Error)?
   /// Results of earlier checks, since many runs may name the same functions.
   private var problems: [Set<CustomFunction>: String?] = [:]
@@ -121,7 +121,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       } ?? []
     let vectors = first + further.flatMap(\.rows)
     let size = (vectors.count + 1) * length
-    if (memory?.count ?? 0) < size { memory = VectorFile(process.memory, count: size) }
+    if (memory?.count ?? 0) < size { memory = SlotFile(process.memory, count: size) }
     // This is the only vector in the file, so it starts at offset 0.
     let shared = memory?.makeVector { elements in
       for (index, vector) in vectors.enumerated() {

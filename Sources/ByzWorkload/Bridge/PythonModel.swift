@@ -309,8 +309,22 @@ struct PythonRequest: Encodable {
   /// How to divide a common data set, with the parameter of that method.
   var partition: String?
   var partitionValue: Double?
-  /// The offsets of the model and the result in the shared memory, in bytes.
-  var parameters, result: Int?
+  /// Where the model and the result are.
+  var parameters, result: Location?
+
+  enum Location: Encodable {
+    /// In the shared memory, in bytes.
+    case offset(Int)
+    /// The path of a `VectorFile`.
+    case file(String)
+
+    func encode(to encoder: any Encoder) throws {
+      switch self {
+      case .offset(let offset): try offset.encode(to: encoder)
+      case .file(let path): try path.encode(to: encoder)
+      }
+    }
+  }
 }
 
 private final class PythonGradientSource: DescendingSource {

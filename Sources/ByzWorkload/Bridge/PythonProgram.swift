@@ -20,7 +20,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let process: PythonProcess
     let seed: UInt64
     let description: PythonDescription
-    let memory: VectorFile
+    let memory: SlotFile
   }
 
   init(_ path: String, _ options: ProgramOptions = ProgramOptions()) { (self.path, self.options) = (path, options) }
@@ -45,7 +45,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   /// Ends the process. It restarts when it is needed again.
   func stop() {
     lock.withLock {
-      VectorFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
+      SlotFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
       running = nil
     }
   }
@@ -99,20 +99,25 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     _ request: PythonRequest, at parameters: Vector?, of running: Running
   ) throws -> (Answer, Vector) {
     let memory = running.memory
-    func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
-      if let vector = memory.makeVector(write) { return vector }
-      throw PythonError(program: path, problem: "out of memory for another vector of \(memory.count) elements")
+    func location(of vector: Vector) -> PythonRequest.Location? {
+      vector.file.map { .file($0.path) } ?? memory.offset(of: vector).map { .offset($0) }
     }
-    // Vectors that are in the shared memory already need not be copied.
-    let visible = try parameters.map { parameters in
-      try memory.offset(of: parameters) != nil
+    func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
+      let isFile = VectorStore.takes(4 * memory.count)
+      let vector = isFile ? Vector(uninitialized: memory.count, writing: write) : memory.makeVector(write)
+      if let vector, location(of: vector) != nil { return vector }
+      let problem = VectorStore.current?.failure ?? "out of memory for another vector of \(memory.count) elements"
+      throw PythonError(program: path, problem: problem)
+    }
+    // Vectors that the program can see already need not be copied.
+    let visible = try parameters.map(\.decoded).map { parameters in
+      try location(of: parameters) != nil
         ? parameters
         : makeVector { target in parameters.withUnsafeBufferPointer { _ = target.update(fromContentsOf: $0) } }
     }
     let result = try makeVector { _ in }
     var request = request
-    request.parameters = visible.flatMap(memory.offset)
-    request.result = memory.offset(of: result)
+    (request.parameters, request.result) = (visible.flatMap(location), location(of: result))
     return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
   }
 
@@ -120,9 +125,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     if let running, running.seed == seed { return running }
     let (process, description) = try PythonProcess.start(path, options, seed: seed)
     startCount += 1
-    let memory = VectorFile(process.memory, count: description.dimension)
+    let memory = SlotFile(process.memory, count: description.dimension)
     // New vectors are allocated in this memory, so that they need not be copied.
-    VectorFile.shared.withLock { $0 = memory }
+    SlotFile.shared.withLock { $0 = memory }
     let started = Running(process: process, seed: seed, description: description, memory: memory)
     running = started
     return started

@@ -21,6 +21,16 @@ extern const short byz_spawn_setsid;
 // descriptor that new programs do not inherit, or -1 with errno set.
 int byz_open_memory(void);
 
+// `send` on a local socket without blocking, with the descriptor `file` unless that is negative.
+ssize_t byz_send_with_file(int socket, const void *bytes, size_t count, int file);
+
+// `recv` on a local socket without blocking. Sets `file` if a descriptor came with the bytes. New programs do not
+// inherit it.
+ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file);
+
+// Whether the file system of `path` keeps its files in memory.
+int byz_is_in_memory(const char *path);
+
 // How many bytes of a TCP connection this process has read; -1 if the kernel does not report that.
 int64_t byz_bytes_read(int descriptor);
 

@@ -70,7 +70,7 @@ struct AttackCommand: Command {
     let path = RunDirectory.absolute(directory ?? "runs/\(honest.name)-attack")
     let search = try WorstCaseSearch(
       plan, by: minAccuracy != nil ? .accuracy : maxLoss != nil ? .loss : nil, isQuick: quick,
-      jobs: jobs ?? ProcessInfo.processInfo.activeProcessorCount,
+      jobs: jobs ?? HostLimits.current.processors,
       directory: checkingUsage { try SweepDirectory(path: path) }, executable: runningProgram(),
       display: terminal.display(for: honest))
     guard let cases = try search.run() else {

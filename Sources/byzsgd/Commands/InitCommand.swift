@@ -17,6 +17,9 @@ struct InitCommand: Command {
     help: "A host name or address that all hosts can reach, such as alpha; ada@alpha if ssh needs a user. Repeatable.")
   var hosts: [String] = []
 
+  @Flag(help: "Instead of hosts, make the servers' addresses the names of Services in one Kubernetes namespace.")
+  var kubernetes = false
+
   @Option(help: "The number of servers.")
   var servers: Int
 
@@ -53,11 +56,13 @@ struct InitCommand: Command {
 
   func perform() throws -> Int32 {
     let counts = try workersOfHosts()
+    try require(!kubernetes || workers != nil, "--kubernetes needs --workers")
     let workers = workers ?? hosts.reduce(0) { $0 + (counts[$1] ?? 1) }
     var template = TopologyTemplate(
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
     (template.port, template.program, template.workersOfHosts) = (port, model, counts)
+    template.usesServices = kubernetes
     let own = URL(filePath: template.dataPath, relativeTo: URL(filePath: output)).path
     let installed = FileManager.default.fileExists(atPath: own) ? nil : try installedExample(template.dataPath)
     template.dataPath = data ?? installed ?? template.dataPath
@@ -98,9 +103,18 @@ struct InitCommand: Command {
       model == nil
       ? ""
       : "  byzsgd describe \(output)\n      describes the model, so that others need not run the program first\n"
+    let location = kubernetes ? "in Kubernetes" : "on \(hosts.count) host\(hosts.count == 1 ? "" : "s")"
+    let start =
+      kubernetes
+      ? "  byzsgd manifests \(output) --image IMAGE\n      prints what kubectl applies"
+      : """
+        byzsgd launch \(output) --over ssh
+            runs all nodes on their hosts; to start them by hand instead, run on each host, for each of its nodes:
+        byzsgd node server-0 \(output) --run-directory run
+      """
     return """
       created \(output): \(servers) servers (\(template.byzantineServers) may be Byzantine) and \(template.workers) \
-      workers (\(template.byzantineWorkers) may be Byzantine) on \(hosts.count) host\(hosts.count == 1 ? "" : "s")
+      workers (\(template.byzantineWorkers) may be Byzantine) \(location)
       next steps:
       \(description)\
         byzsgd keys \(output)
@@ -108,9 +122,7 @@ struct InitCommand: Command {
             public_key that it prints to the entry of the node
         byzsgd check \(output)
             prints what the topology guarantees
-        byzsgd launch \(output) --over ssh
-            runs all nodes on their hosts; to start them by hand instead, run on each host, for each of its nodes:
-        byzsgd node server-0 \(output) --run-directory run
+      \(start)
 
       """
   }

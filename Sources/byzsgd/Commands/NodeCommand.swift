@@ -3,6 +3,7 @@ import ByzCommandLine
 import ByzKeys
 import ByzLaunch
 import ByzNode
+import ByzNumerics
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -37,6 +38,11 @@ struct NodeCommand: Command {
   @Option(help: "The directory of the node's secret key. Default: keys beside the topology.", completion: .directory)
   var keys: String?
 
+  @Option(
+    help: "Where the node records what it has signed, which must always be the same. Default: the directory of --keys.",
+    completion: .directory)
+  var signingRecords: String?
+
   @Flag(
     help:
       "Continue the run in the run directory, or begin it. Use this under a supervisor such as systemd.")
@@ -46,7 +52,7 @@ struct NodeCommand: Command {
   @Flag(help: .hidden)
   var withOthers = false
 
-  @Option(help: "Serve metrics for Prometheus at PORT or ADDRESS:PORT.")
+  @Option(help: "Serve /metrics for Prometheus, and /health, at PORT or ADDRESS:PORT.")
   var metrics: WebAddress?
 
   @Flag(help: "Log only to the run directory, not to standard error.")
@@ -70,12 +76,15 @@ struct NodeCommand: Command {
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
     try require(keys?.isEmpty != true, "--keys is empty; name a directory")
     let keyDirectory = keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: options.topology)
+    try require(signingRecords?.isEmpty != true, "--signing-records is empty; name a directory")
+    if topology.security == .curve { try checkSecret(of: node, in: keyDirectory) }
+    let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
     let secretKey =
       try topology.security == .curve ? keyDirectory.key(of: node, in: topology, at: options.topology) : nil
     // Records what the node has signed, also across restarts.
     let signingRecord =
       try topology.settings.areVectorsSigned
-      ? RestartRecord(in: keyDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
+      ? RestartRecord(in: recordDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
     if resume && !withOthers && directory.hasCompleted(node, in: topology) {
       // A service is started again with its host. It must not replace the results of a completed run.
@@ -90,7 +99,13 @@ struct NodeCommand: Command {
         + "--run-directory and --resume; for a new run, change quorum.signatures in all copies of the topology, for "
         + "example to second-run"
     )
+    let placement = VectorPlacement(topology)
+    // A launcher has checked for all nodes of the host, which may have begun to fill the disk.
+    if launcher.launchedBy == nil, let problem = placement.problem(running: [node], in: directory.path) {
+      throw UsageFailure(description: problem)
+    }
     try directory.claim(node)
+    VectorStore.current = placement.store(of: node, in: directory)
     if resume { try directory.checkNoLaterCheckpoints(of: node, in: topology) }
     try require(
       withOthers || !directory.isOver(topology),
@@ -106,6 +121,12 @@ struct NodeCommand: Command {
     }
     let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
     let logger = Logger(label: "byzsgd") { _ in handler }
+    if let store = VectorStore.current {
+      logger.info("keeps its vectors in files without names, in \(store.directory)")
+      if launcher.launchedBy == nil, let warning = placement.warning(for: node, in: store) {
+        logger.warning("\(warning)")
+      }
+    }
     for warning in topology.warnings { logger.warning("\(warning)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
     do {
@@ -119,6 +140,15 @@ struct NodeCommand: Command {
       logger.error("\(error)")
       return ExitStatus.failed
     }
+  }
+
+  /// In a pod, a missing key is no wrong usage: the next pod finds the Secret once it exists.
+  private func checkSecret(of node: NodeID, in keys: KeyDirectory) throws {
+    guard let secret = ProcessInfo.processInfo.environment[Pod.secretVariable], !keys.holdsSecretKey(of: "\(node)")
+    else { return }
+    throw Failure(
+      description: "the Secret \(secret) is missing, or has no \(node).secret; create it in this namespace with: "
+        + "kubectl create secret generic \(secret) --from-file=keys")
   }
 
   private func findNode(in topology: Topology) throws -> NodeID {

@@ -60,7 +60,7 @@ struct SweepCommand: Command {
   func perform() throws -> Int32 {
     let (grid, combinations, others) = try read()
     let kind = processes ? RunKind.processes : .simulated
-    let jobs = jobs ?? (processes ? 1 : ProcessInfo.processInfo.activeProcessorCount)
+    let jobs = jobs ?? (processes ? 1 : HostLimits.current.processors)
     try require((1...1000).contains(jobs), "--jobs must be from 1 to 1000")
     try require(directory?.isEmpty != true, "--directory is empty; name a directory")
     let path = RunDirectory.absolute(directory ?? "runs/\(grid.name)-sweep")

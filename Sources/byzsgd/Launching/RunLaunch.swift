@@ -90,6 +90,14 @@ struct RunLaunch {
     if !options.terminal.quiet { note(change.text) }
   }
 
+  /// The run directory, or the one in which it will be made.
+  private var directoryPath: String {
+    switch start {
+    case .new(let option): option.runDirectory ?? "runs"
+    case .stopped(let previous): previous.directory.path
+    }
+  }
+
   /// The run directory, ready for the nodes of `topology`.
   func openDirectory(for topology: Topology) throws -> RunDirectory {
     switch start {
@@ -137,7 +145,10 @@ struct RunLaunch {
       // Each node reads its own key. Reading all keys first reports errors early.
       _ = try options.hosts.readKeys(of: topology, at: topologyPath)
     }
-    if !isResuming, topology.initialModel != nil { _ = try checkingUsage { try topology.initialParameters() } }
+    if let problem = VectorPlacement(topology).problem(running: topology.quorums.nodeIDs, in: directoryPath) {
+      throw UsageFailure(description: "\(topologyPath): \(problem)")
+    }
+    if !isResuming, topology.initialModel != nil { try checkingUsage { try topology.checkInitialModel() } }
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()

@@ -18,8 +18,6 @@ struct BuggyMachine: Machine {
   private var seen: Set<Sighting> = []
   /// The first signature that another node reported for each statement.
   private var firstSignatures: [Statement: SignedStatement] = [:]
-  /// This node's own statement, as another node returned it.
-  private var echo: SignedStatement?
   private var step = 0
   private var dimension = 0
   private var hasResumed = false
@@ -63,8 +61,6 @@ struct BuggyMachine: Machine {
       return []
     case (.zerosAfterLoop, .left(let step)):
       return [.gradient(step: step, draw: 0, Vector(repeating: 0, count: dimension), loss: 0)]
-    case (.echoedStatement, .received(_, _, let signed?)) where signed.statement.author == id:
-      echo = signed
     case (.steplessSignatures, .received(.statements(let topic, let statements), let sender, _)):
       return [.received(.statements(topic, statements.map(stepless)), from: sender)]
     case (.steplessSignatures, .received(let message, let sender, let signed?)):
@@ -96,8 +92,6 @@ struct BuggyMachine: Machine {
     case (.unservedCatchUp, .send(.vector(.gatherModel, let step, _), _))
     where skippedSteps.contains(step) || step > self.step:
       nil
-    case (.echoedStatement, .send(.statements(.firstStatement, let words), let peers)):
-      .send(.statements(.firstStatement, echo.map { [$0] } ?? words), to: peers)
     default: action
     }
   }

@@ -25,8 +25,6 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case staleMomentum = "stale-momentum"
   /// Nodes do not forward signed models.
   case unforwardedModels = "unforwarded-models"
-  /// A node that gets back its own statement believes that it has lost its persisted statements.
-  case echoedStatement = "echoed-statement"
   /// Two signed vectors count as equivocation even if their steps differ.
   case steplessSignatures = "stepless-signatures"
   /// Nodes convict without checking signatures.

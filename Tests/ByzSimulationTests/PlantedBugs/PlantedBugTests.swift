@@ -24,7 +24,7 @@ import Testing
   private static let cases = [
     Case(.oneRetainedStep, .liveness, seed: 20_066, steps: 40, .asynchronous),
     Case(.sentTwice, .uniqueness, seed: 5_006, steps: 40, .asynchronous),
-    Case(.lateCatchUp, .liveness, seed: 5_282, steps: 40, .asynchronous),
+    Case(.lateCatchUp, .liveness, seed: 5_297, steps: 40, .asynchronous),
     Case(.unservedCatchUp, .liveness, seed: 31_967, steps: 60, .asynchronous),
     Case(.minorityCatchUp, .quorum, seed: 20_011, steps: 30, .asynchronous),
     Case(.countedTwice, .quorum, seed: 5_000, steps: 100, .asynchronous),
@@ -38,20 +38,24 @@ import Testing
     Case(.uncheckedSignatures, .accountability, seed: 5_001, steps: 40, .signed),
     Case(.earlySigning, .consistency, seed: 6_005, steps: 40, .signed),
     Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .signed),
-    Case(.echoedStatement, .liveness, seed: 8_134, steps: 20, .signed),
-    Case(.unsignedGeneration, .accountability, seed: 5_000, steps: 20, .signed),
-    Case(.forgottenGeneration, .consistency, seed: 5_000, steps: 20, .signed),
+    Case(.unsignedGeneration, .accountability, seed: 5_021, steps: 20, .signed),
+    Case(.forgottenGeneration, .consistency, seed: 5_036, steps: 20, .signed),
     Case(.hastyGeneration, .generations, seed: 5_000, steps: 20, .asynchronous),
-    Case(.creditedForwarder, .quorum, seed: 9_335, steps: 6, .signed),
+    Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
   ]
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {
     let hooks = planted.bug.hooks
     let seeds = planted.seed..<planted.seed + 2_000
-    let tally = Swarm.test(planted.kind, seeds: seeds, steps: planted.steps, hooks: hooks) { _ in true }
-    let smallest = Swarm.shrink(try #require(tally.findings.first), hooks: hooks)
+    func find(among seeds: Range<UInt64>) -> Swarm.Finding? {
+      Swarm.test(planted.kind, seeds: seeds, steps: planted.steps, hooks: hooks) { _ in true }.findings.first
+    }
+    // The first seed alone, since with the bug some other scenarios take minutes.
+    let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
+    let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
     #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
     // The scenario as it is printed passes without the bug.
-    #expect(Swarm.run(try Topology(yaml: smallest.topology.yaml, file: "found.yaml")).violations.isEmpty)
+    let violations = Swarm.run(try Topology(yaml: smallest.topology.yaml, file: "found.yaml")).violations
+    #expect(violations.isEmpty, "\(violations) in \(smallest.topology.yaml)")
   }
 }

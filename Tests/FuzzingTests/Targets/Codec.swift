@@ -57,6 +57,9 @@ extension FuzzTarget {
     case .hello(let sender):
       try demand(frames.count == 1, "a hello has a payload")
       try demand(codec.with(node: sender).hello.elementsEqual(header), "the hello is not that of \(sender)")
+    case .credit(let sequence, let sender):
+      let written = codec.with(node: sender).credit(upTo: sequence)
+      try demand(frames.count == 1 && written.elementsEqual(header), "the credit is encoded as \(written)")
     case .foreign(let claimed, let theirs):
       try demand(
         theirs != codec.digest && header.suffix(32).elementsEqual(theirs),

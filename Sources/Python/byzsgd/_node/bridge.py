@@ -22,6 +22,7 @@ import numpy as np
 from .._errors import ProgramError, warnings
 from .arrays import Gradient, read_only
 from .data import Worker
+from .initial import InitialModel
 from .metrics import measurement
 from .secret import fill_generators, site_secret
 from .states import save_state, saved_states
@@ -410,7 +411,7 @@ class Connection:
         self.socket, self.memory = socket, memory
         self.lines = socket.makefile("r", encoding="utf-8")
         # By offset.
-        self.vectors: dict[int | None, Vector] = {}
+        self.vectors: dict[int | str | None, Vector] = {}
 
 
 class Bridge:
@@ -492,13 +493,18 @@ class Bridge:
         new, self._sent_warnings = warnings[self._sent_warnings :], len(warnings)
         return new
 
-    def vector(self, offset: int | None) -> Vector:
-        """The vector at this offset in the node's memory; for None, one that the node does not see."""
-        if offset not in self.node.vectors:
-            length = 4 * sum(size(shape) for shape in self._shapes.values())
-            memory = bytearray(length) if offset is None else map_memory(self.node.memory, length, offset)
-            self.node.vectors[offset] = Vector(memory, self._shapes)
-        return self.node.vectors[offset]
+    def vector(self, location: int | str | None) -> Vector:
+        """The vector at this offset in the node's memory, or in this file; for None, one that the node does not see."""
+        if location in self.node.vectors:
+            return self.node.vectors[location]
+        length = 4 * sum(size(shape) for shape in self._shapes.values())
+        if isinstance(location, str):
+            # Not cached: the file takes room on the disk as long as it is mapped.
+            with open(location, "r+b") as file:
+                return Vector(mmap.mmap(file.fileno(), length), self._shapes)
+        memory = bytearray(length) if location is None else map_memory(self.node.memory, length, location)
+        self.node.vectors[location] = Vector(memory, self._shapes)
+        return self.node.vectors[location]
 
     def tasks(
         self,
@@ -516,24 +522,26 @@ class Bridge:
         joins      whether the program has its own training loop
         descends   whether it can take the local steps of a task with `descent`
         """
-        start = {name: np.asarray(value) for name, value in {**initial, **statistics}.items()}
-        if not initial or any(size(value.shape) == 0 for value in start.values()):
+        start = InitialModel({**initial, **statistics})
+        if not initial or any(size(shape) == 0 for shape in start.shapes.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
-        self._shapes = {name: value.shape for name, value in start.items()}
+        self._shapes = start.shapes
         self.description = {
-            "tensors": [[name, list(start[name].shape)] for name in initial],
-            "statistics": [[name, list(start[name].shape)] for name in statistics],
+            "tensors": [[name, list(start.shapes[name])] for name in initial],
+            "statistics": [[name, list(start.shapes[name])] for name in statistics],
             "loss": loss,
             "moves": moves,
             "joins": joins,
             "descends": descends and self.may_descend,
         }
+        del initial, statistics
         self.answer(self.description)
         while True:
             request = self.receive()
+            if isinstance(path := request.get("result"), str):
+                start.move_beside(path)
             if request["task"] == "start":
-                for name, target in self.vector(request["result"]).tensors.items():
-                    target[...] = start[name]
+                start.write(self.vector(request["result"]).flat)
                 self.answer({})
                 continue
             if request["task"] == "save":

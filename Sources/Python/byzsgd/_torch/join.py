@@ -181,8 +181,7 @@ def join(
             "byzsgd.join([generator, discriminator])"
         )
     network = Network(module, None, local=local, trained_later=trained_later)
-    trained, others = network.start()
-    tasks = bridge.tasks(trained, others, "own loop", True, partial(save_pretrained, network), joins=True)
+    tasks = bridge.tasks(*network.start(), "own loop", True, partial(save_pretrained, network), joins=True)
     task = next(tasks)
     while task.worker is None:
         use_threads(task)

@@ -103,7 +103,7 @@ class Network:
             for tensor, view, start in zip(self.trained.values(), views(result), starts):
                 if moved_from:
                     # Rounded to the parameter's type.
-                    view.copy_(start.to(real(tensor)).to(start) - real(tensor).to(start))
+                    torch.sub(start.to(real(tensor)).to(start), real(tensor).to(start), out=view)
                 elif tensor.grad is None:
                     view.zero_()
                 else:

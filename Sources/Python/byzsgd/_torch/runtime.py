@@ -6,7 +6,6 @@ import math
 from collections.abc import Iterable
 from typing import Any
 
-import numpy as np
 import torch
 
 from .._errors import ProgramError, warn
@@ -82,7 +81,8 @@ class Runtime:
     def write_change(self, task: Task) -> None:
         """Writes how far the optimizer has moved the model. If that is not finite, the optimizer is reset."""
         self.network.write(task.result, moved_from=task.vector)
-        if np.isfinite(task.result.flat).all():
+        # Unlike np.isfinite, this needs no array of the model's size.
+        if math.isfinite(task.result.flat.min()) and math.isfinite(task.result.flat.max()):
             return
         for part in self._parts:
             part.reset()

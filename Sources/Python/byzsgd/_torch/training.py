@@ -95,6 +95,8 @@ class Training:
         )
         for task in tasks:
             (self.work if task.worker else self.evaluate)(task)
+            # Its vectors may be files, which the node has released.
+            del task
 
     def evaluate(self, task):
         if self.program.test is None:

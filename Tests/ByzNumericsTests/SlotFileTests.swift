@@ -3,13 +3,13 @@ import Testing
 
 @testable import ByzNumerics
 
-@Suite struct VectorFileTests {
-  private func withFile(count: Int, _ body: (VectorFile, Int32) throws -> Void) throws {
+@Suite struct SlotFileTests {
+  private func withFile(count: Int, _ body: (SlotFile, Int32) throws -> Void) throws {
     let path = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)"
     let descriptor = open(path, O_RDWR | O_CREAT | O_EXCL, 0o600)
     unlink(path)
     defer { close(descriptor) }
-    try body(VectorFile(descriptor, count: count), descriptor)
+    try body(SlotFile(descriptor, count: count), descriptor)
   }
 
   /// What another process reads from the file.
@@ -68,7 +68,7 @@ import Testing
   }
 
   @Test func aFileThatCannotGrowGivesNothing() {
-    let file = VectorFile(-1, count: 3)
+    let file = SlotFile(-1, count: 3)
     #expect(file.makeVector { _ in } == nil)
   }
 }

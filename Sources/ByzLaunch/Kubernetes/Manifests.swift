@@ -1,0 +1,219 @@
+import ByzProtocol
+import ByzRecord
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+/// The objects with which one owner runs its nodes in its own Kubernetes. They contain no secret key.
+///
+/// There is no operator, and no pod has a token for the API. A Job restarts its node, and the
+/// run continues by itself.
+package struct Manifests {
+  private let topology: Topology
+  private let settings: PodSettings
+  private let names: KubernetesNames
+  private let files: PodFiles
+  /// The value of the label `byzsgd/site`.
+  private let site: String
+  package let nodes: [NodeID]
+
+  /// - Parameters:
+  ///   - topology: described, and with the paths of Python files that may be read.
+  ///   - site: nil for all nodes.
+  /// - Throws: what does not work in a cluster, and what to do about it.
+  package init(_ topology: Topology, site: String?, _ settings: PodSettings) throws(Failure) {
+    nodes = try topology.nodes(ofSite: site)
+    if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.port == nil }) {
+      throw Failure(
+        description:
+          "\(server) has no address tcp://HOST:PORT; byzsgd init --kubernetes writes a topology with Services")
+    }
+    (self.topology, self.settings, names) = (topology, settings, KubernetesNames(run: topology.name))
+    self.site = site.map { KubernetesNames.label($0, atMost: 24) } ?? "all"
+    files = try PodFiles(of: nodes, in: topology, settings)
+    for case let node? in settings.dataClaims.keys where !nodes.contains(node) {
+      throw Failure(description: "--data-claim: \(node) is not among the nodes of these manifests")
+    }
+  }
+
+  /// Documents of YAML, for `kubectl apply`.
+  package var yaml: String {
+    let own = nodes.flatMap { [claim(of: $0), service(of: $0), job(of: $0)].compactMap(\.self) }
+    return ([configMap, networkPolicy, disruptionBudget] + own).map { "---\n\($0)\n" }.joined()
+  }
+
+  /// What the user has to do beside applying the manifests.
+  package func notes(keysIn directory: String) -> [String] {
+    let files = nodes.map { "--from-file=\("\(directory)/\($0).secret".shellQuoted)" }.joined(separator: " ")
+    let secret = "the pods read their keys from a Secret: kubectl create secret generic \(names.secret) \(files)"
+    let outside = nodes.filter { $0.role == .server && !isService($0) }.map {
+      "\($0) gets a LoadBalancer, which all nodes must reach at \(topology.nodes[$0]?.address ?? "")"
+    }
+    return (topology.security == .curve ? [secret] : []) + outside
+  }
+}
+
+extension Manifests {
+  private var selection: String { "byzsgd/run: \(names.run), byzsgd/site: \"\(site)\"" }
+
+  private func labels(of node: NodeID) -> String { "{\(selection), byzsgd/node: \(node)}" }
+
+  private func head(_ kind: String, _ version: String, _ name: String, of node: NodeID? = nil) -> String {
+    """
+    apiVersion: \(version)
+    kind: \(kind)
+    metadata:
+      name: \(name)
+      labels: \(node.map(labels) ?? "{\(selection)}")
+    """
+  }
+
+  /// The digest that the partners have compared, and that of this site's files.
+  private var configMapName: String { "\(names.run)-\(topology.digestText.prefix(8))-\(files.digest.prefix(8))" }
+
+  private var configMap: String { "\(head("ConfigMap", "v1", configMapName))\nimmutable: true\n\(files.yaml)" }
+
+  /// Only servers have a port called `links`.
+  private var networkPolicy: String {
+    """
+    \(head("NetworkPolicy", "networking.k8s.io/v1", "\(names.run)-\(site)"))
+    spec:
+      podSelector: {matchLabels: {\(selection)}}
+      policyTypes: [Ingress]
+      ingress:
+        - ports: [{port: links}]
+        - ports: [{port: metrics}]
+          from: [{namespaceSelector: {matchLabels: {byzsgd/metrics: "true"}}}]
+    """
+  }
+
+  /// Jobs have no scale, from which `maxUnavailable` would follow. A stalled run must not block a drain.
+  private var disruptionBudget: String {
+    """
+    \(head("PodDisruptionBudget", "policy/v1", "\(names.run)-\(site)"))
+    spec:
+      selector: {matchLabels: {\(selection)}}
+      minAvailable: \(nodes.count - 1)
+      unhealthyPodEvictionPolicy: AlwaysAllow
+    """
+  }
+
+  /// Only one pod can mount it: two with one key would be convicted.
+  private func claim(of node: NodeID) -> String {
+    let needs = topology.footprint(of: node.role)
+    let bytes = needs.checkpoints + needs.checkpoint + (topology.vectorBytes > 1 << 20 ? 2 * needs.vectors : 0)
+    let fields =
+      ["accessModes: [ReadWriteOncePod]", "resources: {requests: {storage: \(Int(bytes / 0x1p30) + 2)Gi}}"]
+      + (settings.storageClass.map { ["storageClassName: \"\($0)\""] } ?? [])
+    return """
+      \(head("PersistentVolumeClaim", "v1", names.name(of: node), of: node))
+        annotations: {byzsgd/image: "\(settings.image)"}
+      spec:
+        \(Pod.indented(fields, by: 2))
+      """
+  }
+
+  /// Whether the address of `server` is the name of its Service, perhaps with a namespace.
+  private func isService(_ server: NodeID) -> Bool {
+    let address = topology.nodes[server]?.address ?? ""
+    return [":", "."].contains { address.hasPrefix("tcp://\(names.name(of: server))\($0)") }
+  }
+
+  /// A server that is not ready waits for its peers, so they must reach it.
+  private func service(of node: NodeID) -> String? {
+    guard let port = topology.nodes[node]?.port else { return nil }
+    return """
+      \(head("Service", "v1", names.name(of: node), of: node))
+      spec:
+        type: \(isService(node) ? "ClusterIP" : "LoadBalancer")
+        selector: \(labels(of: node))
+        publishNotReadyAddresses: true
+        ports: [{name: links, port: \(port)}]
+      """
+  }
+
+  private func job(of node: NodeID) -> String {
+    let grace = ChildProcess.saveTimeout / 1_000 + 10
+    return """
+      \(head("Job", "batch/v1", names.name(of: node), of: node))
+      spec:
+        backoffLimit: 1000
+        podReplacementPolicy: Failed
+        podFailurePolicy:
+          rules:
+            - action: FailJob
+              onExitCodes: {operator: In, values: [\(ExitStatus.stopped), \(ExitStatus.usage)]}
+        template:
+          metadata:
+            labels: \(labels(of: node))
+            annotations: {prometheus.io/scrape: "true", prometheus.io/port: "\(Pod.metricsPort)"}
+          spec:
+            \(Pod.indented(Pod.fields, by: 6))
+            terminationGracePeriodSeconds: \(grace)
+            containers:
+              - \(Pod.indented(container(of: node), by: 10))
+            volumes:
+              \(Pod.indented(volumes(of: node).map { "- {name: \($0.name), \($0.source)}" }, by: 8))
+      """
+  }
+
+  private func container(of node: NodeID) -> [String] {
+    let arguments = [
+      "node", "\(node)", "\(Pod.configuration)/topology.yaml", "--resume", "--run-directory", Pod.runDirectory,
+      "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "0.0.0.0:\(Pod.metricsPort)",
+    ]
+    let ports =
+      ["{name: metrics, containerPort: \(Pod.metricsPort)}"]
+      + (topology.nodes[node]?.port.map { ["{name: links, containerPort: \($0)}"] } ?? [])
+    return [
+      "name: node", "image: \"\(settings.image)\"", "command: [byzsgd]",
+      "args: [\(arguments.map { "\"\($0)\"" }.joined(separator: ", "))]",
+      "env: [{name: HOME, value: /tmp}, {name: \(Pod.secretVariable), value: \(names.secret)}]",
+      "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",
+      "resources: \(resources(of: node))", Pod.containerSecurity, "terminationMessagePolicy: FallbackToLogsOnError",
+      "volumeMounts:",
+    ]
+      + volumes(of: node).map {
+        "  - {name: \($0.name), mountPath: \($0.path)\($0.isReadOnly ? ", readOnly: true" : "")}"
+      }
+  }
+
+  private func resources(of node: NodeID) -> String {
+    let needs = topology.footprint(of: node.role)
+    let vectors = topology.vectorBytes < VectorPlacement.largeBytes ? needs.vectors : 0
+    // For the programs and their libraries.
+    let base = topology.code(of: [node]).isEmpty ? 128 : 512
+    let memory = settings.memory ?? "\(base + Int((needs.tensors + needs.optimizer + vectors) / 0x1p20))Mi"
+    let limits =
+      ["cpu: \(settings.processors)"] + (settings.memory.map { ["memory: \($0)"] } ?? [])
+      + (settings.gpus > 0 && node.role == .worker ? ["nvidia.com/gpu: \(settings.gpus)"] : [])
+    return "{requests: {cpu: 100m, memory: \(memory)}, limits: {\(limits.joined(separator: ", "))}}"
+  }
+
+  private func volumes(of node: NodeID) -> [(name: String, source: String, path: String, isReadOnly: Bool)] {
+    // With an optional Secret the pod starts, and the node says what is missing.
+    let key = "items: [{key: \(node).secret, path: \(node).secret}], defaultMode: 0440, optional: true"
+    let data = settings.dataClaim(of: node).map { "persistentVolumeClaim: {claimName: \"\($0)\", readOnly: true}" }
+    return [
+      ("topology", "configMap: {name: \(configMapName)}", Pod.configuration, true),
+      ("key", "secret: {secretName: \(names.secret), \(key)}", Pod.keys, true),
+      ("state", "persistentVolumeClaim: {claimName: \(names.name(of: node))}", Pod.state, false),
+      ("tmp", "emptyDir: {}", "/tmp", false), ("shm", "emptyDir: {medium: Memory}", "/dev/shm", false),
+    ] + (data.map { [("data", $0, Pod.data, true)] } ?? [])
+  }
+}
+
+extension Topology {
+  /// The nodes of `site`; all if it is nil.
+  ///
+  /// - Throws: if it has none.
+  package func nodes(ofSite site: String?) throws(Failure) -> [NodeID] {
+    let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site }
+    guard own.isEmpty else { return own }
+    let known = Set(nodes.values.compactMap(\.resolvedSite)).sorted().map { $0.shown() }.joined(separator: ", ")
+    throw Failure(
+      description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known). For all nodes, "
+        + "leave the option out")
+  }
+}

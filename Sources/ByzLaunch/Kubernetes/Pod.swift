@@ -1,0 +1,29 @@
+/// What all pods of a run have in common. They pass the "restricted" Pod Security Standard.
+package enum Pod {
+  /// The mount points of the ConfigMap, the Secret, the node's claim and the claim with the data.
+  static let configuration = "/etc/byzsgd", keys = "/etc/byzsgd-keys", state = "/var/lib/byzsgd", data = "/data"
+  static let runDirectory = "\(state)/run"
+  /// Where the image has the data sets of the examples.
+  static let examples = "/usr/share/byzsgd"
+  static let metricsPort = 9300
+  /// The variable with the name of the Secret, for the error if that is missing.
+  package static let secretVariable = "BYZSGD_SECRET"
+
+  /// Fields of a pod's `spec`, each on one line. The user is that of the image.
+  ///
+  /// With a shared namespace of processes, the node is not process 1, which would ignore SIGTERM while it starts.
+  static let fields = [
+    "restartPolicy: Never", "automountServiceAccountToken: false", "enableServiceLinks: false",
+    "shareProcessNamespace: true",
+    "securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, "
+      + "fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}",
+  ]
+
+  static let containerSecurity =
+    "securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}"
+
+  /// `lines` with `depth` spaces before all but the first.
+  static func indented(_ lines: [String], by depth: Int) -> String {
+    lines.joined(separator: "\n" + String(repeating: " ", count: depth))
+  }
+}

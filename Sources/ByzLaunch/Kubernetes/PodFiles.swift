@@ -1,0 +1,129 @@
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+/// The files of a ConfigMap: the topology as pods see it, and the user's Python files.
+struct PodFiles {
+  /// By name.
+  private(set) var contents: [String: Data] = [:]
+
+  /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
+  private static let maxBytes = 180_000
+  private static let largeAdvice = "put large modules into the image, and data on a claim"
+
+  /// - Throws: if a file cannot be read, or the files do not fit a ConfigMap.
+  init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
+    contents["topology.yaml"] = Data(try topology.inPods(of: nodes, settings).yaml.utf8)
+    var (waiting, added) = (topology.code(of: nodes).map(\.path) + settings.files, Set<String>())
+    while let path = waiting.popLast() {
+      guard added.insert(path).inserted else { continue }
+      let data = try add(path)
+      if path.hasSuffix(".py") { waiting += try Self.modules(importedBy: data, at: path) }
+    }
+    let size = contents.values.reduce(0) { $0 + $1.count }
+    guard size <= Self.maxBytes else {
+      throw Failure(
+        description:
+          "\(contents.keys.sorted().joined(separator: ", ")) have \(size) bytes, and a ConfigMap that kubectl "
+          + "applies at most \(Self.maxBytes); \(Self.largeAdvice)")
+    }
+  }
+
+  private mutating func add(_ path: String) throws(Failure) -> Data {
+    let name = CodeFile.name(of: path)
+    guard contents[name] == nil, name.wholeMatch(of: /[\w-][\w.-]*/.asciiOnlyWordCharacters()) != nil else {
+      throw Failure(description: "\(path): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
+    }
+    guard !name.hasSuffix(".secret") else { throw Failure(description: "\(path): keys belong in the Secret") }
+    do {
+      let data = try readNamedFile(path, atMost: Self.maxBytes)
+      contents[name] = data
+      return data
+    } catch {
+      throw Failure(description: "\(path) cannot go into the ConfigMap: \(error); \(Self.largeAdvice)")
+    }
+  }
+
+  /// The files beside `path` that its import statements name.
+  private static func modules(importedBy source: Data, at path: String) throws(Failure) -> [String] {
+    let statements = String(decoding: source, as: UTF8.self).matches(of: /(?m)^[ \t]*(?:from (\w+)|import ([\w., ]+))/)
+    let names = statements.flatMap { ($0.1 ?? $0.2 ?? "").split(separator: ",") }
+      .map { $0.drop(while: \.isWhitespace).prefix { $0 != "." && $0 != " " } }
+    let stems = names.filter { !$0.isEmpty }.map { "\(path.throughLastSlash)\($0)" }
+    if let package = stems.first(where: { access("\($0)/__init__.py", F_OK) == 0 }) {
+      throw Failure(
+        description: "\(path) imports the directory \(package), and a ConfigMap has none; install that package in the "
+          + "image, and move it away from the program")
+    }
+    return stems.map { "\($0).py" }.filter { access($0, F_OK) == 0 }
+  }
+
+  /// Changes with any file.
+  var digest: String {
+    let all = contents.sorted { $0.key < $1.key }.flatMap { Array($0.key.utf8) + sha256(of: Array($0.value)) }
+    return sha256(of: all).hexadecimal
+  }
+
+  /// The fields `data` and `binaryData`. Plain text stays readable for those who apply it.
+  var yaml: String {
+    var (texts, others) = (["data:"], ["binaryData:"])
+    for (name, data) in contents.sorted(by: { $0.key < $1.key }) {
+      let isPlain = data.allSatisfy { $0 == 10 || 32..<127 ~= $0 } && data.last == 10 && data.first ?? 0 > 32
+      guard isPlain else {
+        others.append("  \"\(name)\": \"\(data.base64EncodedString())\"")
+        continue
+      }
+      let lines = String(decoding: data.dropLast(), as: UTF8.self).split(
+        separator: "\n", omittingEmptySubsequences: false)
+      texts += ["  \"\(name)\": |+"] + lines.map { $0.isEmpty ? "" : "    \($0)" }
+    }
+    return [texts, others].filter { $0.count > 1 }.joined().joined(separator: "\n")
+  }
+}
+
+extension Topology {
+  /// The same run with the paths and listening addresses of pods. Its digest is the same.
+  fileprivate func inPods(of own: [NodeID], _ settings: PodSettings) throws(Failure) -> Topology {
+    var topology = movingCode { "\(Pod.configuration)/\(CodeFile.name(of: $0))" }
+    for node in own {
+      var placement = nodes[node] ?? NodePlacement()
+      // A pod shares its limits with no other node.
+      (placement.site, placement.host) = (placement.resolvedSite, KubernetesNames(run: name).name(of: node))
+      placement.bind = placement.port.map { "tcp://*:\($0)" }
+      placement.dataPath = try dataPath(inPodOf: node, settings)
+      topology.nodes[node] = placement
+    }
+    if let initialModel, let server = own.first(where: { $0.role == .server }) {
+      guard let data = topology.nodes[server]?.dataPath, settings.dataClaim(of: server) ?? settings.dataPath != nil
+      else {
+        throw Failure(
+          description: "initial_model: put this file with the servers' data, and pass --data-claim or --data")
+      }
+      topology.initialModel = "\(data)/\(CodeFile.name(of: initialModel))"
+    }
+    return topology
+  }
+
+  private func dataPath(inPodOf node: NodeID, _ settings: PodSettings) throws(Failure) -> String? {
+    guard let common = (model as? PythonModel)?.dataPath ?? (model as? NeuralNetwork)?.dataPath else { return nil }
+    if settings.dataClaim(of: node) != nil { return Pod.data }
+    if let path = settings.dataPath { return path }
+    let path = nodes[node]?.dataPath ?? common
+    if let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
+      return Pod.examples + example
+    }
+    throw Failure(
+      description: "\(node) reads its data from \(path), which a pod does not have; pass --data-claim with the name of "
+        + "a claim that has them, or --data with their directory in the image")
+  }
+}
+
+extension NodePlacement {
+  /// The port of a TCP address.
+  var port: Int? {
+    address.flatMap { $0.hasPrefix("tcp://") ? $0.split(separator: ":").last : nil }.flatMap { Int($0) }
+  }
+}

@@ -1,0 +1,23 @@
+import ByzProtocol
+
+/// What a site chooses for its pods. Other sites need not know it.
+package struct PodSettings {
+  package var image: String
+  /// A directory of the image with the data.
+  package var dataPath: String?
+  /// The claim with the data of each node; under nil, that of all other nodes.
+  package var dataClaims: [NodeID?: String] = [:]
+  /// Absolute paths of further files beside the program.
+  package var files: [String] = []
+  package var storageClass: String?
+  /// The limit of each pod, from which its threads follow.
+  package var processors = 1
+  /// The request and the limit of each pod, as a quantity of Kubernetes; nil to request what the model needs.
+  package var memory: String?
+  /// NVIDIA GPUs for each worker.
+  package var gpus = 0
+
+  package init(image: String) { self.image = image }
+
+  func dataClaim(of node: NodeID) -> String? { dataClaims[node] ?? dataClaims[nil] }
+}

@@ -1,0 +1,16 @@
+/// The last few durations. An outlier, as after a lost link, hardly changes their median.
+package struct RecentTimes {
+  private var times: [Duration] = []
+  package private(set) var median: Duration?
+  private static let maxCount = 9
+
+  package init() {}
+
+  package var count: Int { times.count }
+  var shortest: Duration? { times.min() }
+
+  package mutating func record(_ time: Duration) {
+    times = (times + [time]).suffix(Self.maxCount)
+    median = times.upperMedian
+  }
+}

@@ -1,0 +1,92 @@
+import ArgumentParser
+import ByzCommandLine
+import ByzLaunch
+import ByzProtocol
+import ByzRecord
+import ByzText
+import ByzTopology
+
+struct ManifestsCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "manifests", abstract: "Print the Kubernetes objects that run your nodes.",
+    discussion: """
+      Prints a Job and a claim for each node, a Service for each server, a ConfigMap with the topology and its Python \
+      files, a NetworkPolicy and a PodDisruptionBudget. Pass them to kubectl apply -f -. They name a Secret with the \
+      nodes' keys, and contain no key. This command contacts no cluster, and runs no Python.
+      """)
+
+  @OptionGroup var options: TopologyOptions
+
+  @Option(help: "The image, built with scripts/packaging/Dockerfile.")
+  var image: String
+
+  @Option(help: "Only the nodes with this site or host. Default: all nodes.")
+  var site: String?
+
+  @Option(
+    name: .customLong("data-claim"),
+    help: ArgumentHelp(
+      "A claim with the data, which pods mount read-only. worker-1=NAME is for one node. Repeatable.", valueName: "name"
+    ))
+  var dataClaims: [String] = []
+
+  @Option(help: ArgumentHelp("The directory of the data in the image, for nodes without a claim.", valueName: "path"))
+  var data: String?
+
+  @Option(name: .customLong("file"), help: "A further file to put beside the program. Repeatable.", completion: .file())
+  var files: [String] = []
+
+  @Option(help: "The storage class of the nodes' claims. Default: that of the cluster.")
+  var storageClass: String?
+
+  @Option(help: "The limit of processors for each pod. A program uses as many threads.")
+  var cpus = 1
+
+  @Option(
+    help: "The request and the limit of memory for each pod, such as 4Gi. Default: a request by the model's size.")
+  var memory: String?
+
+  @Option(help: "The number of NVIDIA GPUs for each worker.")
+  var gpus = 0
+
+  @OptionGroup var code: CodeOption
+
+  func perform() throws -> Int32 {
+    let (path, overrides) = (options.topology, options.overrides)
+    try overrides.fields.checkForRealRun()
+    let (described, settings) = (try options.readDescribed(), try settings())
+    if let problem = described.signatureProblem ?? described.programProblem {
+      throw UsageFailure(description: "\(path): \(problem)")
+    }
+    let consent = try code.consent(beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
+    try consent.checkNeed(in: [described], from: path)
+    let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
+    let topology = try checkingUsage { try described.running(by: consent, for: nodes, from: path) }
+    let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
+    for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
+    for line in manifests.notes(keysIn: "\(path.throughLastSlash)keys") { note("note: \(line)") }
+    return try finish(printing: manifests.yaml)
+  }
+
+  private func settings() throws -> PodSettings {
+    func checked(_ text: String, _ option: String, _ pattern: Regex<Substring>, like example: String) throws -> String {
+      try require(text.wholeMatch(of: pattern) != nil, "\(option) '\(text.shown())': must be like \(example)")
+      return text
+    }
+    let name = /[a-z0-9][a-z0-9.-]*/
+    var settings = PodSettings(image: try checked(image, "--image", /[A-Za-z0-9][A-Za-z0-9._\/:@-]*/, like: "byzsgd:1"))
+    settings.storageClass = try storageClass.map { try checked($0, "--storage-class", name, like: "standard") }
+    settings.memory = try memory.map { try checked($0, "--memory", /[1-9][0-9]*[MGT]i?/, like: "4Gi or 500Mi") }
+    settings.dataPath = try data.map { try checked($0, "--data", /\/.*/, like: "/opt/data, an absolute path") }
+    try require(cpus > 0 && gpus >= 0, "--cpus must be at least 1, and --gpus at least 0")
+    (settings.processors, settings.gpus, settings.files) = (cpus, gpus, files.map(RunDirectory.absolute))
+    for text in dataClaims {
+      let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+      let node = try parts.dropLast().first.map {
+        try unwrap(NodeID($0), "--data-claim '\(text.shown())': must be NAME, or like worker-1=NAME")
+      }
+      settings.dataClaims[node] = try checked(parts[parts.count - 1], "--data-claim", name, like: "my-data")
+    }
+    return settings
+  }
+}

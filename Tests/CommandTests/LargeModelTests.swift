@@ -1,0 +1,89 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// Runs whose vectors are files. The variable makes that so for a model that is quick to train.
+@Suite(.tier(.commands), .serialized) struct LargeModelTests {
+  private let directory: TemporaryDirectory
+
+  init() throws { directory = try TemporaryDirectory() }
+
+  private func run(_ arguments: [String], inFiles: Bool) throws -> Program.Result {
+    let variable = "BYZSGD_VECTOR_DIRECTORY=\(inFiles ? directory.path : "")"
+    return try Running([variable, Program.path] + arguments + ["--quiet"], program: "/usr/bin/env").wait()
+  }
+
+  /// Every quorum has all nodes, so that the result does not depend on the order of messages.
+  @Test(.needsNumPy, arguments: [false, true]) func filesGiveTheSameBitsAsMemory(betweenHosts: Bool) throws {
+    _ = try directory.write(
+      """
+      import byzsgd, numpy as np
+      for task in byzsgd.tasks(lambda random: {"w": random.normal(size=300_001)}, {"seen": np.zeros(2)}):
+          if task.gradient:
+              task.gradient["w"] = task.parameters["w"] - task.worker.index
+              task.gradient["seen"] = task.step + 0.001
+          task.answer(loss=np.abs(task.parameters["w"]).mean())
+      """, to: "program.py")
+    let nodes = try freePorts(2).enumerated().map { "{id: server-\($0), address: \"tcp://127.0.0.1:\($1)\"}" }
+    let servers = betweenHosts ? "nodes: [\(nodes.joined(separator: ", "))]" : "count: 2"
+    let topology = try directory.write(
+      """
+      model: {python: program.py}
+      training: {steps: 4, gather_every: 2, precision: bfloat16}
+      servers: {byzantine: 0, \(servers)}
+      workers: {byzantine: 0, nodes: [{id: worker-0}, {id: worker-1}]}
+      quorum: {signatures: \(betweenHosts)}
+      """, to: "topology.yaml")
+    if betweenHosts { try #require(try Program.run("keys", topology).status == 0) }
+    let models = try [false, true].map { inFiles in
+      let files = RunFiles(path: "\(directory.path)/run-\(inFiles)")
+      let keys = betweenHosts ? ["--keys", "\(directory.path)/keys"] : []
+      for arguments in [
+        ["launch", topology, "--run-directory", files.path],
+        ["resume", files.path, "--set", "training.steps=8", "--code", "\(directory.path)/program.py"] + keys,
+      ] {
+        let result = try run(arguments, inFiles: inFiles)
+        try #require(result.status == 0, "\(result)")
+      }
+      #expect(files.log(of: "worker-0").contains("keeps its vectors in files") == inFiles)
+      try #require(try Program.run("export", files.path, "\(files.path).safetensors").status == 0)
+      return try Data(contentsOf: URL(filePath: "\(files.path).safetensors"))
+    }
+    #expect(models[0] == models[1])
+  }
+
+  /// The attackers overhear momentums in pieces, and equivocate.
+  @Test func aModelLearnsAmongAttackers() throws {
+    let files = RunFiles(path: "\(directory.path)/run")
+    let result = try run(
+      [
+        "launch", "\(Repository.root)/topologies/quadratic.yaml", "--run-directory", files.path, "--set",
+        "model.dimension=300000", "--set", "model.noise=0", "--set", "training.steps=30", "--set",
+        "training.gradient_clip=null",
+      ], inFiles: true)
+    let summary = try files.summary()
+    #expect(result.status == 0 && summary.loss ?? .infinity < 30_000, "\(result)")
+    #expect(summary.workers[6].forged?.overheard ?? 0 > 0)
+  }
+
+  @Test func aNodeThatLosesItsDirectoryEndsWithTheReasonAndItsCheckpoint() throws {
+    let (files, vectors) = (RunFiles(path: "\(directory.path)/run"), "\(directory.path)/vectors")
+    try #require(mkdir(vectors, 0o700) == 0)
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic, dimension: 300000, noise: 0}
+      training: {steps: 1000000}
+      servers: {count: 1, byzantine: 0}
+      workers: {count: 1, byzantine: 0}
+      """, to: "topology.yaml")
+    let launch = try Running(
+      ["BYZSGD_VECTOR_DIRECTORY=\(vectors)", Program.path, "launch", topology, "--run-directory", files.path],
+      program: "/usr/bin/env")
+    try #require(launch.waitsForSteps())
+    // A file has its name for a moment.
+    while rmdir(vectors) != 0 && errno == ENOTEMPTY {}
+    let result = try launch.wait()
+    #expect(result.status == 1 && "\(result)".contains("cannot keep another vector of 1200000 bytes"), "\(result)")
+    #expect(try Program.run("export", files.path, "\(directory.path)/model.safetensors").status == 0)
+  }
+}

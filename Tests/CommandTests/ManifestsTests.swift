@@ -1,0 +1,68 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// What can be tested without a cluster. Tests/Kubernetes/run has one.
+@Suite struct ManifestsTests {
+  private let directory: TemporaryDirectory
+  private let topology: String
+
+  init() throws {
+    directory = try TemporaryDirectory()
+    _ = try directory.write("import os, helper\n\nraise SystemExit('this must not run')\n", to: "program.py")
+    _ = try directory.write("NAME = 'Zürich'\n", to: "helper.py")
+    _ = try directory.write("UNUSED = 1\n", to: "unused.py")
+    topology = try directory.write(
+      """
+      name: Joint_Run
+      model: {python: program.py, tensors: {w: [1000000]}}
+      data: {path: /srv/data}
+      security: none
+      servers:
+        byzantine: 0
+        nodes:
+          - {id: server-0, site: alpha, address: "tcp://192.0.2.1:7000"}
+          - {id: server-1, site: beta, address: "tcp://byzsgd-joint-run-server-1.beta:7001"}
+      workers: {byzantine: 0, nodes: [{id: worker-0, site: alpha}, {id: worker-1, site: beta}]}
+      """, to: "topology.yaml")
+  }
+
+  private func manifests(_ options: [String]) throws -> Program.Result {
+    try Running(["manifests", topology, "--image", "registry.example/byzsgd:1"] + options).wait()
+  }
+
+  @Test func theyAreThoseOfTheSnapshot() throws {
+    let result = try manifests(["--site", "alpha", "--data-claim", "test", "--data-claim", "worker-0=own", "--gpus", "1"])
+    try #require(result.status == 0, "\(result.errors)")
+    let path = "Tests/Kubernetes/manifests.yaml"
+    if getenv("BYZSGD_UPDATE_SNAPSHOTS") != nil {
+      try result.output.write(toFile: "\(Repository.root)/\(path)", atomically: true, encoding: .utf8)
+    }
+    #expect(try result.output == Repository.text(of: path))
+    #expect(try manifests(["--site", "beta", "--data", "/opt"]).output.contains("type: ClusterIP"))
+  }
+
+  @Test(arguments: [
+    (["--site", "gamma"], "--site gamma: no node has this site or host; there are: alpha, beta"),
+    ([], "server-0 reads its data from /srv/data, which a pod does not have; pass --data-claim"),
+    (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
+    (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
+    (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),
+  ]) func wrongInputIsExplained(options: [String], message: String) throws {
+    let result = try manifests(options)
+    #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
+  }
+
+  /// Status 64 would fail the Job for good.
+  @Test func aPodWithoutItsSecretSaysHowToCreateIt() throws {
+    let path = "\(directory.path)/services.yaml"
+    let options = ["--kubernetes", "--servers", "1", "--workers", "1", "--data", "\(Repository.root)/Datasets/mnist"]
+    try #require(try Running(["init", "--output", path] + options).wait().status == 0)
+    try #require(try Program.run("keys", path).status == 0)
+    let printed = try Program.run("manifests", path, "--image", "byzsgd")
+    #expect(printed.errors.contains("create secret generic byzsgd-mnist-keys") && printed.output.contains("ClusterIP"))
+    let node = ["BYZSGD_SECRET=mine", Program.path, "node", "worker-0", path, "--keys", "\(directory.path)/none"]
+    let result = try Running(node, program: "/usr/bin/env").wait()
+    #expect(result.status == 1 && result.errors.contains("kubectl create secret generic mine"), "\(result.errors)")
+  }
+}

@@ -1,0 +1,217 @@
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: byzsgd-joint-run-c4780b1f-c810dfc0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
+immutable: true
+data:
+  "program.py": |+
+    import os, helper
+
+    raise SystemExit('this must not run')
+  "topology.yaml": |+
+    name: Joint_Run
+    seed: 1
+    model: {python: /etc/byzsgd/program.py, loss: loss, tensors: {w: [1000000]}, statistics: {}}
+    data: {path: /srv/data, partition: equal}
+    training:
+      mode: asynchronous
+      steps: 500
+      batch: 32
+      local_steps: 1
+      local_learning_rate: null
+      precision: float32
+      learning_rate: {initial: 0.5, decay_steps: 300.0}
+      warmup_steps: 0
+      momentum: {coefficient: 0.9, form: dampened, at: worker}
+      gradient_clip: null
+      weight_decay: 0.0
+      gather_every: 10
+      evaluate_every: 50
+      best_by: loss
+      aggregation: guarded-mda
+    security: none
+    servers:
+      byzantine: 0
+      nodes:
+        - {id: server-0, host: byzsgd-joint-run-server-0, address: "tcp://192.0.2.1:7000", bind: "tcp://*:7000", data: /data, site: alpha}
+        - {id: server-1, address: "tcp://byzsgd-joint-run-server-1.beta:7001", site: beta}
+    workers:
+      byzantine: 0
+      nodes:
+        - {id: worker-0, host: byzsgd-joint-run-worker-0, data: /data, site: alpha}
+        - {id: worker-1, site: beta}
+    quorum:
+      grace_ms: 600000
+      grace_share: 0.25
+      adapt_above_ms: 50
+      start_grace_ms: 10000
+      delta_ms: 500
+      delta_floor_ms: 50
+      retry_ms: 250
+      linger_ms: 3000
+      retained_steps: 3
+      signatures: false
+    checkpoint:
+      every: 100
+      keep_best: 3
+    faults: {}
+    simulation:
+      delay_ms: {from: 0.1, to: 1.0}
+      mbit_per_s: null
+      gradient_ms: 1.0
+binaryData:
+  "helper.py": "TkFNRSA9ICdaw7xyaWNoJwo="
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: byzsgd-joint-run-alpha
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
+spec:
+  podSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: links}]
+    - ports: [{port: metrics}]
+      from: [{namespaceSelector: {matchLabels: {byzsgd/metrics: "true"}}}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: byzsgd-joint-run-alpha
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
+spec:
+  selector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}}
+  minAvailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: byzsgd-joint-run-server-0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  annotations: {byzsgd/image: "registry.example/byzsgd:1"}
+spec:
+  accessModes: [ReadWriteOncePod]
+  resources: {requests: {storage: 2Gi}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: byzsgd-joint-run-server-0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+spec:
+  type: LoadBalancer
+  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  publishNotReadyAddresses: true
+  ports: [{name: links, port: 7000}]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: byzsgd-joint-run-server-0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+spec:
+  backoffLimit: 1000
+  podReplacementPolicy: Failed
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {operator: In, values: [3, 64]}
+  template:
+    metadata:
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      shareProcessNamespace: true
+      securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 70
+      containers:
+        - name: node
+          image: "registry.example/byzsgd:1"
+          command: [byzsgd]
+          args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
+          env: [{name: HOME, value: /tmp}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          ports: [{name: metrics, containerPort: 9300}, {name: links, containerPort: 7000}]
+          readinessProbe: {httpGet: {path: /health, port: metrics}}
+          resources: {requests: {cpu: 100m, memory: 553Mi}, limits: {cpu: 1}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
+            - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
+            - {name: state, mountPath: /var/lib/byzsgd}
+            - {name: tmp, mountPath: /tmp}
+            - {name: shm, mountPath: /dev/shm}
+            - {name: data, mountPath: /data, readOnly: true}
+      volumes:
+        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-c810dfc0}}
+        - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
+        - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
+        - {name: tmp, emptyDir: {}}
+        - {name: shm, emptyDir: {medium: Memory}}
+        - {name: data, persistentVolumeClaim: {claimName: "test", readOnly: true}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: byzsgd-joint-run-worker-0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
+  annotations: {byzsgd/image: "registry.example/byzsgd:1"}
+spec:
+  accessModes: [ReadWriteOncePod]
+  resources: {requests: {storage: 2Gi}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: byzsgd-joint-run-worker-0
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
+spec:
+  backoffLimit: 1000
+  podReplacementPolicy: Failed
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {operator: In, values: [3, 64]}
+  template:
+    metadata:
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      shareProcessNamespace: true
+      securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 70
+      containers:
+        - name: node
+          image: "registry.example/byzsgd:1"
+          command: [byzsgd]
+          args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
+          env: [{name: HOME, value: /tmp}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          ports: [{name: metrics, containerPort: 9300}]
+          readinessProbe: {httpGet: {path: /health, port: metrics}}
+          resources: {requests: {cpu: 100m, memory: 546Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
+            - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
+            - {name: state, mountPath: /var/lib/byzsgd}
+            - {name: tmp, mountPath: /tmp}
+            - {name: shm, mountPath: /dev/shm}
+            - {name: data, mountPath: /data, readOnly: true}
+      volumes:
+        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-c810dfc0}}
+        - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
+        - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
+        - {name: tmp, emptyDir: {}}
+        - {name: shm, emptyDir: {medium: Memory}}
+        - {name: data, persistentVolumeClaim: {claimName: "own", readOnly: true}}
