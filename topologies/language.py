@@ -1,4 +1,4 @@
-"""DistilGPT-2 learns to write like Shakespeare: only LoRA adapters are trained, or with --all its 82 million parameters.
+"""DistilGPT-2 learns to write like Shakespeare: its LoRA adapters, or with --all its 82 million parameters.
 
 It needs `pip install transformers`, and for adapters `peft`.
 

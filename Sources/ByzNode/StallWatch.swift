@@ -124,8 +124,8 @@ extension Topology {
     let needed = node.role == .worker ? Role.server : .worker
     let group = node.role == .worker ? quorums.servers : quorums.workers
     let stall =
-      "\(isStalled ? "stalled" : "still") at step \(step) for \(time.components.seconds) s: needs \(group.quorum) of \(group.count) "
-      + "\(needed.rawValue)s"
+      "\(isStalled ? "stalled" : "still") at step \(step) for \(time.components.seconds) s: "
+      + "needs \(group.quorum) of \(group.count) \(needed.rawValue)s"
     let peers = quorums.nodeIDs.count { $0 != node && ($0.role == .server || node.role == .server) }
     let names = silent.map { "\($0.peer) (\($0.reason))" }.joined(separator: ", ")
     if silent.isEmpty { return "\(stall); no peer is silent" }

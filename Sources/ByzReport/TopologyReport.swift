@@ -265,7 +265,8 @@ public struct TopologyReport {
     ]
     let lines = groups.map { name, nodes, neighbours in
       let (needs, usesFiles) = (topology.footprint(of: nodes), placement.usesFiles(among: neighbours))
-      let memory = Self.nodeBytes * Double(nodes.count) + needs.tensors + needs.optimizer + (usesFiles ? 0 : needs.vectors)
+      let memory =
+        Self.nodeBytes * Double(nodes.count) + needs.tensors + needs.optimizer + (usesFiles ? 0 : needs.vectors)
       let files = usesFiles ? "\(byteSize(needs.vectors)) of disk for vectors, and " : ""
       return "  \(name): \(byteSize(memory)) of memory, \(files)\(byteSize(needs.checkpoints)) of disk for checkpoints"
     }

@@ -11,7 +11,8 @@ import Glibc
 /// other. Lost links are reopened. Except for `waker`, only one thread may use this object.
 ///
 /// Memory is bounded for each peer, whatever it sends: libzmq queues a few messages in each direction, a `SendQueue`
-/// keeps the newest R vectors of each kind, an `Assembly` one unfinished vector, and `Connections` closes connections that exceed their bounds.
+/// keeps the newest R vectors of each kind, an `Assembly` one unfinished vector, and `Connections` closes
+/// connections that exceed their bounds.
 public final class Transport: Links {
   public let waker: Waker
   public private(set) var counters = TrafficCounters()

@@ -6,7 +6,9 @@ import Testing
 @Suite struct HealthTests {
   @Test func aStallLastsUntilTheNextStep() {
     let health = Health()
-    func page() -> String { "\(health.response.status.prefix(3)) \(String(decoding: health.response.body, as: UTF8.self))" }
+    func page() -> String {
+      "\(health.response.status.prefix(3)) \(String(decoding: health.response.body, as: UTF8.self))"
+    }
     #expect(page() == "503 starting\n")
     health.note(step: 4)
     #expect(page() == "200 running at step 4\n")

@@ -32,7 +32,9 @@ import Testing
   }
 
   @Test func theyAreThoseOfTheSnapshot() throws {
-    let result = try manifests(["--site", "alpha", "--data-claim", "test", "--data-claim", "worker-0=own", "--gpus", "1"])
+    let result = try manifests([
+      "--site", "alpha", "--data-claim", "test", "--data-claim", "worker-0=own", "--gpus", "1",
+    ])
     try #require(result.status == 0, "\(result.errors)")
     let path = "Tests/Kubernetes/manifests.yaml"
     if getenv("BYZSGD_UPDATE_SNAPSHOTS") != nil {

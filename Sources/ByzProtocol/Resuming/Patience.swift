@@ -1,8 +1,8 @@
 /// T, the time without a step after which a server wants to leave its generation.
 ///
 /// T is four usual steps, and at least 20 retries and four times what a server's vectors of a step take at 1 Gbit/s,
-/// since a restarted server does not know the usual step. It doubles with each generation until the server passes the highest
-/// step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
+/// since a restarted server does not know the usual step. It doubles with each generation until the server passes
+/// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
 struct Patience {
   private let configuration: ProtocolConfiguration
   private var stepTimes = RecentTimes()

@@ -40,8 +40,8 @@ extension ChannelMessage {
 
 /// A nonblocking stream of messages between a node and the process with its sockets.
 ///
-/// A message begins with 16 bytes: its kind, 1 if its payload is a file, the length of its details (4 bytes at offset 4)
-/// and that of its payload (8 bytes at offset 8). A file is not copied: its descriptor comes with the first byte.
+/// A message begins with 16 bytes: its kind, 1 if its payload is a file, the length of its details (4 bytes at offset
+/// 4) and that of its payload (8 bytes at offset 8). A file is not copied: its descriptor comes with the first byte.
 final class Channel {
   struct End: Error {
     let reason: String
