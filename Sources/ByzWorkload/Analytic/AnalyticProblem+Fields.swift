@@ -14,7 +14,7 @@ extension AnalyticProblem: WorkloadKind {
       "In place of an architecture, a problem with a formula for its gradients: `quadratic` (half the squared distance "
         + "to a random point, without accuracy) or `logistic` (two classes, with 5 % wrong labels)."
         + FieldAgreement.sentence),
-    "dimension": .integer(in: 1...maxInputs).described(
+    "dimension": .integer(in: 1...NumberBounds.largest).described(
       "Of an analytic problem: d, the number of parameters." + FieldAgreement.sentence,
       defaultValue: .integer(defaultValue.dimension)),
     "noise": .number(in: .notNegative).described(
@@ -28,7 +28,7 @@ extension AnalyticProblem: WorkloadKind {
   ]
 
   package static func read(_ model: Section<String>, data: Field, directory: String) -> AnalyticProblem? {
-    let dimension = model["dimension"].integer(in: 1...maxInputs, defaultValue: defaultValue.dimension)
+    let dimension = model["dimension"].integer(in: 1...NumberBounds.largest, defaultValue: defaultValue.dimension)
     switch model["analytic"].choice(of: ["quadratic", "logistic"].map { ($0, $0) }) {
     case "quadratic"?:
       if model["examples"].value != nil {
