@@ -11,15 +11,16 @@ final class Health: Sendable {
     case stalled(step: Int)
   }
 
-  private let state = Mutex(State.starting)
+  /// With the step that was last recorded.
+  private let state = Mutex<(now: State, step: Int?)>((.starting, nil))
 
-  func noteStall(at step: Int) { state.withLock { $0 = .stalled(step: step) } }
+  func noteStall(at step: Int) { state.withLock { $0.now = .stalled(step: step) } }
 
-  /// Records the node's step. A stall lasts until that changes.
-  func note(step: Int) { state.withLock { if $0 != .stalled(step: step) { $0 = .running(step: step) } } }
+  /// Records the node's step. Only a change shows that it runs.
+  func note(step: Int) { state.withLock { $0 = ($0.step ?? step == step ? $0.now : .running(step: step), step) } }
 
   var response: WebServer.Response {
-    switch state.withLock({ $0 }) {
+    switch state.withLock({ $0.now }) {
     case .starting: .unavailable("starting")
     case .running(let step): WebServer.Response("running at step \(step)\n", type: "text/plain; charset=utf-8")
     case .stalled(let step): .unavailable("stalled at step \(step)")

@@ -43,9 +43,11 @@ public struct TopologyReport {
         "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which byzsgd keys "
         + "makes on the node's host"
     }
+    let faulty = topology.faults.keys.sorted().map(\.description).joined(separator: ", ")
     return """
       digest: \(topology.digestText)
-        covers all that nodes must agree on, but not the contents of data files
+        covers all that nodes must agree on, but not the contents of data files\
+      \(faulty.isEmpty ? "" : "\n  the digest does not cover faults, and these nodes have one: \(faulty)")
       """
   }
 

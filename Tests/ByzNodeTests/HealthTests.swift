@@ -9,6 +9,7 @@ import Testing
     func page() -> String {
       "\(health.response.status.prefix(3)) \(String(decoding: health.response.body, as: UTF8.self))"
     }
+    health.note(step: 3)
     #expect(page() == "503 starting\n")
     health.note(step: 4)
     #expect(page() == "200 running at step 4\n")

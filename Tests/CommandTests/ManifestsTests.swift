@@ -50,9 +50,48 @@ import Testing
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
     (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),
+    (["--set", "servers.nodes.0.address=tcp://alpha:9300"], "server-0 has the port 9300, at which pods serve metrics"),
+    (["--site", "alpha", "--set", "faults.worker-0=reversed"], "your nodes would attack: worker-0"),
+    (["--site", "alpha", "--set", "servers.nodes.0.data=/srv/Datasets/mnist"], "reads its data from /srv/Datasets"),
   ]) func wrongInputIsExplained(options: [String], message: String) throws {
     let result = try manifests(options)
     #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
+  }
+
+  @Test(arguments: [("x = 1; import key", "key.py, which is a link"), ("from net.big import x", "the directory")])
+  func importsThatCannotGoAlongAreRefused(statement: String, message: String) throws {
+    _ = try directory.write(statement, to: "helper.py")
+    try FileManager.default.createDirectory(atPath: "\(directory.path)/net", withIntermediateDirectories: false)
+    _ = try directory.write("x = 1\n", to: "net/big.py")
+    try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/key.py", withDestinationPath: topology)
+    let result = try manifests(["--data", "/d"])
+    #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
+  }
+
+  @Test func aPodCanSendOnlyTheFilesOfItsNode() throws {
+    let kubectl = try directory.write(
+      """
+      #!/bin/sh
+      case "$1 $2" in
+        'get pvc') echo worker-0 worker-1 ;;
+        'get pods') echo pod/hostile ;;
+        *) cd "$(mktemp -d "$HOME/pod-XXXX")" && echo text >log.txt && ln -s "$HOME" link && ln -s /etc/passwd ending
+          echo forged >stolen && tar -c . ./link/program.py --transform='s,stolen,../server-0/log.txt,' ;;
+      esac
+      """, to: "kubectl")
+    chmod(kubectl, 0o700)
+    let run = "\(directory.path)/run"
+    let variables = ["HOME=\(directory.path)", "PATH=\(directory.path):/usr/bin:/bin"]
+    let command = variables + [Program.path, "fetch", topology, "--run-directory", run]
+    let result = try Running(command, program: "/usr/bin/env").wait()
+    try #require(result.status == 0, "\(result.errors)")
+    #expect(try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes").sorted() == ["worker-0", "worker-1"])
+    #expect(
+      try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes/worker-1").sorted() == ["ending", "log.txt"])
+    let texts = try ["ending", "log.txt"].map {
+      try String(contentsOfFile: "\(run)/nodes/worker-1/\($0)", encoding: .utf8)
+    }
+    #expect(texts == ["", "text\n"])
   }
 
   /// Status 64 would fail the Job for good.

@@ -8,29 +8,33 @@ import Foundation
 /// Copies the directories of a run's nodes out of their claims, with the user's `kubectl`.
 ///
 /// Only one pod can mount a claim. That is the node's pod while it runs, and else a new one for the time of the copy.
-package struct ClusterFiles {
+/// The user's program runs in these pods, so they may send anything.
+package final class ClusterFiles {
+  private let topology: Topology
   private let names: KubernetesNames
   private let kubectl: [String]
-  /// The image of each node that has a claim.
-  private var images: [NodeID: String] = [:]
+  private let interruption = Interruption()
+  /// Those that have a claim.
+  package private(set) var nodes: [NodeID] = []
 
-  package var nodes: [NodeID] { images.keys.sorted() }
+  package var isInterrupted: Bool { interruption.isRaised }
 
   /// - Parameter namespace: nil for that of kubectl's context.
   /// - Throws: if kubectl fails, or finds no claim of the run.
   package init(of topology: Topology, namespace: String?) throws {
-    names = KubernetesNames(run: topology.name)
+    (self.topology, names) = (topology, KubernetesNames(run: topology.name))
     kubectl = ["kubectl"] + (namespace.map { ["--namespace=\($0)"] } ?? [])
-    let fields = #"{range .items[*]}{.metadata.labels.byzsgd/node} {.metadata.annotations.byzsgd/image}{"\n"}{end}"#
-    let claims = try output(of: ["get", "pvc", "--selector=byzsgd/run=\(names.run)", "--output=jsonpath=\(fields)"])
-    for words in claims.split(separator: "\n").map({ $0.split(separator: " ") }) where words.count == 2 {
-      if let node = NodeID(words[0]), topology.quorums.contains(node) { images[node] = String(words[1]) }
-    }
-    guard !images.isEmpty else {
+    let fields = "--output=jsonpath={.items[*].metadata.labels.byzsgd/node}"
+    let claims = try output(of: ["get", "pvc", "--selector=byzsgd/run=\(names.run)", fields])
+    nodes = claims.split(whereSeparator: \.isWhitespace).compactMap { NodeID($0) }.filter(topology.quorums.contains)
+      .sorted()
+    guard !nodes.isEmpty else {
       throw Failure(
         description: "no claim has the label byzsgd/run=\(names.run); check kubectl's context, and --namespace")
     }
   }
+
+  deinit { interruption.cancel() }
 
   /// Copies the directory of `node`, without its private files.
   package func copy(_ node: NodeID, to directory: RunDirectory) throws {
@@ -39,66 +43,103 @@ package struct ClusterFiles {
       // The pod may end meanwhile.
       if (try? copy(node, from: String(pod), to: directory)) != nil { return }
     }
-    let pod = try output(of: ["create", "--filename=-", "--output=name"], input: reader(of: node))
-      .trimmingCharacters(in: .whitespacesAndNewlines)
-    defer { _ = try? output(of: ["delete", pod]) }
+    let pod = "pod/\(names.name(of: node))-fetch"
+    // A previous command that was killed has left its pod.
+    let deletion = kubectl + ["delete", "--ignore-not-found", pod]
+    try run(deletion)
+    defer { try? run(deletion, isInterruptible: false) }
+    _ = try output(of: ["create", "--filename=-"], input: reader(of: node))
     _ = try output(of: ["wait", "--for=condition=Ready", "--timeout=5m", pod])
     try copy(node, from: pod, to: directory)
   }
 
   private func copy(_ node: NodeID, from pod: String, to directory: RunDirectory) throws {
-    let member = "nodes/\(node)"
     let excluded = (NodeFile.all.filter(\.isPrivate).map(\.name) + ["lock*", "*.new"]).map { "--exclude=\($0)" }
-    let archive = try Self.temporaryFile(in: directory.path)
+    let (archive, listing) = (try Self.temporaryFile(in: directory.path), try Self.temporaryFile())
     // Status 1 says that a running node has changed a file.
     let script = #"tar "$@"; [ $? -le 1 ]"#
-    let packing = ["--create", "--ignore-failed-read", "--warning=none", "--directory=\(Pod.runDirectory)"] + excluded
-    try Self.run(kubectl + ["exec", pod, "--", "sh", "-c", script, "tar"] + packing + [member], output: archive)
-    try archive.seek(toOffset: 0)
-    // A pod can send any archive. Only its own directory is taken, and no command follows links in that.
-    try Self.run(
-      ["tar", "--extract", "--no-same-owner", "--no-same-permissions", "--directory=\(directory.path)", member],
-      input: archive)
+    let packing = ["--create", "--ignore-failed-read", "--warning=none"] + excluded
+    let source = ["--directory=\(Pod.runDirectory)/nodes/\(node)", "."]
+    // No kind has more files than the proofs against all nodes, or than a few checkpoints beside the best models.
+    let files = topology.settings.keptBestModels + 8
+    let limit = NodeFile.all.map { $0.limit(in: topology) * ($0.isLarge ? files : topology.quorums.nodeIDs.count) }
+    try run(
+      kubectl + ["exec", pod, "--", "sh", "-c", script, "tar"] + packing + source, output: archive,
+      atMost: limit.reduce(0, +))
+    try run(["tar", "--list"], input: archive, output: listing)
+    let members = try Self.text(of: listing).split(separator: "\n").map { String($0.dropFirst("./".count)) }
+    // tar creates no file itself: it would follow links that the archives have made.
+    for (name, file) in NodeFile.kept(of: Array(Set(members)), in: topology) where !file.isPrivate {
+      let path = "\(directory.nodeDirectory(of: node))/\(name)"
+      defer { unlink("\(path).new") }
+      try run(
+        ["tar", "--extract", "--to-stdout", "--occurrence", "./\(name)"], input: archive,
+        output: FileHandle.appending(to: "\(path).new"), atMost: file.limit(in: topology))
+      guard rename("\(path).new", path) == 0 else {
+        throw WriteFailure(path: path, reason: String(cString: strerror(errno)))
+      }
+    }
   }
 
   /// A pod that only mounts the claim. It ends by itself if this process cannot delete it.
-  private func reader(of node: NodeID) -> String {
-    """
-    apiVersion: v1
-    kind: Pod
-    metadata: {generateName: \(names.name(of: node))-fetch-}
-    spec:
-      \(Pod.indented(Pod.fields, by: 2))
-      activeDeadlineSeconds: 3600
-      terminationGracePeriodSeconds: 1
-      containers:
-        - name: reader
-          image: \((images[node] ?? "").yamlScalar)
-          command: [sleep, "3600"]
-          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 1, memory: 256Mi}}
-          \(Pod.containerSecurity)
-          volumeMounts: [{name: state, mountPath: \(Pod.state), readOnly: true}]
-      volumes: [{name: state, persistentVolumeClaim: {claimName: \(names.name(of: node))}}]
+  ///
+  /// Its image and its place are those of the node's Job, which the user may have patched.
+  private func reader(of node: NodeID) throws -> String {
+    let (name, inherited) = (names.name(of: node), ["imagePullSecrets", "nodeSelector", "tolerations", "affinity"])
+    let paths = (["containers[0].image"] + inherited).map { #"{.spec.template.spec.\#($0)}{"\n"}"# }
+    let values = try output(of: ["get", "job", name, "--output=jsonpath=\(paths.joined())"])
+      .split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+    let fields = zip(inherited, values.dropFirst()).filter { !$1.isEmpty }.map { "\($0): \($1)" }
+    return """
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: \(name)-fetch}
+      spec:
+        \(Pod.indented(Pod.fields + fields, by: 2))
+        activeDeadlineSeconds: 3600
+        terminationGracePeriodSeconds: 1
+        containers:
+          - name: reader
+            image: \(values[0].yamlScalar)
+            command: [sleep, "3600"]
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 1, memory: 256Mi}}
+            \(Pod.containerSecurity)
+            volumeMounts: [{name: state, mountPath: \(Pod.state), readOnly: true}]
+        volumes: [{name: state, persistentVolumeClaim: {claimName: \(name)}}]
 
-    """
+      """
   }
 
   private func output(of arguments: [String], input text: String = "") throws -> String {
     let (input, output) = (try Self.temporaryFile(), try Self.temporaryFile())
     try input.write(contentsOf: Data(text.utf8))
-    try input.seek(toOffset: 0)
-    try Self.run(kubectl + arguments, input: input, output: output)
-    try output.seek(toOffset: 0)
-    return String(decoding: try output.readToEnd() ?? Data(), as: UTF8.self)
+    try run(kubectl + arguments, input: input, output: output)
+    return try Self.text(of: output)
   }
 
-  private static func run(_ command: [String], input: FileHandle? = nil, output: FileHandle? = nil) throws {
+  /// Runs `command` with `input` from its beginning.
+  ///
+  /// - Throws: if it fails, or writes more than `limit` bytes.
+  private func run(
+    _ command: [String], input: FileHandle? = nil, output: FileHandle? = nil, atMost limit: Int = 1 << 20,
+    isInterruptible: Bool = true
+  ) throws {
+    try input?.seek(toOffset: 0)
     let process = try ChildProcess(
       command[0], command, input: input?.fileDescriptor, output: output?.fileDescriptor, errorOutput: STDERR_FILENO)
-    while process.isRunning { process.wait(atMostMilliseconds: 60_000) }
-    guard process.exitReason == .exited(0) else {
-      throw Failure(description: "\(command.prefix(3).joined(separator: " ")) \(process)")
-    }
+    defer { process.kill() }
+    let name = command.prefix(3).joined(separator: " ")
+    repeat {
+      process.wait(atMostMilliseconds: 100)
+      if isInterruptible, isInterrupted { throw Failure(description: "interrupted") }
+      if try output?.offset() ?? 0 > limit { throw Failure(description: "\(name) gave more than \(limit) bytes") }
+    } while process.isRunning
+    guard process.exitReason == .exited(0) else { throw Failure(description: "\(name) \(process)") }
+  }
+
+  private static func text(of file: FileHandle) throws -> String {
+    try file.seek(toOffset: 0)
+    return String(decoding: try file.readToEnd() ?? Data(), as: UTF8.self)
   }
 
   private static func temporaryFile(in directory: String = NSTemporaryDirectory()) throws -> FileHandle {

@@ -29,6 +29,10 @@ package struct Manifests {
         description:
           "\(server) has no address tcp://HOST:PORT; byzsgd init --kubernetes writes a topology with Services")
     }
+    if let server = nodes.first(where: { topology.nodes[$0]?.port == Pod.metricsPort }) {
+      throw Failure(
+        description: "\(server) has the port \(Pod.metricsPort), at which pods serve metrics; choose another")
+    }
     (self.topology, self.settings, names) = (topology, settings, KubernetesNames(run: topology.name))
     self.site = site.map { KubernetesNames.label($0, atMost: 24) } ?? "all"
     files = try PodFiles(of: nodes, in: topology, settings)
@@ -43,14 +47,14 @@ package struct Manifests {
     return ([configMap, networkPolicy, disruptionBudget] + own).map { "---\n\($0)\n" }.joined()
   }
 
-  /// What the user has to do beside applying the manifests.
+  /// What the pods get, and what the user has to do beside applying the manifests.
   package func notes(keysIn directory: String) -> [String] {
-    let files = nodes.map { "--from-file=\("\(directory)/\($0).secret".shellQuoted)" }.joined(separator: " ")
-    let secret = "the pods read their keys from a Secret: kubectl create secret generic \(names.secret) \(files)"
+    let keys = nodes.map { "--from-file=\("\(directory)/\($0).secret".shellQuoted)" }.joined(separator: " ")
+    let secret = "the pods read their keys from a Secret: kubectl create secret generic \(names.secret) \(keys)"
     let outside = nodes.filter { $0.role == .server && !isService($0) }.map {
       "\($0) gets a LoadBalancer, which all nodes must reach at \(topology.nodes[$0]?.address ?? "")"
     }
-    return (topology.security == .curve ? [secret] : []) + outside
+    return files.notes + (topology.security == .curve ? [secret] : []) + outside
   }
 }
 
@@ -102,13 +106,14 @@ extension Manifests {
   /// Only one pod can mount it: two with one key would be convicted.
   private func claim(of node: NodeID) -> String {
     let needs = topology.footprint(of: node.role)
-    let bytes = needs.checkpoints + needs.checkpoint + (topology.vectorBytes > 1 << 20 ? 2 * needs.vectors : 0)
+    // A full disk ends a node, so there is room for all that hostile peers can send.
+    let vectors = topology.vectorBytes > 1 << 20 ? needs.vectors + topology.hostileBytes(at: node.role) : 0
+    let bytes = needs.checkpoints + needs.checkpoint + vectors
     let fields =
       ["accessModes: [ReadWriteOncePod]", "resources: {requests: {storage: \(Int(bytes / 0x1p30) + 2)Gi}}"]
       + (settings.storageClass.map { ["storageClassName: \"\($0)\""] } ?? [])
     return """
       \(head("PersistentVolumeClaim", "v1", names.name(of: node), of: node))
-        annotations: {byzsgd/image: "\(settings.image)"}
       spec:
         \(Pod.indented(fields, by: 2))
       """

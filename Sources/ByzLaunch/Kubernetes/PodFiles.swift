@@ -9,6 +9,8 @@ import Foundation
 struct PodFiles {
   /// By name.
   private(set) var contents: [String: Data] = [:]
+  /// Sentences on what the pods get without the user's having named it.
+  private(set) var notes: [String] = []
 
   /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
   private static let maxBytes = 180_000
@@ -16,14 +18,22 @@ struct PodFiles {
 
   /// - Throws: if a file cannot be read, or the files do not fit a ConfigMap.
   init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
-    contents["topology.yaml"] = Data(try topology.inPods(of: nodes, settings).yaml.utf8)
+    let inPods = try topology.inPods(of: nodes, settings)
+    contents["topology.yaml"] = Data(inPods.yaml.utf8)
+    if let path = nodes.compactMap({ inPods.nodes[$0]?.dataPath }).first(where: { $0.hasPrefix(Pod.examples) }) {
+      notes.append("pods read the image's example data in \(path); for your own, pass --data-claim")
+    }
     var (waiting, added) = (topology.code(of: nodes).map(\.path) + settings.files, Set<String>())
     while let path = waiting.popLast() {
       guard added.insert(path).inserted else { continue }
       let data = try add(path)
       if path.hasSuffix(".py") { waiting += try Self.modules(importedBy: data, at: path) }
     }
-    let size = contents.values.reduce(0) { $0 + $1.count }
+    notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
+    // The annotation is JSON.
+    let size = contents.values.joined().reduce(0) {
+      $0 + ("<>&".utf8.contains($1) ? 6 : "\"\\\n".utf8.contains($1) ? 2 : 1)
+    }
     guard size <= Self.maxBytes else {
       throw Failure(
         description:
@@ -49,16 +59,25 @@ struct PodFiles {
 
   /// The files beside `path` that its import statements name.
   private static func modules(importedBy source: Data, at path: String) throws(Failure) -> [String] {
-    let statements = String(decoding: source, as: UTF8.self).matches(of: /(?m)^[ \t]*(?:from (\w+)|import ([\w., ]+))/)
+    let statement = /(?m)(?:^|[;:])[ \t]*(?:from (\w+)|import ([\w., ]+))/
+    let statements = String(decoding: source, as: UTF8.self).matches(of: statement)
     let names = statements.flatMap { ($0.1 ?? $0.2 ?? "").split(separator: ",") }
       .map { $0.drop(while: \.isWhitespace).prefix { $0 != "." && $0 != " " } }
     let stems = names.filter { !$0.isEmpty }.map { "\(path.throughLastSlash)\($0)" }
-    if let package = stems.first(where: { access("\($0)/__init__.py", F_OK) == 0 }) {
+    func hasModules(_ directory: String) -> Bool {
+      FileManager.default.enumerator(atPath: directory)?.contains { ($0 as? String)?.hasSuffix(".py") == true } ?? false
+    }
+    if let package = stems.first(where: hasModules) {
       throw Failure(
         description: "\(path) imports the directory \(package), and a ConfigMap has none; install that package in the "
           + "image, and move it away from the program")
     }
-    return stems.map { "\($0).py" }.filter { access($0, F_OK) == 0 }
+    let modules = stems.map { "\($0).py" }.filter { access($0, F_OK) == 0 }
+    // The directory may be a partner's, and a link may lead to a secret.
+    if let link = modules.first(where: { (try? FileManager.default.destinationOfSymbolicLink(atPath: $0)) != nil }) {
+      throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
+    }
+    return modules
   }
 
   /// Changes with any file.
@@ -97,10 +116,11 @@ extension Topology {
       topology.nodes[node] = placement
     }
     if let initialModel, let server = own.first(where: { $0.role == .server }) {
-      guard let data = topology.nodes[server]?.dataPath, settings.dataClaim(of: server) ?? settings.dataPath != nil
-      else {
+      let paths = Set(own.filter { $0.role == .server }.map { topology.nodes[$0]?.dataPath })
+      guard paths.count == 1, let data = topology.nodes[server]?.dataPath, !data.hasPrefix(Pod.examples) else {
         throw Failure(
-          description: "initial_model: put this file with the servers' data, and pass --data-claim or --data")
+          description:
+            "initial_model: put this file with the servers' data, and pass --data-claim or --data for all of them")
       }
       topology.initialModel = "\(data)/\(CodeFile.name(of: initialModel))"
     }
@@ -112,7 +132,7 @@ extension Topology {
     if settings.dataClaim(of: node) != nil { return Pod.data }
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
-    if let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
+    if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }
     throw Failure(

@@ -2,6 +2,7 @@ import ArgumentParser
 import ByzCommandLine
 import ByzLaunch
 import ByzRecord
+import ByzSystem
 import ByzText
 
 struct FetchCommand: Command {
@@ -28,6 +29,7 @@ struct FetchCommand: Command {
     for node in cluster.nodes {
       try directory.makeDirectory(of: node)
       do { try cluster.copy(node, to: directory) } catch { failures.append("\(node) was not copied: \(error)") }
+      if cluster.isInterrupted { return ExitStatus.interrupted }
     }
     try directory.write(topology)
     for failure in failures { note(failure) }
@@ -41,6 +43,6 @@ struct FetchCommand: Command {
     let count = cluster.nodes.count - failures.count
     let status = try finish(
       printing: "\(shown): the files of \(count) nodes; \(median ?? newest ?? "they have no server's model")\n")
-    return failures.isEmpty ? status : 1
+    return failures.isEmpty ? status : ExitStatus.failed
   }
 }

@@ -61,6 +61,12 @@ struct ManifestsCommand: Command {
     let consent = try code.consent(beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
     try consent.checkNeed(in: [described], from: path)
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
+    // The digest, which partners compare, does not cover faults.
+    let attacking = nodes.filter { site != nil && overrides.faults.isEmpty && described.faults[$0] != nil }
+    try require(
+      attacking.isEmpty,
+      "\(path): faults: your nodes would attack: \(attacking.map(\.description).joined(separator: ", ")); remove "
+        + "these faults, or confirm a test with --fault")
     let topology = try checkingUsage { try described.running(by: consent, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
