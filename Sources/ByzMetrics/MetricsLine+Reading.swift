@@ -5,8 +5,8 @@ extension MetricsLine {
   // swift-format-ignore: AlwaysUseLowerCamelCase
   /// The names are the keys, since converting them would take a third more time.
   private struct Fields: Decodable {
-    let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy: Double?
-    let omitted, steps: Int?
+    let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy, epsilon: Double?
+    let omitted, steps, spent: Int?
     let nonfinite_steps, unusable_examples, resets: Int?
     let arrived, used: [Int]?
     let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
@@ -80,6 +80,7 @@ extension MetricsLine {
         step: step, samples: fields.overheard ?? fields.estimated ?? 0, areOverheard: fields.overheard != nil)
     }
     if let step = fields.adapted, let share = fields.work { return .adapted(step: step, share: share) }
+    if let step = fields.spent, let epsilon = fields.epsilon { return .spent(step: step, epsilon: epsilon) }
     if let step = fields.nonfinite { return .nonFinite(step: step) }
     if let step = fields.counted, let momentums = fields.momentums {
       var workers: [NodeID: MomentumCounts] = [:]

@@ -37,6 +37,8 @@ public enum MetricsEvent: Equatable, Sendable {
   case nonFinite(step: Int)
   /// A worker's fallbacks since the run's start. Written when they have changed.
   case fellBack(Fallbacks)
+  /// What a private worker has spent on the run, including repeated steps and a few that it has paid in advance.
+  case spent(step: Int, epsilon: Double)
   /// A worker rejected a server's model. `value` is what a filter measured, and `bound` the highest value that it
   /// accepts.
   case rejected(step: Int, server: NodeID, reason: String, value: Double?, bound: Double?)
@@ -121,6 +123,9 @@ extension MetricsLine {
       add("nonfinite_steps", counts.nonfinite.description)
       add("unusable_examples", counts.unusableExamples.description)
       add("resets", counts.resets.description)
+    case .spent(let step, let epsilon):
+      add("spent", step.description)
+      add("epsilon", epsilon)
     case .forged(let step, let samples, let areOverheard):
       add("forged", step.description)
       add(areOverheard ? "overheard" : "estimated", samples.description)

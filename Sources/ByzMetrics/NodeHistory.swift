@@ -51,6 +51,8 @@ package struct NodeHistory: Sendable {
   package private(set) var losses: Downsampled<(time: Double, value: Double)>
   /// The loss of the first step, which `losses` may lack.
   package private(set) var initialLoss: Double?
+  /// What a private worker has spent on the run, in the order of time. Of many values, the last ones.
+  package private(set) var spending: [(step: Int, epsilon: Double)] = []
   /// By step and server: the distance of the server's model from the median, divided by the median's norm; NaN if
   /// unknown.
   package private(set) var distances: Downsampled<[Float]>
@@ -116,6 +118,9 @@ package struct NodeHistory: Sendable {
         loss: loss.flatMap { Plausible.isMetric($0) ? $0 : nil },
         metrics: Plausible.areNames(reportedMetrics.keys)
           ? reportedMetrics.filter { Plausible.isMetric($0.value) } : [:])
+    case .spent(let step, let epsilon) where metrics.steps ~= step && epsilon >= 0 && Plausible.isMetric(epsilon):
+      if spending.count >= 2048 { spending.removeFirst(1024) }
+      spending.append((step, epsilon))
     case .counted(let step, let workers) where metrics.steps ~= step:
       needed[step] = quorums.workerIDs.map { worker in
         workers[worker].flatMap { counts in

@@ -29,12 +29,12 @@ struct LocalSteps: GradientSource {
     let count = work?.localSteps ?? training.localSteps
     let rate = Float(descent.rate)
     var (position, sum, loss, skippedExamples) = (parameters, nil as Vector?, 0.0, 0)
-    var (validation, ignoresWork, warnings) = (nil as Evaluation?, false, [String]())
+    var (validation, ignoresWork, warnings, epsilon) = (nil as Evaluation?, false, [String](), nil as Double?)
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
         ignoresWork: ignoresWork)
-      result.warnings = warnings
+      (result.warnings, result.epsilon) = (warnings, epsilon)
       return result
     }
     for local in 0..<count {
@@ -45,6 +45,7 @@ struct LocalSteps: GradientSource {
       validation = validation ?? sample.validation
       ignoresWork = ignoresWork || sample.ignoresWork
       warnings += sample.warnings
+      epsilon = sample.epsilon ?? epsilon
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

@@ -129,6 +129,7 @@ extension Node {
         if sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
           mailbox.post(.fellBack(sample))
         }
+        if let epsilon = sample.epsilon { mailbox.post(.spent(step: step, epsilon: epsilon)) }
         if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
         if sample.ignoresWork { mailbox.post(.ignoresWork) }
         if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }

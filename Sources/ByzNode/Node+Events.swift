@@ -150,6 +150,8 @@ extension Node {
       record.noteReadiness()
     case .fellBack(let sample):
       record.note(fallbacksOf: sample)
+    case .spent(let step, let epsilon):
+      record.note(epsilon: epsilon, step: step)
     case .interrupted:
       isInterrupted = true
       conclusion = conclusion ?? departure

@@ -86,6 +86,8 @@ enum NodeEvent: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double, generation: Int)
   /// A gradient comes with skipped examples, resets or warnings.
   case fellBack(GradientSample)
+  /// A private worker has charged its ledger.
+  case spent(step: Int, epsilon: Double)
   /// The worker's own training loop has ended instead of computing this step.
   case left(step: Int)
   /// The worker's program has not reduced its work, as it was asked to.

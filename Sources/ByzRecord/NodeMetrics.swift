@@ -96,7 +96,7 @@ final class NodeMetrics {
     case .adopted(let step, _): step == training.steps || isDue("adopted", at: step)
     case .adapted(let step, _): isDue("adapted", at: step)
     case .nonFinite(let step): isDue("nonfinite", at: step)
-    case .fellBack: true
+    case .fellBack, .spent: true
     case .counted(let step, _): isDue("counted", at: step)
     case .started, .continued, .ready, .resumed, .sent, .omitted: true
     }

@@ -86,6 +86,9 @@ package final class NodeRecord {
     known.addWarnings(sample.warnings)
   }
 
+  /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
+  package func note(epsilon: Double, step: Int) { metrics.write(.spent(step: step + 1, epsilon: epsilon)) }
+
   private func writeFallbacks() {
     if fallbacks != writtenFallbacks { metrics.write(.fellBack(fallbacks)) }
     writtenFallbacks = fallbacks

@@ -29,6 +29,8 @@ public struct RunSummary: Codable, Sendable {
     public var unusableExamples: Int?
     /// How often its program has reset the optimizer.
     public var resets: Int?
+    /// Private runs only: what it has spent on the run, at the topology's delta.
+    public var epsilon: Double?
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
     public var pulled: [String: Int]?
     public var rejected: [String: [String: NodeSummary.Rejections]]?
@@ -301,7 +303,7 @@ struct SummaryBuilder {
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,
       unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,
-      resets: summary?.resets ?? fallbacks?.resets.ifPositive,
+      resets: summary?.resets ?? fallbacks?.resets.ifPositive, epsilon: history.nodes[id]?.spending.last?.epsilon,
       pulled: summary?.pulled,
       rejected: summary?.rejected, work: summary?.work,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)

@@ -9,7 +9,7 @@ struct Figures {
   let runs: [RunHistory]
 
   var all: [Figure] {
-    let ofSeveral = [accuracy, loss] + metrics + [lowestRecall, accuracyByTime, noise, spread, speed]
+    let ofSeveral = [accuracy, loss] + metrics + [lowestRecall, accuracyByTime, epsilon, noise, spread, speed]
     let ofOne: [Figure?] = isOne ? [workers(of: runs[0]), NodeDiagram.figure(of: runs[0]), traffic(of: runs[0])] : []
     return (ofSeveral + ofOne).compactMap(\.self)
   }
@@ -118,6 +118,25 @@ struct Figures {
       let name = isOne || !named.insert(run.1).inserted ? nil : run.0.sharedName ?? run.0.name
       return Chart.Line(owner: run.0.name, name: name, tint: .ofLine(run.1), points: points)
     }
+  }
+
+  // MARK: - Privacy
+
+  /// A line for each honest worker of a single run, or the worker that has spent most for each of several runs.
+  private var epsilon: Figure? {
+    func points(_ worker: NodeHistory) -> [(x: Double, y: Double)] {
+      worker.spending.map { (Double($0.step), $0.epsilon) }
+    }
+    let lines =
+      isOne
+      ? runs[0].honestWorkers.map { Chart.Line(owner: "\($0.id)", tint: .ofLine(0), points: points($0.history)) }
+        .filter { !$0.points.isEmpty }
+      : lines { run in run.honestWorkers.map { points($0.history) }.max { $0.last?.y ?? 0 < $1.last?.y ?? 0 } ?? [] }
+    return figure(
+      "epsilon", "Privacy spent by step",
+      "Epsilon of \(isOne ? "each honest worker" : "the honest worker that has spent most") in this run, by its own "
+        + "account, with repeated steps. byzsgd ledger adds other runs on the same data.",
+      lines, y: Axis("epsilon", for: [0] + lines.ys))
   }
 
   // MARK: - Differences between workers

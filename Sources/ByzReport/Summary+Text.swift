@@ -54,8 +54,12 @@ extension RunSummary {
     return parts.joined(separator: ", ")
   }
 
-  /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`.
-  public var metricTexts: [String] { texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:]) }
+  /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker
+  /// has spent on them.
+  public var metricTexts: [String] {
+    let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
+    return texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:]) + [epsilon].compactMap(\.self)
+  }
 
   /// The workers that have shared how good the common model is on their own data.
   var validations: [(worker: String, result: Validation)] {

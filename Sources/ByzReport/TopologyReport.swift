@@ -4,6 +4,7 @@ import ByzRecord
 import ByzText
 import ByzTopology
 import ByzWorkload
+import Foundation
 
 /// The guarantees and costs of a topology, as `byzsgd check` prints them. No code that the topology names is executed
 /// for it.
@@ -22,7 +23,7 @@ public struct TopologyReport {
     // A program must be started to learn its examples.
     let shares = topology.model.sources.isEmpty ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
-    let parts = [bounds, leaving] + sized + [waiting, sites, shares, code, warnings, digest]
+    let parts = [bounds, leaving] + sized + [waiting, sites, shares, privacy, code, warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
@@ -48,6 +49,28 @@ public struct TopologyReport {
       digest: \(topology.digestText)
         covers all that nodes must agree on, but not the contents of data files\
       \(faulty.isEmpty ? "" : "\n  the digest does not cover faults, and these nodes have one: \(faulty)")
+      """
+  }
+
+  /// What the run gives away, in two sentences for a data protection officer; nil for a model without data.
+  private var privacy: String? {
+    if topology.model is AnalyticProblem { return nil }
+    guard let privacy = topology.training.privacy else {
+      return """
+        privacy: none
+          In each step, every server gets a summary of a few examples of each site, from which it may reconstruct them.
+          The model can reveal examples, too; training.privacy limits both.
+        """
+    }
+    let bound = privacy.epsilon.map { String(format: "epsilon %g", $0) }
+    let factor = privacy.epsilon.map { String(format: "%.4g", exp($0)) } ?? "e^epsilon"
+    return """
+      privacy: \(bound ?? "noise \(privacy.noise ?? 0)"), delta \(privacy.delta), for one example at a site
+        Whatever all other nodes do, what a site without an injected fault sends in this run
+          is differentially private with \(bound ?? "an epsilon that its size decides"):
+          one example more or less makes no outcome more than \(factor) times as likely, except with probability delta.
+        This does not hide the number of a site's examples, the time that it takes, or what its program prints,
+          and it protects a person with several examples less.
       """
   }
 
@@ -168,10 +191,11 @@ public struct TopologyReport {
           + "\(settings.graceMilliseconds) ms",
         "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
           + "steps a second",
-        settings.adaptAboveMilliseconds > 0
+        topology.protocolConfiguration.adaptsWork
           ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
             + "take at least \(settings.adaptAboveMilliseconds) ms"
-          : "slower workers do not count, since quorum.adapt_above_ms is 0",
+          : "slower workers do not count, since "
+            + (topology.training.privacy == nil ? "quorum.adapt_above_ms is 0" : "the run is private"),
       ]
     }
     for worker in topology.quorums.workerIDs {

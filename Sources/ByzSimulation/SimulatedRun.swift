@@ -77,6 +77,7 @@ public final class SimulatedRun {
         sources.append((node, source))
         return ObservedSource(source: source) { step, sample in
           self.records[node]?.note(fallbacksOf: sample)
+          if let epsilon = sample.epsilon { self.records[node]?.note(epsilon: epsilon, step: step) }
           if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
             self.display.show(
               "warning: \(node): \(GradientSample.ignoredWorkText); the simulation treats it as reduced")

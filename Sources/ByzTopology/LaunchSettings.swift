@@ -1,5 +1,6 @@
 import ByzFields
 import ByzText
+import ByzWorkload
 
 /// What `launch` takes along to other hosts: the section `launch` of a topology. Nodes do not read it.
 package struct LaunchSettings: Hashable, Codable, Sendable {
@@ -20,7 +21,9 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
   package static let reproducibleVariable = "BYZSGD_REPRODUCIBLE"
 
   /// Variables that describe a host, and so cannot be taken from another.
-  private static let variablesOfHosts = ["HOME", "LD_LIBRARY_PATH", reproducibleVariable]
+  private static let variablesOfHosts = [
+    "HOME", "LD_LIBRARY_PATH", "XDG_STATE_HOME", Ledger.variable, reproducibleVariable,
+  ]
 
   static let fields: [FieldDeclaration<LaunchSettings>] = [
     FieldDeclaration(

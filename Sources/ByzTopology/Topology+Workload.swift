@@ -27,7 +27,15 @@ extension Topology {
       every: training.evaluateEvery, steps: training.steps + (model.hasOwnLoop ? 1 : 0),
       gradientsPerStep: work.calls)
     run.targetedPoison = targetedPoison
-    run.isReproducible = common != nil
+    run.isReproducible = common != nil && training.privacy == nil
+    run.privacy = training.privacy.map { PrivateRun($0, name: name) }
+    return run
+  }
+
+  /// Like `run(of:)`, for a gradient that is computed only to find errors.
+  package func trial(of node: NodeID) -> WorkloadRun {
+    var run = run(of: node)
+    run.privacy?.isTrial = true
     return run
   }
 
@@ -46,6 +54,9 @@ extension Topology {
   ///
   /// - Throws: errors in the combination of program and topology.
   public func described(by model: any Workload) throws -> Topology {
+    if let problem = computing(with: model).privacyProblem {
+      throw TopologyError(problems: ["training.privacy: \(problem)"])
+    }
     if let pull = training.mode.pull, !pull.isCertified,
       model.hasOwnOptimizer || (model.usesStatistics && quorums.servers.byzantine > 0)
     {

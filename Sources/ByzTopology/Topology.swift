@@ -227,7 +227,7 @@ extension Topology {
   public var publicKeys: [NodeID: PublicKey] { security == .curve ? nodes.compactMapValues(\.publicKey) : [:] }
 
   /// Whether the filters of a synchronous run work for this model. If not, `described(by:)` rejects `pull: filtered`.
-  package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics }
+  package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics && training.privacy == nil }
 
   /// Whether workers have training loops of their own, or behave so in a simulation because of `simulation.leaves`.
   public var simulatesOwnLoops: Bool { model.hasOwnLoop || !schedule.leaves.isEmpty }

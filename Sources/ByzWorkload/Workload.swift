@@ -158,6 +158,8 @@ public struct WorkloadRun: Sendable {
   public var targetedPoison: Poison?
   /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.
   public var isReproducible = false
+  /// How a worker protects its examples; nil for not at all.
+  package var privacy: PrivateRun?
 
   /// A directory for a worker's state, such as an optimizer's, with which a restarted program continues.
   public struct StateDirectory: Sendable {
@@ -248,6 +250,8 @@ public struct GradientSample: Sendable {
   public var resets = 0
   /// What the user's program has newly warned of.
   public var warnings: [String] = []
+  /// What a private worker has spent on the run so far; nil if that has not changed.
+  public var epsilon: Double?
 
   package static let ignoredWorkText =
     "the program does not read task.batch and task.local_steps in each task, so its work cannot be reduced"
@@ -265,7 +269,7 @@ public struct GradientSample: Sendable {
 /// Computes a worker's stochastic gradients.
 ///
 /// A source belongs to one worker of one run. Its mini-batches depend on (step, draw) alone. So a worker that restarts
-/// or skips steps computes the same gradients, and simulations are repeatable.
+/// or skips steps computes the same gradients, and simulations are repeatable. Only private gradients never repeat.
 public protocol GradientSource {
   /// The gradient at `parameters` on one mini-batch.
   ///

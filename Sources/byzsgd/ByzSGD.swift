@@ -18,7 +18,7 @@ struct ByzSGD: ParsableCommand {
         subcommands: [
           LaunchCommand.self, ResumeCommand.self, FollowCommand.self, NodeCommand.self, CollectCommand.self,
           TryCommand.self, InitCommand.self, DescribeCommand.self, KeysCommand.self, CheckCommand.self,
-          ManifestsCommand.self, FetchCommand.self, SchemaCommand.self,
+          LedgerCommand.self, ManifestsCommand.self, FetchCommand.self, SchemaCommand.self,
           PageCommand.self, ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
           // Internal commands, which the help does not show.
           HostCommand.self, LinksCommand.self,

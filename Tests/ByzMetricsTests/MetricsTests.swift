@@ -123,7 +123,7 @@ import Testing
         .forged(step: step, samples: step % 7, areOverheard: step % 2 == 0), .nonFinite(step: step), .ready,
         .evaluated(step: step, accuracy: some, loss: number()), .continued(at: number()), .resumed(step: step),
         .fellBack(Fallbacks(nonfinite: step, unusableExamples: 2, resets: 3)),
-        .sent(["model": .init(messages: step, bytes: step * 64)]),
+        .sent(["model": .init(messages: step, bytes: step * 64)]), .spent(step: step, epsilon: 0.25),
         .sent(["model": .init(messages: 0, bytes: 1), "modelRequest": .init(messages: 2, bytes: step)]), .sent([:]),
         .omitted(
           step: step, Tally(steps: 7, arrived: [0, step], used: step % 2 == 0 ? [] : [3, 4]), bestAccuracy: some),

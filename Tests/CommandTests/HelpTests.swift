@@ -21,7 +21,8 @@ import Testing
 
   @Test func everyCommandIsInOneOfTwoGroups() throws {
     let training = [
-      "launch", "resume", "follow", "node", "collect", "try", "init", "describe", "keys", "check", "manifests", "fetch",
+      "launch", "resume", "follow", "node", "collect", "try", "init", "describe", "keys", "check", "ledger",
+      "manifests", "fetch",
       "schema", "page",
       "report", "evaluate", "export", "verify",
     ]

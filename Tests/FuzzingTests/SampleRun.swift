@@ -37,7 +37,7 @@ enum SampleRun {
       .adopted(step: 2, servers: [.server(1)]),
       .estimated(step: 3, loss: 0.25, servers: [.server(0)], source: .certified),
       .rejected(step: 3, server: .server(2), reason: "late", value: 2, bound: 1),
-      .nonFinite(step: 2), .ready, .forged(step: 1, samples: 4, areOverheard: true),
+      .nonFinite(step: 2), .ready, .spent(step: 1, epsilon: 0.5), .forged(step: 1, samples: 4, areOverheard: true),
       .counted(step: 3, [.worker(0): momentums]),
       .omitted(step: 2, Tally(steps: 2, arrived: [2, 1], used: [1, 1]), bestAccuracy: 0.5),
       .evaluated(step: 3, accuracy: 0.5, loss: nil, metrics: ["top-5": 0.75]),

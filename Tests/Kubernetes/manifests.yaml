@@ -92,7 +92,6 @@ kind: PersistentVolumeClaim
 metadata:
   name: byzsgd-joint-run-server-0
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
-  annotations: {byzsgd/image: "registry.example/byzsgd:1"}
 spec:
   accessModes: [ReadWriteOncePod]
   resources: {requests: {storage: 2Gi}}
@@ -136,7 +135,7 @@ spec:
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
           args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
-          env: [{name: HOME, value: /tmp}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
           ports: [{name: metrics, containerPort: 9300}, {name: links, containerPort: 7000}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
           resources: {requests: {cpu: 100m, memory: 553Mi}, limits: {cpu: 1}}
@@ -162,7 +161,6 @@ kind: PersistentVolumeClaim
 metadata:
   name: byzsgd-joint-run-worker-0
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
-  annotations: {byzsgd/image: "registry.example/byzsgd:1"}
 spec:
   accessModes: [ReadWriteOncePod]
   resources: {requests: {storage: 2Gi}}
@@ -195,7 +193,7 @@ spec:
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
           args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
-          env: [{name: HOME, value: /tmp}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
           ports: [{name: metrics, containerPort: 9300}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
           resources: {requests: {cpu: 100m, memory: 546Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}

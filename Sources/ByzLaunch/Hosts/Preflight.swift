@@ -77,7 +77,7 @@ package struct Preflight {
         guard model is PythonModel else { continue }
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
-        let (start, run) = (try model.initialParameters(seed: topology.seed), topology.run(of: node))
+        let (start, run) = (try model.initialParameters(seed: topology.seed), topology.trial(of: node))
         if node.role == .server {
           _ = try model.evaluator(in: run).evaluate(start)
         } else {

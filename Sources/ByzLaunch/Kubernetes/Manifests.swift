@@ -174,7 +174,8 @@ extension Manifests {
     return [
       "name: node", "image: \"\(settings.image)\"", "command: [byzsgd]",
       "args: [\(arguments.map { "\"\($0)\"" }.joined(separator: ", "))]",
-      "env: [{name: HOME, value: /tmp}, {name: \(Pod.secretVariable), value: \(names.secret)}]",
+      "env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: \(Pod.state)}, "
+        + "{name: \(Pod.secretVariable), value: \(names.secret)}]",
       "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",
       "resources: \(resources(of: node))", Pod.containerSecurity, "terminationMessagePolicy: FallbackToLogsOnError",
       "volumeMounts:",

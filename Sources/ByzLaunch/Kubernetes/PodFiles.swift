@@ -63,7 +63,7 @@ struct PodFiles {
     let statements = String(decoding: source, as: UTF8.self).matches(of: statement)
     let names = statements.flatMap { ($0.1 ?? $0.2 ?? "").split(separator: ",") }
       .map { $0.drop(while: \.isWhitespace).prefix { $0 != "." && $0 != " " } }
-    let stems = names.filter { !$0.isEmpty }.map { "\(path.throughLastSlash)\($0)" }
+    let stems: [String] = names.filter { !$0.isEmpty }.map { "\(path.throughLastSlash)\($0)" }
     func hasModules(_ directory: String) -> Bool {
       FileManager.default.enumerator(atPath: directory)?.contains { ($0 as? String)?.hasSuffix(".py") == true } ?? false
     }
@@ -72,7 +72,7 @@ struct PodFiles {
         description: "\(path) imports the directory \(package), and a ConfigMap has none; install that package in the "
           + "image, and move it away from the program")
     }
-    let modules = stems.map { "\($0).py" }.filter { access($0, F_OK) == 0 }
+    let modules = stems.map { $0 + ".py" }.filter(FileManager.default.fileExists(atPath:))
     // The directory may be a partner's, and a link may lead to a secret.
     if let link = modules.first(where: { (try? FileManager.default.destinationOfSymbolicLink(atPath: $0)) != nil }) {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")

@@ -82,8 +82,11 @@ public struct ProtocolConfiguration: Sendable {
     return max(settings.graceMilliseconds, training.mode.isSynchronous ? settings.delay.milliseconds : 0)
   }
 
-  /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead.
-  public var adaptsWork: Bool { !training.mode.isSynchronous && settings.adaptAboveMilliseconds > 0 }
+  /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead. In a
+  /// private one, servers must not choose the batch for which the noise is planned.
+  public var adaptsWork: Bool {
+    !training.mode.isSynchronous && training.privacy == nil && settings.adaptAboveMilliseconds > 0
+  }
 
   func adaptsWork(taking time: Duration) -> Bool {
     adaptsWork && time >= .milliseconds(settings.adaptAboveMilliseconds)

@@ -86,6 +86,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var gradientClip: Double?
   /// lambda: lambda * theta is added to each gradient before clipping.
   public var weightDecay = 0.0
+  /// How each worker protects its examples; nil for not at all.
+  public var privacy: Privacy?
   /// T: servers gather after every T-th update.
   public var gatherEvery = 10
   /// The number of steps between evaluations of a server's model.
@@ -139,7 +141,7 @@ extension TrainingParameters {
       "steps", \.steps, in: 1...NumberBounds.largest, agreed: .needed, "The number of updates of every server."),
     .integer(
       "batch", \.batch, in: 1...1_000_000, agreed: .needed,
-      "The number of examples that a worker draws, with replacement, for a gradient."),
+      "The number of examples that a worker draws, with replacement, for a gradient; with `privacy`, on average."),
     .integer(
       "local_steps", \.localSteps, in: 1...10_000, agreed: .neededUnlessDefault,
       "H: the number of gradients that a worker computes before it sends their mean. After each, it updates its "
@@ -158,6 +160,7 @@ extension TrainingParameters {
     .number(
       "weight_decay", \.weightDecay, in: .notNegative, agreed: .needed,
       "lambda: lambda * theta is added to each gradient before clipping."),
+    .privacy,
     .integer(
       "gather_every", \.gatherEvery, in: 1...NumberBounds.largest, agreed: .needed,
       "T: the number of steps between gathers, in which servers take the median of their models."),

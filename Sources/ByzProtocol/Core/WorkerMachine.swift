@@ -412,9 +412,10 @@ extension WorkerMachine {
     let report = Report.estimated(
       step: step, loss: loss, contributors: candidate.contributors, source: candidate.source,
       distances: candidate.distances)
-    // A worker's own training loop may not report its loss.
+    // A worker's own training loop may not report its loss, and a private worker must not.
+    let needsLoss = !configuration.hasOwnLoops && configuration.training.privacy == nil
     let nonFinite =
-      isFinite && (loss.isFinite || configuration.hasOwnLoops) ? [] : [Action.report(.nonFinite(step: step))]
+      isFinite && (loss.isFinite || !needsLoss) ? [] : [Action.report(.nonFinite(step: step))]
     let sent =
       [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
       + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])

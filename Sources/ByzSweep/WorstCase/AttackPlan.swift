@@ -105,7 +105,7 @@ public struct AttackPlan {
     else { return true }
     defer { model.release() }
     do {
-      _ = try topology.model(of: worker).gradientSource(of: worker.index, in: topology.run(of: worker))
+      _ = try topology.model(of: worker).gradientSource(of: worker.index, in: topology.trial(of: worker))
         .gradient(at: model.initialParameters(seed: topology.seed), step: 0, draw: 0, poison: poison, work: nil)
       return true
     } catch {

@@ -10,6 +10,7 @@ struct TrainingValues {
   let rule: any AggregationRule
   /// The field that errors about the rule cite.
   let aggregation: Field
+  let privacy: Field
 
   /// Nil, after an error, if the rule is unknown.
   ///
@@ -17,7 +18,7 @@ struct TrainingValues {
   init?(_ field: Field, directory: String) {
     let section = Section<String>(field, known: TrainingParameters.fields.map(\.key) + ["aggregation"])
     TrainingParameters.fields.read(section, into: &parameters)
-    aggregation = section["aggregation"]
+    (aggregation, privacy) = (section["aggregation"], section["privacy"])
     guard let rule = aggregation.aggregationRule(in: directory) else { return nil }
     self.rule = rule
   }

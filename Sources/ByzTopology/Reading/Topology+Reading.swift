@@ -110,6 +110,8 @@ extension Topology {
     self.launch = launch
     statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
     self.model = self.model(of: nil)
+    if let problem = privacyProblem { training.privacy.report(problem) }
+    try problems.throwIfAny()
   }
 }
 

@@ -68,7 +68,7 @@ public struct PythonModel: Hashable, Sendable {
       threads: run.threads)
     let model = running(program.path)
     defer { model.release() }
-    let source = PythonGradientSource(model: model, worker: worker, run: probe)
+    let source = try PythonGradientSource(model: model, worker: worker, run: probe)
     let answer = try source.compute(at: model.initialParameters(seed: run.seed), step: 0, draw: 0, poison: nil).answer
     return answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
   }
@@ -155,18 +155,19 @@ extension PythonModel: Workload {
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     // A program with its own loop serves one worker.
     let model = hasOwnLoop && run.common != nil ? running(program.path) : self
+    let source = try PythonGradientSource(model: model, worker: worker, run: run)
     // Starts the program now, and not with the first gradient.
     _ = try model.program.describe(seed: run.seed)
-    return PythonGradientSource(model: model, worker: worker, run: run)
+    return source
   }
 
-  /// The worker's share after the program's first gradient.
+  /// The worker's share after the program's first gradient. A private worker does not tell.
   public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
-    if partition == .equal { return nil }
+    if partition == .equal || run.privacy != nil { return nil }
     let start = try initialParameters(seed: run.seed)
     // A program with its own loop serves one worker.
     let model = hasOwnLoop ? running(program.path) : self
-    let source = PythonGradientSource(model: model, worker: worker, run: run)
+    let source = try PythonGradientSource(model: model, worker: worker, run: run)
     return try source.compute(at: start, step: 0, draw: 0, poison: nil).answer.examples
   }
 
@@ -304,6 +305,7 @@ struct PythonRequest: Encodable {
   var savesState: Bool?
   /// True if random numbers follow from the seed, and not from a secret of the site.
   var reproducible: Bool?
+  var privacy: PrivateRun?
   /// The node's data directory, or the directory to write to.
   var path: String?
   /// How to divide a common data set, with the parameter of that method.
@@ -335,7 +337,7 @@ private final class PythonGradientSource: DescendingSource {
   private var others: [Int: PythonModel] = [:]
   /// By draw, the last step that was requested.
   private var lastSteps: [Int: Int] = [:]
-  /// The last result of the worker's own loop.
+  /// The last result of the worker's own loop, or of a private worker.
   private var lastSample: GradientSample?
   /// The draws whose loops have ended, by leaving or with the final model. Their processes get no more tasks.
   private var endedDraws: Set<Int> = []
@@ -343,7 +345,13 @@ private final class PythonGradientSource: DescendingSource {
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
 
-  init(model: PythonModel, worker: Int, run: WorkloadRun) { (self.model, self.worker, self.run) = (model, worker, run) }
+  /// - Throws: if the site does not permit such gradients.
+  init(model: PythonModel, worker: Int, run: WorkloadRun) throws {
+    try Ledger.admit(run.privacy?.settings)
+    var run = run
+    run.privacy?.ledger = try Ledger.current().path
+    (self.model, self.worker, self.run) = (model, worker, run)
+  }
 
   struct Answer: Decodable {
     /// Missing if the loss is infinite or NaN.
@@ -360,9 +368,10 @@ private final class PythonGradientSource: DescendingSource {
     /// Those of `batch` and `local_steps` that were reduced, and that the program has not read.
     let unread: [String]?
     let warnings: [String]?
+    let epsilon: Double?
 
     enum CodingKeys: String, CodingKey {
-      case loss, examples, validation, unread, resets, warnings
+      case loss, examples, validation, unread, resets, warnings, epsilon
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
     }
 
@@ -370,7 +379,7 @@ private final class PythonGradientSource: DescendingSource {
       var sample = GradientSample(
         gradient: gradient, loss: loss ?? .nan, skippedExamples: max(0, skippedExamples ?? 0),
         validation: try validation?.evaluation(by: program), ignoresWork: unread?.isEmpty == false)
-      sample.warnings = warnings ?? []
+      (sample.warnings, sample.epsilon) = (warnings ?? [], epsilon)
       return sample
     }
   }
@@ -378,8 +387,7 @@ private final class PythonGradientSource: DescendingSource {
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
-    // A new generation of the run usually repeats only the last step, for which the loop need not start again.
-    if draw == 0, step == lastSteps[0], !endedDraws.contains(0), let lastSample { return lastSample }
+    if let sample = repeated(step, draw: draw) { return sample }
     restartProgram(of: draw, unlessBefore: step)
     if endedDraws.contains(draw) { return leave(draw) }
     var (answer, gradient) = try compute(
@@ -392,7 +400,19 @@ private final class PythonGradientSource: DescendingSource {
     }
     var sample = try answer.sample(of: gradient, by: model.program.path)
     if draw == 0 { sample.resets = newResets(in: answer) }
-    if draw == 0, model.hasOwnLoop { lastSample = GradientSample(gradient: sample.gradient, loss: sample.loss) }
+    return kept(sample, draw: draw)
+  }
+
+  /// A new generation of the run usually repeats only the last step. For that, a loop need not start again, and a
+  /// private worker need not pay again: attackers that cause generations must not use up its reserve.
+  private func repeated(_ step: Int, draw: Int) -> GradientSample? {
+    draw == 0 && step == lastSteps[0] && !endedDraws.contains(0) ? lastSample : nil
+  }
+
+  private func kept(_ sample: GradientSample, draw: Int) -> GradientSample {
+    if draw == 0, model.hasOwnLoop || run.privacy != nil {
+      lastSample = GradientSample(gradient: sample.gradient, loss: sample.loss)
+    }
     return sample
   }
 
@@ -409,12 +429,14 @@ private final class PythonGradientSource: DescendingSource {
     along descent: Descent
   ) throws -> GradientSample? {
     guard model.program.descends else { return nil }
+    if let sample = repeated(step, draw: draw) { return sample }
+    lastSteps[draw] = step
     // Validation and saving count gradients, and the step's last one stands for all.
     var request = request(step: (step + 1) * localSteps - 1, draw: draw, poison: poison, work: work)
     (request.step, request.descent) = (step, descent)
     (request.localSteps, request.fullLocalSteps) = (work?.localSteps ?? localSteps, localSteps)
     let (answer, gradient): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)
-    return try answer.sample(of: gradient, by: model.program.path)
+    return kept(try answer.sample(of: gradient, by: model.program.path), draw: draw)
   }
 
   func compute(
@@ -432,7 +454,7 @@ private final class PythonGradientSource: DescendingSource {
       steps: run.steps * run.localSteps, poison: poison.map(PythonPoison.init),
       validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
-      reproducible: run.isReproducible ? true : nil,
+      reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
       path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
       partitionValue: model.partition.value)
   }

@@ -13,6 +13,8 @@ final class PythonProcess {
   private var received = Data()
   /// Whether the program accepts requests with a `Descent`. That may differ between the nodes of a run.
   private(set) var descends = false
+  /// Whether the program obeys `PrivateRun`. Another one would ignore it.
+  private(set) var protects = false
 
   private struct Greeting: Encodable {
     let version = 1
@@ -23,13 +25,15 @@ final class PythonProcess {
 
   private struct Introduction: Decodable {
     let trained: PythonDescription
-    let descends: Bool
+    let descends, protects: Bool
 
-    private enum Key: CodingKey { case descends }
+    private enum Key: CodingKey { case descends, protects }
 
     init(from decoder: any Decoder) throws {
       trained = try PythonDescription(from: decoder)
-      descends = try decoder.container(keyedBy: Key.self).decodeIfPresent(Bool.self, forKey: .descends) ?? false
+      let fields = try decoder.container(keyedBy: Key.self)
+      descends = try fields.decodeIfPresent(Bool.self, forKey: .descends) ?? false
+      protects = try fields.decodeIfPresent(Bool.self, forKey: .protects) ?? false
     }
   }
 
@@ -41,7 +45,7 @@ final class PythonProcess {
     let process = try PythonProcess(path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
-    process.descends = answer.descends
+    (process.descends, process.protects) = (answer.descends, answer.protects)
     return (process, answer.trained)
   }
 

@@ -69,6 +69,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         if request.descent != nil, !running.process.descends {
           throw PythonError(program: path, problem: "its parameters have other types than before its restart")
         }
+        if request.privacy != nil, !running.process.protects {
+          throw PythonError(program: path, problem: "training.privacy needs a program that calls byzsgd.train")
+        }
         let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
         succeeded.insert(request.task)
         return result

@@ -29,6 +29,7 @@ extension NeuralNetwork: Workload {
 
   /// The source of gradients on mini-batches of the worker's share.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
+    try Ledger.admit(nil)
     let path = run.dataPath ?? dataPath
     let sampler = BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch)
     guard let common = run.common else {

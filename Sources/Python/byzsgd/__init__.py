@@ -79,7 +79,8 @@ def train(
     """Trains a PyTorch model in the run that started this program.
 
     An example is (input, target), (first, second, target) or a dictionary. The module gets the entries of a dictionary
-    as named arguments, and the loss gets the whole dictionary as the target.
+    as named arguments, and the loss gets the whole dictionary as the target. If the topology has `training.privacy`,
+    gradients are differentially private; Documentation/guides/privacy.md says what the program must then avoid.
 
     Args:
         model: A function without parameters that returns the module. All nodes call it with the same seed. Parameters

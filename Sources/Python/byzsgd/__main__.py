@@ -1,7 +1,7 @@
 """Runs a program for a node: `python DIRECTORY/byzsgd PROGRAM ARGUMENT...`.
 
 With `--functions` in place of PROGRAM, calls functions in any file. Documentation/reference/python-models.md has the
-protocol.
+protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
 
 `python -m byzsgd` is the same as the command `byzsgd`.
 """
@@ -18,6 +18,8 @@ import types
 def install(module):
     """How to install a module."""
     module = module.partition(".")[0]
+    if module == "opacus":
+        return f"{sys.executable} -m pip install opacus"
     packaged = {"numpy": "python3-numpy", "torch": "python3-torch"}.get(module)
     if not packaged:
         # It may be the user's own module, and an attacker can publish a package with its name.
@@ -65,6 +67,20 @@ def run(path):
     exec(source, module.__dict__)
 
 
+def print_ledgers(directories):
+    """Ends this process with the status of `byzsgd ledger`."""
+    try:
+        from byzsgd._errors import ProgramError
+        from byzsgd._node.ledger import Ledger
+    except ModuleNotFoundError as error:
+        sys.exit(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
+    try:
+        print("\n\n".join(Ledger(directory).statement() for directory in directories))
+    except ProgramError as error:
+        sys.exit(str(error))
+    sys.exit()
+
+
 def fail(message):
     """Reports an error to the node, and ends this process."""
     # Importing the module fails without NumPy, for example.
@@ -84,6 +100,9 @@ if __name__ == "__main__":
     program = sys.argv[1]
     sys.argv = sys.argv[1:]
     package = os.path.dirname(os.path.abspath(__file__))
+    if program == "--ledgers":
+        sys.path[0] = os.path.dirname(package)
+        print_ledgers(sys.argv[1:])
     # These modules come from this directory, and not as parts of the package, which imports NumPy.
     from _node import needs, ranks, sharing  # type: ignore[import-not-found]
 

@@ -198,6 +198,8 @@ class Task:
         # and how many steps its script takes alone.
         self.left_out = self.resets = 0
         self.steps_alone: int | None = None
+        # What a private worker has spent on the run, if that has changed.
+        self.epsilon: float | None = None
         self.vector = bridge.vector(request["parameters"])
         self.threads = int(os.environ.get("OMP_NUM_THREADS", "").split(",")[0] or request["threads"])
         if request["task"] == "evaluate":
@@ -213,7 +215,7 @@ class Task:
         self.result = self._bridge.vector(None if self.follows else request["result"])
         self._gradient = Gradient(self.result.tensors)
         self.step, self.draw, self.steps = request["step"], request["draw"], request["steps"]
-        self.descent = request.get("descent")
+        self.descent, self.privacy = request.get("descent"), request.get("privacy")
         self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
         self.directory: str | None = request.get("state")
         self.saves_state = request.get("saves_state", False)
@@ -337,7 +339,8 @@ class Task:
             self._check_share(self.worker)
         optional = {
             "validation": self._validation,
-            "examples": self.worker and self.worker.examples,
+            "examples": self.worker and not self.privacy and self.worker.examples,
+            "epsilon": self.epsilon,
             # A program with its own loop chooses its batches itself.
             "unread": not self._bridge.joined and sorted(self._unread),
             "left_out": self.left_out,
@@ -515,14 +518,16 @@ class Bridge:
         save: Callable[[Vector, str], None] | None = None,
         joins: bool = False,
         descends: bool = False,
+        protects: bool = False,
     ) -> Iterator[Task]:
         """Like the function `tasks`.
 
         save       save(vector, path) saves a model in a directory
         joins      whether the program has its own training loop
         descends   whether it can take the local steps of a task with `descent`
+        protects   whether it obeys the `privacy` of a task
         """
-        start = InitialModel({**initial, **statistics})
+        self.initial = start = InitialModel({**initial, **statistics})
         if not initial or any(size(shape) == 0 for shape in start.shapes.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
         self._shapes = start.shapes
@@ -533,6 +538,7 @@ class Bridge:
             "moves": moves,
             "joins": joins,
             "descends": descends and self.may_descend,
+            "protects": protects,
         }
         del initial, statistics
         self.answer(self.description)

@@ -38,6 +38,8 @@ class Examples:
         self.origin, self.collate, self.loader, self.epoch = origin, collate, None, None
         # The rows that were unusable when they were last drawn, and the number of times that a row was added.
         self.skipped, self.skips = set(), 0
+        # If so, unusable examples are neither logged nor limited: that would reveal them.
+        self.are_private = False
         # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
         self.was_readable = self.handles_nonfinite = False
         if isinstance(data, DataLoader):
@@ -261,7 +263,7 @@ class Examples:
 
     def skip(self, row, reason):
         """Counts an example as unusable until it has been used. Raises an error if too many are."""
-        if row in self.skipped:
+        if row in self.skipped or self.are_private:
             return
         self.skipped.add(row)
         count, self.skips = len(self.skipped), self.skips + 1

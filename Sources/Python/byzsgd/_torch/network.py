@@ -3,6 +3,7 @@
 import contextlib
 import math
 from collections.abc import Mapping
+from typing import Any
 
 import torch
 
@@ -74,13 +75,14 @@ class Network:
         local = [entry.tensor for entry in self.kept.values() if entry.slots[0].is_buffer]
         return [*self.statistics.values(), *local]
 
-    def start(self):
+    def start(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """The initial parameters, and the initial statistics with what nodes compare."""
         # Copies, because training changes the originals.
-        return [
+        trained, others = (
             {name: real(tensor.detach()).float().cpu().numpy().copy() for name, tensor in tensors.items()}
             for tensors in (self.trained, {**self.statistics, **self.compared})
-        ]
+        )
+        return trained, others
 
     def load(self, vector):
         """Copies the parameters in `vector` into the module.
@@ -173,8 +175,8 @@ class Network:
                 return output
         return self.module(*each_tensor(inputs, lambda tensor: tensor if is_floating(tensor) else tensor.float()))
 
-    def differentiate(self, batch, poison):
-        """Stores the gradient of the loss in the parameters, and returns the loss.
+    def differentiate(self, batch, poison, inspect=None):
+        """Stores the gradient of the loss in the parameters, and returns the loss. `inspect` gets its `Comparison`.
 
         If the batch contains infinite numbers or NaN and the loss is not finite, the statistics do not change, because
         the batch is repeated without these examples.
@@ -186,7 +188,9 @@ class Network:
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
             batch = with_backdoor(batch, poison.target, self.backdoor, share=0.5)
-        value = self.apply(batch, poison)[2]
+        value, comparison = self.apply(batch, poison)[2:]
+        if inspect:
+            inspect(comparison)
         if not value.requires_grad:
             raise ProgramError("the loss does not depend on any parameter that is trained")
         value.backward()
@@ -299,9 +303,13 @@ class Network:
         """
         self.checks += 1
         self.layout.check()
+        self.end_probe(task, task.vector)
+
+    def end_probe(self, task, vector):
+        """Raises an error if the module's output with the parameters in `vector` has changed since `begin_probe`."""
         if self.probe:
             batch, previous, values, local = self.probe
-            self.load(task.vector)
+            self.load(vector)
             with self.using(local):
                 outputs = self.predict(batch)
             now = self.other_state()

@@ -76,7 +76,7 @@ class Training:
         warnings.filterwarnings("error", message="Using a target size")
         self.networks, self.examples = {}, {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
-        self.runtimes, self.optimizers, self.skipped = {}, {}, {}
+        self.runtimes, self.optimizers, self.skipped, self.mechanisms = {}, {}, {}, {}
         self.networks[""] = self.make_network()
         trained = [name for name, tensor in self.networks[""].local.items() if tensor.requires_grad]
         if trained and not program.optimizer:
@@ -92,6 +92,7 @@ class Training:
             moves,
             lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
             descends=not moves and Descent.suits(self.networks[""]),
+            protects=True,
         )
         for task in tasks:
             (self.work if task.worker else self.evaluate)(task)
@@ -114,12 +115,21 @@ class Training:
             self.runtimes[key] = Runtime(self.network_of(index), task)
         runtime = self.runtimes[key]
         runtime.begin(task)
+        mechanism = self.mechanism_of(runtime, own, task) if task.privacy else None
+        if mechanism and task.privacy["is_trial"]:
+            task.result.flat[:] = 0
+            return task.answer(loss=None)
         if self.program.validate:
             self.validate(runtime.network, task)
         # Reduced work omits the batches that the node would omit.
         first = task.full_local_steps - task.local_steps if task.descent else 0
         # All at once, since that is much quicker than between the gradients, which fill the caches.
-        batches = [Batch(runtime, own, task, first + number, self.make_network) for number in range(task.local_steps)]
+        batches = [
+            PrivateBatch(runtime, mechanism, task, number)
+            if mechanism
+            else Batch(runtime, own, task, number, self.make_network)
+            for number in range(first, first + task.local_steps)
+        ]
         compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
         losses = compute(runtime, batches, task)
         runtime.network.forget_gradients()
@@ -128,7 +138,23 @@ class Training:
         if (self.program.optimizer or runtime.network.local) and runtime.wants_save(task.saves_state):
             runtime.save(task.step + 1, task.saves_state, {})
         task.left_out = len(own.skipped)
-        runtime.answer(task, losses)
+        runtime.answer(task, [] if mechanism else losses)
+
+    def mechanism_of(self, runtime, examples, task):
+        """What makes the gradients of a worker private."""
+        if self.program.validate:
+            raise ProgramError("training.privacy: the results of validate= would have no noise; leave it out")
+        if runtime not in self.mechanisms:
+            # Opacus takes long to import.
+            from .privacy import Mechanism
+
+            mechanism = Mechanism(runtime, examples, task, self.bridge.secret(task.directory))
+            # At a model of their choice, servers could ask about the examples by whether the checks fail.
+            self.bridge.initial.write(task.result.flat)
+            mechanism.check(task, task.result, self.make_network)
+            runtime.network.load(task.vector)
+            self.mechanisms[runtime] = mechanism
+        return self.mechanisms[runtime]
 
     def check_skipped(self, runtime, losses):
         """Limits the local steps that are skipped. The node itself notices steps of which all are."""
@@ -243,3 +269,27 @@ class Batch:
             self.network.begin_probe(batch, self.task.vector, self.make)
             self.generators.begin_batch(self.seed)
         return self.network.differentiate(batch, self.poison)
+
+
+class PrivateBatch:
+    """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
+
+    def __init__(self, runtime, mechanism, task, local_step):
+        self.generators, self.mechanism, self.task = runtime.generators, mechanism, task
+        self.number = task.step * task.full_local_steps + local_step
+        self.is_used = False
+
+    def drawing(self, function, *arguments):
+        self.generators.begin_batch(0)
+        return function(*arguments)
+
+    def differentiate(self):
+        """Stores a private gradient in the parameters, and returns 0."""
+        if self.is_used:
+            raise ProgramError(
+                "training.privacy: the optimizer computes several gradients of one batch, and each would cost as much "
+                "as a step: use one that needs no closure, such as AdamW"
+            )
+        self.is_used = True
+        self.mechanism.differentiate(self.task, self.number)
+        return 0.0

@@ -1,0 +1,24 @@
+import ByzProtocol
+import ByzWorkload
+
+extension Topology {
+  /// What `training.privacy` cannot be combined with, as a sentence; nil if all fits.
+  var privacyProblem: String? {
+    guard training.privacy != nil else { return nil }
+    guard model is PythonModel else {
+      return
+        "needs a PyTorch program, since Opacus computes the gradients of single examples; topologies/digits.py is one"
+    }
+    if model.hasOwnLoop {
+      return "needs a program that calls byzsgd.train; a script with byzsgd.join can use Opacus itself, see "
+        + "Documentation/guides/privacy.md"
+    }
+    if training.mode.pull?.isCertified == false {
+      return
+        "training.pull: filtered compares two gradients of one batch, and private batches never repeat; use certified"
+    }
+    return nodes.filter { $0.value.workShare != nil }.keys.min().map {
+      "the noise is planned for full batches and all local steps, so \($0) cannot have the field work; leave it out"
+    }
+  }
+}

@@ -1,0 +1,108 @@
+import ByzProtocol
+import ByzSystem
+import ByzText
+import Foundation
+
+/// The directory in which a site records the private gradients that it has computed on one data set.
+///
+/// Only the site's environment chooses it, never a topology. The Python package keeps the accounts in it.
+package struct Ledger: Sendable, Equatable {
+  package let name: String
+  package let path: String
+
+  package static let variable = "BYZSGD_LEDGER"
+  /// The ledger of runs for which `variable` is not set.
+  package static let defaultName = "default"
+
+  private var limitPath: String { "\(path)/limit.json" }
+  /// True also if that cannot be found out in a ledger that exists. The whole home directory may be
+  /// another user's, as under `sudo -E -u`.
+  private var hasLimit: Bool { access(limitPath, F_OK) == 0 || errno != ENOENT && errno != ENOTDIR && exists }
+  package var exists: Bool { access(path, F_OK) == 0 }
+
+  private static var root: String {
+    let environment = ProcessInfo.processInfo.environment
+    let state = environment["XDG_STATE_HOME"].flatMap { $0.isAbsolutePath ? $0 : nil }
+    return "\(state ?? "\(environment["HOME"] ?? NSHomeDirectory())/.local/state")/byzsgd/ledgers"
+  }
+
+  /// - Throws: if `name` is invalid.
+  package init(named name: String) throws(Failure) {
+    guard name.wholeMatch(of: /[A-Za-z0-9][A-Za-z0-9._-]{0,99}/) != nil else {
+      throw Failure(description: "the name of a ledger must be like x-rays-2025, not '\(name.shown())'")
+    }
+    (self.name, path) = (name, "\(Self.root)/\(name)")
+  }
+
+  /// Those of this user, by name.
+  package static var all: [Ledger] {
+    ((try? FileManager.default.contentsOfDirectory(atPath: root)) ?? []).sorted().compactMap { try? Ledger(named: $0) }
+  }
+
+  /// The ledger to which this process charges its gradients.
+  ///
+  /// - Throws: if a forgotten or mistyped variable could evade a limit.
+  static func current() throws(Failure) -> Ledger {
+    guard let name = ProcessInfo.processInfo.environment[variable], !name.isEmpty else {
+      guard let limited = all.first(where: { $0.hasLimit && $0.name != defaultName }) else {
+        return try Ledger(named: defaultName)
+      }
+      throw Failure(
+        description: "the ledger \(limited.name) has a limit, so each run must say which data it uses: set "
+          + "\(variable)=\(limited.name), or make a ledger for other data with byzsgd ledger NAME --limit none")
+    }
+    let ledger = try Ledger(named: name)
+    guard ledger.exists || name == defaultName && !all.contains(where: \.hasLimit) else {
+      throw Failure(
+        description:
+          "\(variable): there is no ledger \(ledger.path); make it with byzsgd ledger \(name) --limit EPSILON")
+    }
+    return ledger
+  }
+
+  /// Checks that this site permits gradients with `privacy`.
+  ///
+  /// - Throws: if it has a limit, and `privacy` is nil.
+  static func admit(_ privacy: Privacy?) throws(Failure) {
+    let ledger = try current()
+    guard privacy == nil, ledger.hasLimit else { return }
+    throw Failure(
+      description: "the ledger \(ledger.name) has a limit, so this site computes only private gradients: the topology "
+        + "needs training.privacy, and a program that calls byzsgd.train")
+  }
+
+  /// Makes the ledger if it is new, and replaces its limit.
+  ///
+  /// - Parameter epsilon: nil for no limit.
+  package func setLimit(epsilon: Double?, delta: Double) throws {
+    try FileManager.default.createDirectory(
+      atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+    if let epsilon { return try JSON.write(["epsilon": epsilon, "delta": delta], to: limitPath) }
+    if hasLimit { try FileManager.default.removeItem(atPath: limitPath) }
+  }
+
+  /// Prints on standard output what `ledgers` have spent, and on what.
+  ///
+  /// - Returns: false if Python has printed an error instead.
+  package static func print(_ ledgers: [Ledger]) throws -> Bool {
+    let command = [PythonProcess.interpreter, try PythonProcess.package(), "--ledgers"] + ledgers.map(\.path)
+    let process = try ChildProcess(
+      "\(PythonProcess.interpreter), the Python with the accountant", PythonProcess.withoutOwnLibraries + command,
+      output: STDOUT_FILENO, errorOutput: STDERR_FILENO)
+    while process.isRunning { process.wait(atMostMilliseconds: 60_000) }
+    return process.exitReason == .exited(0)
+  }
+}
+
+/// What a program needs to know of a private run.
+package struct PrivateRun: Encodable, Sendable {
+  let settings: Privacy
+  /// The run's name, for the ledger.
+  let name: String
+  /// Whether the gradient is only computed to find errors. The program then returns zeros, and charges nothing.
+  package var isTrial = false
+  /// The directory of the site's ledger.
+  var ledger: String?
+
+  package init(_ settings: Privacy, name: String) { (self.settings, self.name) = (settings, name) }
+}

@@ -1,0 +1,274 @@
+"""A site's record of the private gradients that it has computed on one data set.
+
+A ledger is a directory. `limit.json`, which `byzsgd ledger` writes, has the site's epsilon and delta. `charges.jsonl`
+has a line for each `Charge`, and only grows. A gradient is computed after its line is on the disk. A running worker
+holds a lock on a file `ACCOUNT.plan`, with the gradients that its account will have at the end.
+
+Later runs may depend on the results of earlier ones. So the limit is enforced by a Rényi filter at one order (Feldman
+and Zrnic, "Individual Privacy Accounting via a Rényi Filter", NeurIPS 2021). That order must not depend on
+any result: it is the one that admits the most gradients like those of the first charge.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import fcntl
+import json
+import math
+import os
+import pathlib
+import time
+import weakref
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, BinaryIO
+
+from .._errors import ProgramError
+from . import accounting
+
+if TYPE_CHECKING:
+    from .accounting import Cost
+
+# A worker pays for up to a hundredth of the run at a time. A crash wastes at most that.
+CHARGES_PER_RUN = 100
+# In the ledger's statement, if it has no limit.
+DEFAULT_DELTA = 1e-5
+
+
+@dataclasses.dataclass(frozen=True)
+class Charge:
+    """Gradients that a worker may compute.
+
+    Attributes:
+        account: The same for all charges of a worker in one run, also after a restart.
+        purpose: The names of the run and the worker.
+        rate: The probability with which each example is drawn.
+        noise: The standard deviation of the noise, divided by the norm to which gradients are clipped.
+        planned: The gradients of the run without repeated steps.
+        gradients: How many are paid for.
+        time: In seconds since 1970.
+        unusable: How often an example has counted as 0 since the account's previous charge.
+    """
+
+    account: str
+    purpose: str
+    rate: float
+    noise: float
+    planned: int
+    gradients: int = 0
+    time: int = 0
+    unusable: int = 0
+
+    @property
+    def cost(self) -> Cost:
+        return self.gradients * accounting.gradient_cost(self.rate, self.noise)
+
+
+class Ledger:
+    """Reads and extends the ledger in `directory`. Several processes may do so at once.
+
+    Attributes:
+        limit: The site's (epsilon, delta); None if it has set none.
+        accounts: The last charge of each account, with the sums of its `gradients` and `unusable`.
+        costs: The cost of each account.
+    """
+
+    def __init__(self, directory: str) -> None:
+        self.directory, self.name, self.path = directory, os.path.basename(directory), f"{directory}/charges.jsonl"
+        self.limit: tuple[float, float] | None = None
+        self.accounts: dict[str, Charge] = {}
+        self.costs: dict[str, Cost] = {}
+        self._first: Charge | None = None
+        self._total, self._offset, self._lines = accounting.NOTHING, 0, 0
+
+    @contextlib.contextmanager
+    def locked(self) -> Iterator[BinaryIO]:
+        """Reads what other processes have charged, and keeps them from charging more."""
+        try:
+            os.makedirs(self.directory, 0o700, exist_ok=True)
+            with open(self.path, "a+b", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+                fcntl.flock(file, fcntl.LOCK_EX)
+                self._read_limit()
+                self._read_charges(file)
+                yield file
+        except OSError as error:
+            raise ProgramError(f"cannot use the ledger {self.directory}: {error}") from None
+
+    def _read_limit(self) -> None:
+        path = f"{self.directory}/limit.json"
+        try:
+            with open(path, "rb") as file:
+                limit = json.load(file)
+            self.limit = float(limit["epsilon"]), float(limit["delta"])
+            if not (0 < self.limit[0] < math.inf and 0 < self.limit[1] < 1):
+                raise ValueError
+        except FileNotFoundError:
+            self.limit = None
+        except (KeyError, TypeError, ValueError):
+            raise ProgramError(f"{path} is damaged: set it with byzsgd ledger {self.name} --limit EPSILON") from None
+
+    def _read_charges(self, file: BinaryIO) -> None:
+        if file.seek(0, os.SEEK_END) < self._offset:
+            raise ProgramError(f"{self.path} has become shorter during the run: restore it")
+        file.seek(self._offset)
+        for line in file.readlines():
+            if not line.endswith(b"\n"):
+                # Its writer died, and has computed nothing for it.
+                file.truncate(self._offset)
+                break
+            try:
+                charge = Charge(**json.loads(line))
+                if not (0 < charge.rate <= 1 and 0 < charge.noise < math.inf and charge.gradients > 0):
+                    raise ValueError
+                self._add(charge)
+            except (TypeError, ValueError):
+                raise ProgramError(
+                    f"{self.path}, line {self._lines + 1} is damaged, so what was spent is unknown: restore the line"
+                ) from None
+            self._offset, self._lines = self._offset + len(line), self._lines + 1
+
+    def _add(self, charge: Charge) -> None:
+        previous = self.accounts.get(charge.account, dataclasses.replace(charge, gradients=0, unusable=0))
+        self.accounts[charge.account] = dataclasses.replace(
+            charge, gradients=previous.gradients + charge.gradients, unusable=previous.unusable + charge.unusable
+        )
+        self.costs[charge.account] = self.costs.get(charge.account, accounting.NOTHING) + charge.cost
+        self._first, self._total = self._first or charge, self._total + charge.cost
+
+    def append(self, charge: Charge, file: BinaryIO) -> None:
+        """Writes a charge to the disk. `file` comes from `locked`."""
+        file.write(json.dumps(dataclasses.asdict(charge)).encode() + b"\n")
+        file.flush()
+        os.fsync(file.fileno())
+        # The file and its directories may be new.
+        for levels in range(4 if self._offset == 0 else 0):
+            directory = os.open(self.directory + "/.." * levels, os.O_RDONLY)
+            os.fsync(directory)
+            os.close(directory)
+        self._read_charges(file)
+
+    def announce(self, plan: Charge) -> BinaryIO:
+        """Adds to `outstanding` of other workers until the result is closed. Call it under the lock."""
+        file = open(f"{self.directory}/{plan.account}.plan", "wb", buffering=0)  # noqa: SIM115
+        fcntl.flock(file, fcntl.LOCK_SH)
+        file.write(json.dumps(dataclasses.asdict(plan)).encode())
+        return file
+
+    def outstanding(self, account: str) -> list[Charge]:
+        """What the running workers of other accounts have yet to pay. Call it under the lock."""
+        found = []
+        for path in pathlib.Path(self.directory).glob("*.plan"):
+            with path.open("rb") as file:
+                try:
+                    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    path.unlink()
+                except BlockingIOError:
+                    plan = Charge(**json.load(file))
+                    paid = self.accounts[plan.account].gradients if plan.account in self.accounts else 0
+                    if plan.account != account and plan.gradients > paid:
+                        found.append(dataclasses.replace(plan, gradients=plan.gradients - paid))
+        return found
+
+    def share(self, *charges: Charge) -> float:
+        """How much of the limit is used, also by `charges`; 0 without a limit, and at most 1 within it."""
+        first = self._first or next(iter(charges), None)
+        if not (self.limit and first):
+            return 0
+        budget = accounting.budget(*self.limit)
+        order = (budget / first.cost).argmax()
+        cost = self._total[order] + sum(charge.cost[order] for charge in charges)
+        return float(cost / budget[order]) if budget[order] > 0 else math.inf
+
+    def statement(self) -> str:
+        """What has been spent, and on what."""
+        with self.locked():
+            delta = self.limit[1] if self.limit else DEFAULT_DELTA
+        limit = f"{self.share():.1%} of the limit, epsilon {self.limit[0]:g}" if self.limit else "no limit"
+        spent = accounting.epsilon(self._total, delta)
+        lines = [f"{self.directory}: epsilon {spent:.3f} at delta {delta:g} is spent; {limit}"]
+        for account, charge in self.accounts.items():
+            lines.append(
+                f"  {time.strftime('%Y-%m-%d %H:%M', time.localtime(charge.time))}  {charge.purpose}: "
+                f"{charge.gradients} gradients, rate {charge.rate:.3g}, noise {charge.noise:.3g}; epsilon "
+                f"{accounting.epsilon(self.costs[account], delta):.3f} alone"
+                + (f"; an unusable example counted as 0 at least {charge.unusable} times" if charge.unusable else "")
+            )
+        return "\n".join(lines)
+
+
+class Account:
+    """What a worker spends on one run: at most the epsilon of the topology, and within the limit of its ledger.
+
+    Args:
+        privacy: That of a task.
+        key: See `Charge.account`.
+        worker: Its name.
+        rate: The probability with which each example is drawn.
+        planned: The gradients of the run without repeated steps.
+        position: How many of them the run has behind it.
+
+    Raises:
+        ProgramError: The run would exceed a limit, or the ledger cannot be used.
+    """
+
+    def __init__(
+        self, privacy: dict[str, Any], key: str, worker: str, rate: float, planned: int, position: int
+    ) -> None:
+        settings, self.ledger = privacy["settings"], Ledger(privacy["ledger"])
+        self.delta, gradients = settings["delta"], planned + math.floor(planned * settings["reserve"])
+        self.noise = settings.get("noise") or accounting.noise_for(settings["epsilon"], self.delta, rate, gradients)
+        self._terms = Charge(key, f"{privacy['name']}, {worker}", rate, self.noise, planned)
+        allowed = accounting.epsilon(gradients * accounting.gradient_cost(rate, self.noise), self.delta)
+        # Sums round otherwise than products.
+        self._limit = settings.get("epsilon", allowed) * (1 + 1e-9)
+        self._paid = self.unusable = 0
+        with self.ledger.locked():
+            last = self.ledger.accounts.get(key)
+            is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
+            remaining, others = max(1, planned - position), self.ledger.outstanding(key)
+            if not is_continued and (problem := self._excess(remaining, *others)):
+                whose = f"its gradients and those of {len(others)} other running workers" if others else "its gradients"
+                raise ProgramError(f"this site refuses the run, since {whose} would exceed {problem}")
+            plan = dataclasses.replace(self._terms, gradients=remaining + (last.gradients if last else 0))
+            weakref.finalize(self, self.ledger.announce(plan).close)
+
+    def _excess(self, gradients: int, *others: Charge) -> str | None:
+        """The limit that so many more gradients would exceed beside `others`; None if they fit."""
+        charge, ledger = dataclasses.replace(self._terms, gradients=gradients), self.ledger
+        if ledger.limit and not (share := ledger.share(*others, charge)) <= 1 + 1e-9:
+            return (
+                f"the limit of the ledger {ledger.name}, epsilon {ledger.limit[0]:g}: {ledger.share():.1%} of it is "
+                f"used, and they would make that {share:.1%}; byzsgd ledger {ledger.name} says by what"
+            )
+        cost = ledger.costs.get(charge.account, accounting.NOTHING) + charge.cost
+        if not accounting.epsilon(cost, self.delta) <= self._limit:
+            return (
+                f"the run's epsilon of {self._limit:.3g}, with repeated and earlier steps; to spend more, resume the "
+                "run with a higher training.privacy.epsilon"
+            )
+        return None
+
+    def pay(self, position: int) -> float | None:
+        """Pays for the gradient with this number in the run, from 0.
+
+        Returns:
+            The run's epsilon so far; None if the gradient was paid in advance.
+
+        Raises:
+            ProgramError: A limit is used up, or the ledger cannot be written.
+        """
+        spent = None
+        if not self._paid:
+            count = max(1, min(self._terms.planned // CHARGES_PER_RUN, self._terms.planned - position))
+            with self.ledger.locked() as file:
+                count = 1 if self._excess(count) else count
+                if count == 1 and (problem := self._excess(1)):
+                    raise ProgramError(f"this site leaves the run, since further gradients would exceed {problem}")
+                charge = dataclasses.replace(
+                    self._terms, gradients=count, time=int(time.time()), unusable=self.unusable
+                )
+                self.ledger.append(charge, file)
+            self._paid, self.unusable = count, 0
+            spent = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
+        self._paid -= 1
+        return spent

@@ -1,0 +1,47 @@
+import ArgumentParser
+import ByzCommandLine
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzWorkload
+
+struct LedgerCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "ledger", abstract: "Print the privacy budget that this site has spent, or set its limit.",
+    discussion: """
+      A ledger belongs to a data set, and adds up all runs with training.privacy on it. BYZSGD_LEDGER names the ledger \
+      of a run; without it, that is the ledger "default". With a limit, the site computes only private gradients, \
+      whatever a topology says. Ledgers are in $XDG_STATE_HOME/byzsgd/ledgers, by default under ~/.local/state. \
+      Printing needs Python with Opacus.
+      """)
+
+  @Argument(help: "The ledger. Default: all of them.")
+  var name: String?
+
+  @Option(help: ArgumentHelp("The most that all runs together may spend, or none.", valueName: "epsilon"))
+  var limit: String?
+
+  @Option(help: "The delta of the limit. Default: 1e-5.")
+  var delta: Double?
+
+  func perform() throws -> Int32 {
+    let named = try checkingUsage { try name.map(Ledger.init(named:)) }
+    try require(delta == nil || limit ?? "none" != "none", "--delta belongs to a limit: pass --limit EPSILON")
+    if let limit { return try set(limit, of: unwrap(named, "--limit needs the name of a ledger, such as default")) }
+    if let named { try require(named.exists, "there is no ledger \(named.path); --limit makes it") }
+    let ledgers = named.map { [$0] } ?? Ledger.all
+    if ledgers.isEmpty { return try finish(printing: "there is no ledger: no private run has used this user's data\n") }
+    return try Ledger.print(ledgers) ? ExitStatus.completed : ExitStatus.failed
+  }
+
+  private func set(_ limit: String, of ledger: Ledger) throws -> Int32 {
+    let (epsilon, delta) = (Double(limit), delta ?? Privacy.defaultDelta)
+    try require(
+      epsilon.map(Privacy.epsilons.contains) ?? (limit == "none"),
+      "--limit '\(limit.shown())': must be none, or \(Privacy.epsilons.description)")
+    try require(Privacy.deltas.contains(delta), "--delta must be \(Privacy.deltas.description)")
+    try ledger.setLimit(epsilon: epsilon, delta: delta)
+    let text = epsilon.map { "the limit epsilon \($0) at delta \(delta)" } ?? "no limit"
+    return try finish(printing: "\(ledger.path) has \(text); to use it: export \(Ledger.variable)=\(ledger.name)\n")
+  }
+}
