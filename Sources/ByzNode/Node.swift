@@ -106,7 +106,8 @@ public final class Node {
     let hasProgram = id.role == .worker && !topology.model.sources.isEmpty
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
-      logger.notice("starts without its earlier checkpoints, which are now in \(previous); to use them, pass --resume")
+      let advice = "to use them, move them back and pass --resume"
+      logger.notice("starts without its earlier checkpoints, which are now in \(previous); \(advice)")
     }
     // After a stop of all nodes, none needs to remember a generation in which nothing was signed.
     if resumption != .ofOne { try? FileManager.default.removeItem(atPath: directory.generations(of: id)) }

@@ -222,7 +222,7 @@ extension RunDirectory {
       throw RunDirectoryFailure(
         description: error.isMissing
           ? "\(path) is no run directory: there is no topology.yaml in it. Name the directory that the run was written "
-            + "to"
+            + "to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY DIRECTORY"
           : "cannot read \(topology): \(error)")
     }
     guard let text = String(validating: data, as: UTF8.self) else {

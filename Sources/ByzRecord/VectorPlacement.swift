@@ -61,13 +61,13 @@ package struct VectorPlacement {
     guard let first = nodes.first, usesFiles(among: Array(Set(nodes + topology.neighbours(of: first)))) else {
       return nil
     }
-    if let chosen, access(chosen, W_OK | X_OK) != 0 {
+    if let chosen, access("\(chosen)/.", W_OK | X_OK) != 0 {
       return "\(Self.variable): \(chosen): \(String(cString: strerror(errno))); name a directory on a local disk"
     }
     let (needs, run) = (topology.footprint(of: nodes), RunDirectory.absolute(path))
     let (who, disk) = (nodes.count == 1 ? "\(first) needs" : "the \(nodes.count) nodes need", fileSystem(chosen ?? run))
     let halving = topology.training.precision == .float32 ? ", set training.precision: bfloat16" : ""
-    let advice = "set \(Self.variable) to a directory on a larger disk\(halving), or use more hosts"
+    let advice = "set \(Self.variable) to a directory on a larger disk\(halving), or run fewer nodes here"
     // A program's tensors may be on a GPU.
     let tensors = access("/proc/driver/nvidia", F_OK) == 0 ? 0 : needs.tensors
     let memory = tensors + (disk.isInMemory ? needs.vectors : 0)

@@ -296,7 +296,7 @@ public struct TopologyReport {
       let files = usesFiles ? "\(byteSize(needs.vectors)) of disk for vectors, and " : ""
       return "  \(name): \(byteSize(memory)) of memory, \(files)\(byteSize(needs.checkpoints)) of disk for checkpoints"
     }
-    let problem = placement.problem(running: all, in: ".").map { ["  warning: on this host, \($0)"] } ?? []
+    let problem = placement.problem(running: all, in: ".").map { ["  warning: if all run on this host, \($0)"] } ?? []
     return
       (["needs, beside data, activations and Python's libraries:"] + lines
       + ["  hostile peers can add at most \(byteSize(topology.hostileBytes(at: .server))) of vectors to a server"]

@@ -51,8 +51,9 @@ import Testing
     return "0.375"
   }
 
-  /// Only fields that all nodes must agree on change the digest.
-  @Test(arguments: all) func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
+  /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`.
+  @Test(arguments: all.filter { $0.path != "training.privacy" })
+  func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
     let synchronous = ["training.mode=synchronous"]
     let assignment = "\(field.path)=\(try otherValue(field.schema))"
     let (previous, other) = (

@@ -259,10 +259,10 @@ struct Mistake: CustomTestStringConvertible {
     ("{analytic: quadratic, examples: 5}", "examples: not a field of quadratic, which has dimension and noise"),
     ("{analytic: logistic, noise: 1}", "noise: not a field of logistic, which has dimension and examples"),
     ("{analytic: quadratic, noise: -1}", "noise: must be a number from 0 to 1000000000, not '-1'"),
-    ("{analytic: quadratic, dimension: 0}", "dimension: must be an integer from 1 to 100000000, not '0'"),
+    ("{analytic: quadratic, dimension: 0}", "dimension: must be an integer from 1 to 1000000000, not '0'"),
     (
-      "{analytic: quadratic, dimension: 100000001}",
-      "dimension: must be an integer from 1 to 100000000, not '100000001'"
+      "{analytic: quadratic, dimension: 1000000001}",
+      "dimension: must be an integer from 1 to 1000000000, not '1000000001'"
     ),
     ("{analytic: logistic, examples: 0}", "examples: must be an integer from 1 to 1000000, not '0'"),
     ("{analytic: logistic, examples: 2}", "examples: must be at least 3, one for each worker"),

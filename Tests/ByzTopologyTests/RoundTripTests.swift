@@ -92,7 +92,7 @@ import Testing
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
       quorum:
-        grace_ms: 10000
+        grace_ms: 600000
         start_grace_ms: 10000
         delta_ms: 500
         delta_floor_ms: 50

@@ -47,6 +47,7 @@ import Testing
   @Test(arguments: [
     (["--site", "gamma"], "--site gamma: no node has this site or host; there are: alpha, beta"),
     ([], "server-0 reads its data from /srv/data, which a pod does not have; pass --data-claim"),
+    (["--data-claim", "a", "--data-claim", "b"], "--data-claim 'b': a node can have only one claim"),
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
     (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),

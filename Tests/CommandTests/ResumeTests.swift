@@ -136,7 +136,8 @@ import Testing
     #expect(result.status == 64)
     #expect(
       result.errors == "byzsgd: \(directory.path) is no run directory: there is no topology.yaml in it. "
-        + "Name the directory that the run was written to\n")
+        + "Name the directory that the run was written to. If its nodes were started by hand, first run byzsgd "
+        + "collect TOPOLOGY DIRECTORY\n")
   }
 
   @Test func wrongUsage() throws {

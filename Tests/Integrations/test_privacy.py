@@ -309,7 +309,7 @@ def test_runs_add_up_to_the_limit(tmp_path):
     limited(tmp_path, 1.5)
     assert spend(tmp_path, "first") == spend(tmp_path, "second") == pytest.approx(1, abs=0.01)
     for settings in {}, {"noise": 0.1}, {"epsilon": 1, "delta": 0.1}:
-        with pytest.raises(byzsgd.ProgramError, match="refuses the run.* limit of the ledger .*, epsilon 1.5: 8"):
+        with pytest.raises(byzsgd.ProgramError, match="refuses the run.* limit of the ledger .*, epsilon 1.5: 1.4"):
             spend(tmp_path, "third", **settings)
     assert charged(tmp_path) == 400
 
@@ -435,6 +435,7 @@ def test_no_topology_evades_the_limit(site, monkeypatch):
     )
     for command in "try program.py", "launch site.yaml --set training.privacy=null", "simulate built-in.yaml":
         assert "computes only private gradients" in site(command, succeeds=False)
+    assert "computes only private" in site("manifests built-in.yaml --image image", succeeds=False)
     assert "needs a program that calls byzsgd.train" in site("simulate site.yaml -- tasks", succeeds=False)
     assert "has its own BYZSGD_LEDGER" in site("check site.yaml --set launch.environment=[BYZSGD_LEDGER]", False)
     for name, message in ("", "set BYZSGD_LEDGER=scans"), ("scnas", "there is no ledger"), ("default", "no ledger"):
@@ -453,4 +454,4 @@ def test_the_guide(tmp_path):
     commands = re.sub("launch (.*)", rf"simulate \1 {short}", own_loop + first + limited)
     variables = {"XDG_STATE_HOME": str(tmp_path), "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     output = subprocess.check_output(["sh", "-ec", commands], cwd=tmp_path, env=os.environ | variables, text=True)
-    assert "of the limit, epsilon 8" in output and output.count("private, worker-6: 2 gradients") == 2
+    assert "the limit is 8" in output and output.count("private, worker-6: 2 gradients") == 2

@@ -54,7 +54,13 @@ package struct Manifests {
     let outside = nodes.filter { $0.role == .server && !isService($0) }.map {
       "\($0) gets a LoadBalancer, which all nodes must reach at \(topology.nodes[$0]?.address ?? "")"
     }
-    return files.notes + (topology.security == .curve ? [secret] : []) + outside
+    let privacy = topology.training.privacy.map { _ in
+      [
+        "the run is private: the image needs opacus, and servers' test data must be public",
+        "each pod has a new ledger on its claim: your own ledgers neither limit this run nor count it",
+      ]
+    }
+    return files.notes + (topology.security == .curve ? [secret] : []) + outside + (privacy ?? [])
   }
 }
 

@@ -20,8 +20,10 @@ struct PodFiles {
   init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
     let inPods = try topology.inPods(of: nodes, settings)
     contents["topology.yaml"] = Data(inPods.yaml.utf8)
-    if let path = nodes.compactMap({ inPods.nodes[$0]?.dataPath }).first(where: { $0.hasPrefix(Pod.examples) }) {
-      notes.append("pods read the image's example data in \(path); for your own, pass --data-claim")
+    let examples = nodes.filter { inPods.nodes[$0]?.dataPath?.hasPrefix(Pod.examples) == true }
+    if !examples.isEmpty {
+      let names = examples.map(\.description).joined(separator: ", ")
+      notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
     var (waiting, added) = (topology.code(of: nodes).map(\.path) + settings.files, Set<String>())
     while let path = waiting.popLast() {

@@ -53,9 +53,10 @@ package struct Ledger: Sendable, Equatable {
     }
     let ledger = try Ledger(named: name)
     guard ledger.exists || name == defaultName && !all.contains(where: \.hasLimit) else {
+      let others = all.isEmpty ? "" : ", only \(all.map(\.name).joined(separator: ", "))"
       throw Failure(
-        description:
-          "\(variable): there is no ledger \(ledger.path); make it with byzsgd ledger \(name) --limit EPSILON")
+        description: "\(variable): there is no ledger \(ledger.path)\(others); for data that have none yet, make it "
+          + "with byzsgd ledger \(name) --limit EPSILON")
     }
     return ledger
   }
@@ -68,7 +69,7 @@ package struct Ledger: Sendable, Equatable {
     guard privacy == nil, ledger.hasLimit else { return }
     throw Failure(
       description: "the ledger \(ledger.name) has a limit, so this site computes only private gradients: the topology "
-        + "needs training.privacy, and a program that calls byzsgd.train")
+        + "needs training.privacy, which --set can add, and a program that calls byzsgd.train")
   }
 
   /// Makes the ledger if it is new, and replaces its limit.

@@ -40,8 +40,9 @@ struct LedgerCommand: Command {
       epsilon.map(Privacy.epsilons.contains) ?? (limit == "none"),
       "--limit '\(limit.shown())': must be none, or \(Privacy.epsilons.description)")
     try require(Privacy.deltas.contains(delta), "--delta must be \(Privacy.deltas.description)")
+    let subject = ledger.exists ? "\(ledger.path) now" : "the new ledger \(ledger.path)"
     try ledger.setLimit(epsilon: epsilon, delta: delta)
     let text = epsilon.map { "the limit epsilon \($0) at delta \(delta)" } ?? "no limit"
-    return try finish(printing: "\(ledger.path) has \(text); to use it: export \(Ledger.variable)=\(ledger.name)\n")
+    return try finish(printing: "\(subject) has \(text); to use it: export \(Ledger.variable)=\(ledger.name)\n")
   }
 }

@@ -5,6 +5,7 @@ import ByzProtocol
 import ByzRecord
 import ByzText
 import ByzTopology
+import ByzWorkload
 
 struct ManifestsCommand: Command {
   static let configuration = CommandConfiguration(
@@ -67,6 +68,7 @@ struct ManifestsCommand: Command {
       attacking.isEmpty,
       "\(path): faults: your nodes would attack: \(attacking.map(\.description).joined(separator: ", ")); remove "
         + "these faults, or confirm a test with --fault")
+    try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try described.running(by: consent, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
@@ -91,6 +93,7 @@ struct ManifestsCommand: Command {
       let node = try parts.dropLast().first.map {
         try unwrap(NodeID($0), "--data-claim '\(text.shown())': must be NAME, or like worker-1=NAME")
       }
+      try require(settings.dataClaims[node] == nil, "--data-claim '\(text.shown())': a node can have only one claim")
       settings.dataClaims[node] = try checked(parts[parts.count - 1], "--data-claim", name, like: "my-data")
     }
     return settings

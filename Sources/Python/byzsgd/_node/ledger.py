@@ -169,23 +169,24 @@ class Ledger:
                         found.append(dataclasses.replace(plan, gradients=plan.gradients - paid))
         return found
 
-    def share(self, *charges: Charge) -> float:
-        """How much of the limit is used, also by `charges`; 0 without a limit, and at most 1 within it."""
-        first = self._first or next(iter(charges), None)
-        if not (self.limit and first):
-            return 0
+    def bound(self, *charges: Charge) -> float:
+        """The epsilon that the filter compares with the limit, after `charges`. It needs a limit and a charge."""
+        assert self.limit
         budget = accounting.budget(*self.limit)
-        order = (budget / first.cost).argmax()
+        order = (budget / (self._first or charges[0]).cost).argmax()
         cost = self._total[order] + sum(charge.cost[order] for charge in charges)
-        return float(cost / budget[order]) if budget[order] > 0 else math.inf
+        return float(self.limit[0] + cost - budget[order])
+
+    def spent(self) -> float:
+        """The epsilon of all charges, at the delta of the limit."""
+        return accounting.epsilon(self._total, self.limit[1] if self.limit else DEFAULT_DELTA)
 
     def statement(self) -> str:
         """What has been spent, and on what."""
         with self.locked():
             delta = self.limit[1] if self.limit else DEFAULT_DELTA
-        limit = f"{self.share():.1%} of the limit, epsilon {self.limit[0]:g}" if self.limit else "no limit"
-        spent = accounting.epsilon(self._total, delta)
-        lines = [f"{self.directory}: epsilon {spent:.3f} at delta {delta:g} is spent; {limit}"]
+        limit = f"the limit is {self.limit[0]:g}" if self.limit else "there is no limit"
+        lines = [f"{self.directory}: epsilon {self.spent():.3f} at delta {delta:g} is spent by private runs; {limit}"]
         for account, charge in self.accounts.items():
             lines.append(
                 f"  {time.strftime('%Y-%m-%d %H:%M', time.localtime(charge.time))}  {charge.purpose}: "
@@ -235,10 +236,10 @@ class Account:
     def _excess(self, gradients: int, *others: Charge) -> str | None:
         """The limit that so many more gradients would exceed beside `others`; None if they fit."""
         charge, ledger = dataclasses.replace(self._terms, gradients=gradients), self.ledger
-        if ledger.limit and not (share := ledger.share(*others, charge)) <= 1 + 1e-9:
+        if ledger.limit and not (bound := ledger.bound(*others, charge)) <= ledger.limit[0] * (1 + 1e-9):
             return (
-                f"the limit of the ledger {ledger.name}, epsilon {ledger.limit[0]:g}: {ledger.share():.1%} of it is "
-                f"used, and they would make that {share:.1%}; byzsgd ledger {ledger.name} says by what"
+                f"the limit of the ledger {ledger.name}, epsilon {ledger.limit[0]:g}: {ledger.spent():.3f} is spent, "
+                f"and they would make that {bound:.3f}; byzsgd ledger {ledger.name} lists the runs"
             )
         cost = ledger.costs.get(charge.account, accounting.NOTHING) + charge.cost
         if not accounting.epsilon(cost, self.delta) <= self._limit:
