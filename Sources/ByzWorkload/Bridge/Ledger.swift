@@ -64,7 +64,7 @@ package struct Ledger: Sendable, Equatable {
   /// Checks that this site permits gradients with `privacy`.
   ///
   /// - Throws: if it has a limit, and `privacy` is nil.
-  static func admit(_ privacy: Privacy?) throws(Failure) {
+  package static func admit(_ privacy: Privacy?) throws(Failure) {
     let ledger = try current()
     guard privacy == nil, ledger.hasLimit else { return }
     throw Failure(
