@@ -25,8 +25,8 @@ REPLACEMENTS = {
     nn.MultiheadAttention: "opacus.layers.DPMultiheadAttention",
 }
 
-# The elements of all gradients that are computed at once. On a CPU, they should stay in its caches.
-ELEMENTS = {"cpu": 1 << 21, "other": 1 << 28}
+# The elements of all gradients that are computed at once. On a CPU, larger blocks would not be reused.
+ELEMENTS = {"cpu": 6 << 20, "other": 1 << 28}
 # The examples of `Mechanism.check`, and how many such batches it tries.
 PROBED, PROBES = 16, 20
 
