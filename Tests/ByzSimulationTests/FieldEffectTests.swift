@@ -84,6 +84,7 @@ import Testing
     "model.processes": "needs a program",
     "model.arguments": "needs a program",
     "model.last_arguments": "needs a program",
+    "training.privacy": "needs a program",
     "initial_model": "needs a file",
     "model.loss": "has to be what the program says",
     "model.optimizer": "has to be what the program says",

@@ -111,6 +111,8 @@ public struct Simulation {
   private var events = 0
   /// Whether to check the machines' own invariants, too. This is slow for many nodes.
   package var checksInvariants = false
+  /// Whether the run ends once it is unsafe. A broken protocol can take very long to end otherwise.
+  package var endsAtViolation = false
 
   /// Prepares a run.
   ///
@@ -219,12 +221,17 @@ public struct Simulation {
       if isStalled { break }
       events += 1
       try handle(event)
+      if isCutShort { break }
     }
-    if unfinishedNodes > 0 { reportStall() }
-    reportUnconvicted()
+    if !isCutShort {
+      if unfinishedNodes > 0 { reportStall() }
+      reportUnconvicted()
+    }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
     return Result(violations: violations, steps: steps, digest: traceDigest, end: now, events: events)
   }
+
+  private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }
 
   private mutating func handle(_ event: SimulationEvent) throws {
     switch event {

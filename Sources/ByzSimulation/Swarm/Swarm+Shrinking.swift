@@ -35,7 +35,7 @@ extension Swarm {
     for seed in topology.seed..<topology.seed + seedsPerCandidate {
       runs += 1
       let candidate = topology.with { $0.seed = seed }.trimmed
-      let violations = run(candidate, hooks: hooks).violations
+      let violations = run(candidate, hooks: hooks, endsAtViolation: true).violations
       guard violations.first?.invariant == finding.violations.first?.invariant else { continue }
       let found = Finding(seed: finding.seed, topology: candidate, violations: violations)
       if found.isKnownStall == finding.isKnownStall { return found }

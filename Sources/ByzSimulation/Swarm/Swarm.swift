@@ -41,7 +41,7 @@ public enum Swarm {
     let topology =
       kind == .synchronous
       ? synchronousScenario(seed: seed, steps: steps) : scenario(seed: seed, steps: steps, isSigned: kind == .signed)
-    let result = run(topology, hooks: hooks)
+    let result = run(topology, hooks: hooks, endsAtViolation: true)
     var violations = result.violations
     if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {
       violations.append(
@@ -53,12 +53,13 @@ public enum Swarm {
   }
 
   package static func run(
-    _ topology: Topology, hooks: Simulation.Hooks = .identity, observe: ((TraceEvent) -> Void)? = nil
+    _ topology: Topology, hooks: Simulation.Hooks = .identity, endsAtViolation: Bool = false,
+    observe: ((TraceEvent) -> Void)? = nil
   ) -> Simulation.Result {
     do {
       var simulation = try Simulation(
         of: topology, hooks: hooks, observer: observe, gradients: { try topology.gradientSource(of: $0) })
-      simulation.checksInvariants = true
+      (simulation.checksInvariants, simulation.endsAtViolation) = (true, endsAtViolation)
       return try simulation.run()
     } catch {
       preconditionFailure("analytic gradients cannot fail: \(error)")
