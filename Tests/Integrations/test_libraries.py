@@ -39,7 +39,7 @@ class KerasTests(unittest.TestCase):
             network = Network(self.model, None, local=local)
             self.model.compile("adam", "mse", metrics=["mae"])
             self.model.fit(torch.randn(8, 4), torch.randn(8, 1), verbose=0)
-            network.check(None)
+            network.layout.check()
             self.assertEqual(len(network.statistics), statistics)
             self.assertTrue(any(name.endswith("seed_generator_state") for name in network.local))
 
