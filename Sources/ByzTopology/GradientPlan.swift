@@ -21,7 +21,8 @@ package struct GradientPlan {
   package init(_ training: TrainingParameters, on model: any Workload) {
     var left = training
     if model.hasOwnOptimizer {
-      (left.localSteps, left.learningRate, left.warmupSteps) = (1, LearningRate(initial: 1), 0)
+      (left.localSteps, left.learningRate) = (1, LearningRate(initial: 1))
+      (left.warmupSteps, left.cooldownSteps) = (0, 0)
     }
     if model.hasOwnOptimizer || training.localSteps > 1 { (left.weightDecay, left.gradientClip) = (0, nil) }
     machineTraining = left

@@ -9,4 +9,12 @@ import Testing
     training.warmupSteps = 4
     #expect((0..<5).map(training.rate) == [0.125, 0.2, 0.5 / 1.5 * 0.75, 0.5 / 1.75, 0.25])
   }
+
+  @Test func theCooldownCountsGradientsAndEndsWithTheRun() {
+    var training = TrainingParameters()
+    (training.learningRate, training.steps, training.cooldownSteps) = (LearningRate(initial: 1), 6, 4)
+    #expect((0..<6).map(training.rate) == [1, 1, 1, 0.75, 0.5, 0.25])
+    training.localSteps = 2
+    #expect((0..<6).map(training.rate) == [2, 2, 2, 2, 2, 1])
+  }
 }

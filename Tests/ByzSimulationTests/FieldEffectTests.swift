@@ -37,6 +37,7 @@ import Testing
     "training.precision": ["bfloat16"],
     "training.learning_rate": ["0.1"],
     "training.warmup_steps": ["5"],
+    "training.cooldown_steps": ["5"],
     "training.momentum": ["{at: none}"],
     "training.gradient_clip": ["0.5"],
     "training.weight_decay": ["0.1"],

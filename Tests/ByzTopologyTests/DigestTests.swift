@@ -16,7 +16,7 @@ import Testing
     "training.momentum.at=server", "training.momentum.form=nesterov",
     "training.gradient_clip=3", "training.gradient_clip=null", "training.weight_decay=0", "training.gather_every=11",
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
-    "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4",
+    "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
   ])
   func covers(assignment: String) throws {
     #expect(try digest([assignment]) != digest([]))

@@ -28,8 +28,8 @@ import Testing
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
       (own, ["training.learning_rate=0.1"], "training.learning_rate has"),
       (
-        own, ["training.warmup_steps=5", "training.weight_decay=0.1", "training.gradient_clip=2"],
-        "training.warmup_steps, training.gradient_clip and training.weight_decay have"
+        own, ["training.cooldown_steps=5", "training.weight_decay=0.1", "training.gradient_clip=2"],
+        "training.cooldown_steps, training.gradient_clip and training.weight_decay have"
       ),
       (
         own, [synchronous, "training.pull=certified", "training.lipschitz_batch=same"], "training.lipschitz_batch has"

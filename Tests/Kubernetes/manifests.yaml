@@ -24,6 +24,7 @@ data:
       precision: float32
       learning_rate: {initial: 0.5, decay_steps: 300.0}
       warmup_steps: 0
+      cooldown_steps: 0
       momentum: {coefficient: 0.9, form: dampened, at: worker}
       gradient_clip: null
       weight_decay: 0.0

@@ -78,6 +78,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var learningRate = LearningRate(initial: 0.5, decaySteps: 300)
   /// The learning rate rises to its value over this many gradients.
   public var warmupSteps = 0
+  /// The learning rate falls towards zero over this many final gradients.
+  public var cooldownSteps = 0
   /// How gradients accumulate over steps; nil for plain stochastic gradients.
   public var momentum: Momentum? = .default
   /// Whether the topology does not mention momentum, and the default awaits the model on which it depends.
@@ -120,7 +122,9 @@ public struct TrainingParameters: Hashable, Sendable {
   public func localRate(at step: Int) -> Double { localLearningRate ?? gradientRate(at: step * localSteps) }
 
   private func gradientRate(at gradients: Int) -> Double {
-    learningRate.at(gradients) * min(1, Double(gradients + 1) / Double(max(1, warmupSteps)))
+    let remaining = max(1, Double(steps) * Double(localSteps) - Double(gradients))
+    return learningRate.at(gradients) * min(1, Double(gradients + 1) / Double(max(1, warmupSteps)))
+      * min(1, remaining / Double(max(1, cooldownSteps)))
   }
 
   /// Sets the default momentum if the topology does not mention momentum: none for workers with their own optimizer.
@@ -153,6 +157,10 @@ extension TrainingParameters {
     .integer(
       "warmup_steps", \.warmupSteps, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
       "The number of gradients over which the learning rate rises to its value."),
+    .integer(
+      "cooldown_steps", \.cooldownSteps, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
+      "The number of final gradients over which the learning rate falls linearly towards 0. It calms a model that "
+        + "attackers make swing."),
     .momentum,
     .number(
       "gradient_clip", \.gradientClip, in: .positive, agreed: .needed,

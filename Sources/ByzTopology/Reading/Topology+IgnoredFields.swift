@@ -23,8 +23,8 @@ extension Topology {
         "this run does not use the Lipschitz filter; leave it out"),
       idle(
         [
-          "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.gradient_clip",
-          "training.weight_decay",
+          "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps",
+          "training.gradient_clip", "training.weight_decay",
         ], if: model.hasOwnOptimizer, "the program has an optimizer of its own; set it there"),
       idle(
         ["quorum.grace_share", "quorum.adapt_above_ms"], if: isSynchronous,
