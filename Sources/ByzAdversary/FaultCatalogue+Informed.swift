@@ -16,6 +16,14 @@ let knowledge: [Parameter] = [
 
 private let manipulating = "Shejwalkar and Houmansadr, Manipulating the Byzantine (NDSS 2021)"
 
+/// The parameter of all attacks that search.
+func disguise(_ value: Double) -> Parameter {
+  .integer(
+    "disguise", value, in: 0...2,
+    "against lasting deviations: 1 to steer its own like an honest worker's, 2 to stay ahead of the honest median as "
+      + "well, 0 to search for the strongest single step")
+}
+
 private func search(_ what: String) -> Parameter {
   .integer("search", 0, in: 0...1, "1 to search in each step for the strongest vector in the direction \(what)")
 }
@@ -25,8 +33,16 @@ private func conflict(of given: String, with values: [String: Double], for fault
   return "'\(given)' of '\(fault)' conflicts with search=1, which chooses it; remove one of them"
 }
 
+/// - Parameter usual: the fault's default of `disguise`.
+private func idleDisguise(in values: [String: Double], for fault: String, usual: Double) -> String? {
+  guard values["search"] != 1, values["disguise", default: usual] != usual else { return nil }
+  return "'disguise' of '\(fault)' has no effect without search=1"
+}
+
 private func onlyForWorkers(_ role: Role, _ values: [String: Double], of fault: String, besides: String) -> String? {
-  guard role == .server, let name = (["search"] + knowledge.map(\.name)).first(where: { values[$0] != nil }) else {
+  guard role == .server,
+    let name = (["search", "disguise"] + knowledge.map(\.name)).first(where: { values[$0] != nil })
+  else {
     return nil
   }
   return "'\(name)' of '\(fault)' is only for workers; servers take \(besides), from and until"
@@ -42,7 +58,7 @@ extension FaultCatalogue {
           explanation:
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
-        search("-deviation(honest)"),
+        search("-deviation(honest)"), disguise(2),
       ] + knowledge, usesHonestMomentums: true,
       summary:
         "shifts every coordinate of the honest mean a little, always to the same side; a server shifts its own "
@@ -54,6 +70,7 @@ extension FaultCatalogue {
       conflict: { role, values in
         onlyForWorkers(role, values, of: "little-is-enough", besides: "z")
           ?? conflict(of: "z", with: values, for: "little-is-enough")
+          ?? idleDisguise(in: values, for: "little-is-enough", usual: 2)
       }
     ) { setting in
       let quorums = setting.configuration.quorums
@@ -70,13 +87,16 @@ extension FaultCatalogue {
       "fall-of-empires", of: [.worker],
       [
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
-        search("-mean(honest)"),
+        search("-mean(honest)"), disguise(0),
       ]
         + knowledge, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor (inner product manipulation)",
       formula: "y = -epsilon mean(honest)",
       source: "Xie, Koyejo and Gupta, Fall of Empires (UAI 2019, arXiv 1903.03936), section 3",
-      conflict: { _, values in conflict(of: "epsilon", with: values, for: "fall-of-empires") }
+      conflict: { _, values in
+        conflict(of: "epsilon", with: values, for: "fall-of-empires")
+          ?? idleDisguise(in: values, for: "fall-of-empires", usual: 0)
+      }
     ) { setting in
       if setting.specification.searches { return setting.searching { _, honest, _ in honest.mean.scaled(by: -1) } }
       let factor = -setting.float("epsilon")
@@ -126,7 +146,7 @@ extension FaultCatalogue {
   static let custom = FaultDescription(
     CustomFunction.prefix,
     [
-      search("that the function returns"),
+      search("that the function returns"), disguise(0),
       .integer("equivocate", 0, in: 0...1, "1 to call the function for each receiver"),
     ] + knowledge, usesHonestMomentums: true,
     summary:
@@ -136,6 +156,7 @@ extension FaultCatalogue {
     conflict: { role, values in
       onlyForWorkers(role, values, of: CustomFunction.prefix, besides: "equivocate")
         ?? (values["equivocate"] == 1 ? conflict(of: "equivocate", with: values, for: CustomFunction.prefix) : nil)
+        ?? idleDisguise(in: values, for: CustomFunction.prefix, usual: 0)
     }
   ) { CustomAttack($0).fault }
 }

@@ -4,12 +4,12 @@ import ByzText
 extension FaultDescription {
   /// An attack of workers that gives a direction u, in which `DirectionSearch` finds the vector.
   fileprivate init(
-    searching name: String, _ parameters: [Parameter] = [], needs: Need = .momentums, summary: String,
-    direction: String, source: String? = nil, conflict: @escaping Conflict = { _, _ in nil },
+    searching name: String, _ parameters: [Parameter] = [], disguised: Double = 1, needs: Need = .momentums,
+    summary: String, direction: String, source: String? = nil, conflict: @escaping Conflict = { _, _ in nil },
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: [.worker], parameters + knowledge, usesHonestMomentums: true, summary: summary,
+      name, of: [.worker], parameters + [disguise(disguised)] + knowledge, usesHonestMomentums: true, summary: summary,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
     (self.needs, searches) = (needs, true)
   }
@@ -78,19 +78,25 @@ extension FaultSetting {
     }
   }
 
-  /// Follows `darkInflation`. After the onset, the last layer opposes the change of the honest mean.
+  /// The step from which `resonance` makes the last layer swing.
+  fileprivate var onset: Int? {
+    optional("onset").map { Int(($0 * Double(configuration.training.steps)).rounded(.up)) }
+  }
+
+  /// Follows `darkInflation`. From the onset on, it opposes the change of the honest mean, in the last layer alone.
   ///
   /// With momentum, a layer swings around its optimum, and the more easily the larger its inputs are. The change of the
   /// mean points back to the optimum, so opposing it feeds each swing. The pushes cancel out in a rule's memory.
   fileprivate var resonance: Direction {
-    let (darkInflation, last, signs) = (darkInflation, lastMatrix?.lowerBound, signs)
-    let onset = number("onset") * Double(configuration.training.steps)
+    let (darkInflation, last, onset) = (darkInflation, lastMatrix?.lowerBound, onset ?? .max)
+    let rest = float("rest")
     return { knowledge, honest, state in
       let direction = darkInflation(knowledge, honest, &state)
       defer { state.mean = honest.mean }
-      guard let last, let previous = state.mean, Double(knowledge.step) >= onset else { return direction }
-      let opposed = previous.adding(-1, times: honest.mean).signs(times: signs)
-      return direction.part(0..<last).joined(with: opposed.part(last..<opposed.count))
+      guard let last, let previous = state.mean, knowledge.step >= onset else { return direction }
+      let opposed = previous.adding(-1, times: honest.mean).signs(times: honest.deviation)
+      return direction.signs(times: honest.deviation).part(0..<last).scaled(by: rest)
+        .joined(with: opposed.part(last..<opposed.count))
     }
   }
 
@@ -120,9 +126,12 @@ private func onset(_ share: Double) -> Parameter {
     range: 0...1)
 }
 
-private let lead = Parameter(
-  name: "lead", defaultValue: 2,
-  explanation: "by how many honest deviations it keeps its lasting deviation ahead of the others", range: 0...1e6)
+private func equivocate(_ value: Double) -> Parameter {
+  .integer("equivocate", value, in: 0...1, "1 to push each server in only a part of the coordinates before the onset")
+}
+
+private let rest = Parameter(
+  name: "rest", defaultValue: 0.1, explanation: "the weight of the other layers after the onset", range: 0...1e3)
 
 private let poisoning: [Parameter] = [
   .integer("search", 1, in: 0...1, "0 to send the momentum of the poisoned examples as it is"),
@@ -134,14 +143,14 @@ private let poisoning: [Parameter] = [
 
 private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -> String? {
   guard values["search"] == 0 else { return nil }
-  return (["neurotoxin"] + knowledge.map(\.name)).first { values[$0] != nil }
+  return (["neurotoxin", "disguise"] + knowledge.map(\.name)).first { values[$0] != nil }
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 
 extension FaultCatalogue {
   /// Inflation with these defaults. Which ones are strongest depends on the data.
   private static func inflation(
-    _ name: String, steps: Double, every: Double, weight: Double, censor: Double = 0, more: [Parameter] = [],
+    _ name: String, steps: Double, every: Double, weight: Double, disguised: Double = 0, more: [Parameter] = [],
     needs: FaultDescription.Need = .model, summary: String,
     formula: String = "of smoothed-fang, and -w sign(weight) in the last matrix",
     direction: @escaping @Sendable (FaultSetting) -> FaultSetting.Direction = { $0.inflation }
@@ -150,27 +159,19 @@ extension FaultCatalogue {
       window(steps),
       .integer("every", every, in: 0...1e9, "every how many steps it sends mean + 300 deviations; 0 for never"),
       Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
-      .integer("censor", censor, in: 0...1, "1 to send the honest median in those steps where that harms more"),
     ]
     return FaultDescription(
-      searching: name, parameters + more, needs: needs, summary: summary, direction: formula,
-      conflict: { _, values in
-        let isCensoring = (values["censor"] ?? censor) == 1 && (values["every"] ?? every) != 0
-        if values["lead"] != nil, !isCensoring { return "'lead' of '\(name)' has no effect with censor=0 or every=0" }
-        return values["censor"] == 1 && !isCensoring
-          ? "'censor' of '\(name)' has no effect with every=0; add every=1" : nil
-      }
+      searching: name, parameters + more, disguised: disguised, needs: needs, summary: summary, direction: formula
     ) { setting in
       setting.searching(
         usingOwnData: setting.specification.poison != nil, farEvery: setting.integer("every"),
-        censors: setting.integer("censor") == 1, lead: setting.optional("lead").map(Float.init),
-        along: direction(setting))
+        hurriesFrom: setting.onset ?? .max, along: direction(setting))
     }
   }
 
   static let searching: [FaultDescription] = [
     FaultDescription(
-      searching: "fang", summary: "opposes the sign of the honest mean in every coordinate",
+      searching: "fang", disguised: 0, summary: "opposes the sign of the honest mean in every coordinate",
       direction: "-sign(mean(honest))",
       source: "Fang, Cao, Jia and Gong, Local Model Poisoning Attacks (USENIX Security 2020, arXiv 1911.11815)"
     ) { setting in
@@ -178,7 +179,7 @@ extension FaultCatalogue {
       return setting.searching { _, honest, _ in honest.mean.signs(times: signs).scaled(by: -1) }
     },
     FaultDescription(
-      searching: "smoothed-fang", [window(20)],
+      searching: "smoothed-fang", [window(20)], disguised: 0,
       summary: "does the same as fang with a moving average, so that its lasting deviation keeps its signs",
       direction: "-sign(moving average of mean(honest))"
     ) { setting in
@@ -190,39 +191,46 @@ extension FaultCatalogue {
       summary: "does the same as smoothed-fang, but pushes the weights of the last layer away from zero"),
     inflation(
       "burst-inflation", steps: 200, every: 4, weight: 4,
-      summary: "does the same as inflation, but now and then sends a far vector, which moves the memory of the rule"),
+      summary: "does the same as inflation, but now and then sends a far vector"),
     inflation(
       "far-inflation", steps: 1e6, every: 1, weight: 1,
       summary: "always sends the far vector of burst-inflation, which rules leave out, but which shifts all ranks"),
     inflation(
-      "censored-inflation", steps: 500, every: 1, weight: 1, censor: 1,
-      summary: "does the same as far-inflation, but erases honest values that oppose it from the memory of the rule"),
+      "disguised-inflation", steps: 500, every: 0, weight: 1, disguised: 2,
+      summary: "does the same as inflation with a longer average, but steers its lasting deviation like an honest one"),
     inflation(
-      "censored-growth", steps: 0, every: 1, weight: 1, censor: 1,
-      summary: "does the same as censored-inflation, but raises the weights of all other layers"),
+      "disguised-growth", steps: 0, every: 0, weight: 1, disguised: 2,
+      summary: "does the same as disguised-inflation, but raises the weights of all other layers"),
     inflation(
-      "dark-inflation", steps: 500, every: 1, weight: 1, censor: 1, more: [dark(0.95)], needs: .hiddenLayer,
+      "dark-inflation", steps: 500, every: 0, weight: 1, disguised: 2, more: [dark(0.95)], needs: .hiddenLayer,
       summary:
-        "does the same as censored-inflation, but lowers the first hidden layer's weights of dark inputs, such as the "
+        "does the same as disguised-inflation, but lowers the first hidden layer's weights of dark inputs, such as the "
         + "background of images",
       formula: "of inflation, and 1 for the weights of dark inputs", direction: { $0.darkInflation }),
     inflation(
-      "dark-growth", steps: 0, every: 1, weight: 1, censor: 1, more: [dark(0), .turn, lead], needs: .hiddenLayer,
+      "dark-growth", steps: 0, every: 0, weight: 1, disguised: 2, more: [dark(0), .turn], needs: .hiddenLayer,
       summary:
-        "does the same as censored-growth, but lowers the weights of dark inputs; later it turns the last layer "
+        "does the same as disguised-growth, but lowers the weights of dark inputs; later it turns the last layer "
         + "against those of its own examples that the model gets right",
       formula:
         "of dark-inflation; after the turn, in the last layer, the sign of the gradient of its labels' probability",
       direction: { $0.darkGrowth }),
     inflation(
-      "resonant-inflation", steps: 500, every: 1, weight: 1, censor: 1, more: [dark(0.95), onset(0.8), lead],
+      "resonant-inflation", steps: 500, every: 0, weight: 1, disguised: 2,
+      more: [dark(0.95), onset(0.92), rest, equivocate(0)],
       needs: .hiddenLayer,
       summary: "does the same as dark-inflation; later it pushes the last layer in time with that layer's own swings",
       formula: "of dark-inflation; after the onset, in the last layer, -sign(the last change of mean(honest))",
       direction: { $0.resonance }),
     inflation(
-      "resonant-growth", steps: 0, every: 1, weight: 1, censor: 1, more: [dark(0), onset(0.6), lead],
+      "resonant-growth", steps: 0, every: 0, weight: 0, disguised: 2,
+      more: [dark(0), onset(0.92), rest, equivocate(0)],
       needs: .hiddenLayer, summary: "does the same as resonant-inflation, but begins as dark-growth does",
+      formula: "of resonant-inflation", direction: { $0.resonance }),
+    inflation(
+      "equivocating-growth", steps: 0, every: 0, weight: 0, disguised: 2,
+      more: [dark(0), onset(0.92), rest, equivocate(1)], needs: .hiddenLayer,
+      summary: "does the same as resonant-growth, but with a vector for each server, whose median joins their shifts",
       formula: "of resonant-inflation", direction: { $0.resonance }),
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
@@ -232,7 +240,7 @@ extension FaultCatalogue {
       return setting.searching { _, _, _ in signs }
     },
     FaultDescription(
-      searching: "poisoned-fl", needs: .model,
+      searching: "poisoned-fl", disguised: 0, needs: .model,
       summary: "pushes each coordinate to one side for the whole run, by as much as honest workers move it",
       direction: "s |c - p|, with random signs s, the model's last change c, and the last y scaled to |c| as p",
       source: "Xie, Fang and Gong, PoisonedFL (arXiv 2404.15611), with the search in place of its own scaling"
@@ -261,7 +269,7 @@ extension FaultCatalogue {
       let (workers, end) = (setting.configuration.quorums.workers, training.steps - setting.integer("last"))
       // Attackers are f of the n - f vectors that a rule averages, and as far from the others as two of those are.
       let share = 2.0.squareRoot() * Double(max(1, workers.byzantine)) / Double(workers.count - workers.byzantine)
-      return setting.searching { knowledge, honest, _ in
+      return setting.searching(hurriesFrom: end) { knowledge, honest, _ in
         guard let layer, let model = knowledge.model else { return honest.mean.scaled(by: 0) }
         if knowledge.step >= end { return layer.firingUnit(knowing: knowledge, honest) }
         return layer.chargingUnit(of: model, reach: training.rate(at: knowledge.step) * share * honest.deviation.norm)

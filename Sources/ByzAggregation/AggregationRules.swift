@@ -41,16 +41,13 @@ public enum AggregationRules {
       summary: "corrects the result of mda by the inputs' lasting deviations, and clamps it between honest values",
       parameters: [
         .init(
-          name: "gain", defaultValue: GuardedMinimumDiameterAveraging.defaultGain,
-          explanation: "how far the result moves from that of mda to the trimmed mean", range: 1e-6...1),
-        .init(
           name: "weight", defaultValue: GuardedMinimumDiameterAveraging.defaultWeight,
-          explanation: "the weight of the lasting deviations in that trimmed mean", range: 0...1),
+          explanation: "the share of the mean lasting deviation that a step corrects", range: 0...1),
         .init(
           name: "decay", defaultValue: GuardedMinimumDiameterAveraging.defaultDecay,
           explanation: "the share of a lasting deviation that remains after a step", range: 0...1),
       ], condition: "n >= 2f + 1, f <= \(MinimumDiameterAveraging.maxByzantine)"
-    ) { GuardedMinimumDiameterAveraging(gain: $0["gain"]!, weight: $0["weight"]!, decay: $0["decay"]!) },
+    ) { GuardedMinimumDiameterAveraging(weight: $0["weight"]!, decay: $0["decay"]!) },
     .init(
       "mda", MinimumDiameterAveraging(), "averages the n - f inputs that are closest together",
       needs: "n >= 2f + 1, f <= \(MinimumDiameterAveraging.maxByzantine)"),

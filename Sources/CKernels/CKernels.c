@@ -156,9 +156,9 @@ void byz_fold_sorted(
 }
 
 void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, struct byz_guarded guarded
+  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *result
 ) {
-  CALL(guard_center, guard, length, scratch, guarded);
+  CALL(guard_center, guard, length, scratch, result);
 }
 
 void byz_update_deviation(

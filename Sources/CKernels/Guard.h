@@ -5,66 +5,50 @@ INLINE NAME(floats) NAME(clamped)(NAME(floats) block, NAME(floats) low, NAME(flo
   return block < high ? block : high;
 }
 
-// block + factor * deviation, where overflows give the largest finite float.
-INLINE NAME(floats) NAME(with_deviation)(
-  NAME(floats) block, const float *deviation, float factor, size_t start, size_t inBlock
+// `block`, clamped between the lowest and the highest value that remain of the `sorted` ones.
+INLINE NAME(floats) NAME(within_middle)(
+  NAME(floats) block, struct byz_guard guard, const NAME(floats) *sorted, size_t part
 ) {
-  if (deviation == NULL) return block;
-  return NAME(clamped)(block + factor * NAME(load)(deviation + start, inBlock), -FLT_MAX, FLT_MAX);
+  return NAME(clamped)(
+    block, sorted[PARTS * guard.dropped + part], sorted[PARTS * (guard.count - 1 - guard.dropped) + part]);
 }
 
 INLINE void NAME(guard_block)(
-  struct byz_guard guard, size_t start, size_t inBlock, size_t parts, NAME(floats) *sums, const float *const *sumRows,
-  NAME(floats) *values, struct byz_guarded guarded
+  struct byz_guard guard, size_t start, size_t inBlock, size_t parts, NAME(floats) *values, float *result
 ) {
-  NAME(floats) lows[PARTS], highs[PARTS], targets[PARTS];
+  NAME(floats) corrected[PARTS];
+  NAME(sort_block)(guard.network, guard.deviations, guard.count, start, inBlock, parts, values);
+  for (size_t part = 0; part < parts; part++) {
+    size_t at = start + LANES * part;
+    NAME(floats) mean = {0};
+    for (size_t row = 0; row < guard.count; row++) {
+      mean += guard.shares[row] * NAME(load)(guard.deviations[row] + at, inBlock);
+    }
+    mean = NAME(within_middle)(mean, guard, values, part);
+    corrected[part] = NAME(load)(guard.center + at, inBlock) + guard.weight * mean;
+  }
   NAME(sort_block)(guard.network, guard.rows, guard.count, start, inBlock, parts, values);
   for (size_t part = 0; part < parts; part++) {
-    size_t at = start + LANES * part;
-    lows[part] = values[PARTS * guard.dropped + part];
-    highs[part] = values[PARTS * (guard.count - 1 - guard.dropped) + part];
-    NAME(floats) margin = guard.margin * (highs[part] - lows[part]);
-    NAME(floats) floor = lows[part] - margin, ceiling = highs[part] + margin;
-    NAME(store)(floor, guarded.floor + at, inBlock);
-    NAME(store)(ceiling, guarded.ceiling + at, inBlock);
-    for (size_t row = 0; row < guard.count; row++) {
-      NAME(floats) limited = NAME(clamped)(NAME(load)(guard.rows[row] + at, inBlock), floor, ceiling);
-      sums[PARTS * row + part] = NAME(with_deviation)(limited, guard.deviations[row], guard.weight, at, inBlock);
-    }
-  }
-  NAME(fold_block)(
-    byz_fold_middle, guard.dropped, guard.network, sumRows, guard.count, 0, LANES, parts, values, (float *)targets);
-  for (size_t part = 0; part < parts; part++) {
-    size_t at = start + LANES * part;
-    NAME(floats) center = NAME(load)(guard.center + at, inBlock);
-    NAME(floats) moved = center + guard.gain * (targets[part] - center);
     // Adding +0 turns -0 into +0, since the sort does not order zeros by their sign.
-    NAME(store)(NAME(clamped)(moved, lows[part], highs[part]) + 0.0f, guarded.result + at, inBlock);
+    NAME(floats) guarded = NAME(within_middle)(corrected[part], guard, values, part) + 0.0f;
+    NAME(store)(guarded, result + start + LANES * part, inBlock);
   }
 }
 
-static void NAME(guard_center)(
-  struct byz_guard guard, size_t length, NAME(floats) *scratch, struct byz_guarded guarded
-) {
-  NAME(floats) *values = scratch + PARTS * guard.count;
-  const float *sumRows[guard.count];
-  for (size_t row = 0; row < guard.count; row++) sumRows[row] = (const float *)(scratch + PARTS * row);
+static void NAME(guard_center)(struct byz_guard guard, size_t length, NAME(floats) *scratch, float *result) {
   size_t start = 0;
   for (; start + PARTS * LANES <= length; start += PARTS * LANES) {
-    NAME(guard_block)(guard, start, LANES, PARTS, scratch, sumRows, values, guarded);
+    NAME(guard_block)(guard, start, LANES, PARTS, scratch, result);
   }
   for (; start < length; start += LANES) {
-    size_t inBlock = length - start < LANES ? length - start : LANES;
-    NAME(guard_block)(guard, start, inBlock, 1, scratch, sumRows, values, guarded);
+    NAME(guard_block)(guard, start, length - start < LANES ? length - start : LANES, 1, scratch, result);
   }
 }
 
 INLINE void NAME(update_block)(struct byz_deviation_update update, size_t start, size_t inBlock, float *result) {
-  NAME(floats) block = NAME(clamped)(
-    NAME(load)(update.row + start, inBlock), NAME(load)(update.floor + start, inBlock),
-    NAME(load)(update.ceiling + start, inBlock));
-  block = NAME(with_deviation)(block, update.deviation, update.decay, start, inBlock);
-  block -= NAME(load)(update.aggregate + start, inBlock);
+  NAME(floats) block = NAME(load)(update.row + start, inBlock) - NAME(load)(update.aggregate + start, inBlock);
+  block = update.weight * NAME(clamped)(block, -FLT_MAX, FLT_MAX);
+  block += update.decay * NAME(load)(update.deviation + start, inBlock);
   // Processors are a hundred times slower with subnormal numbers, to which the deviation of an idle element decays.
   block = ((block < FLT_MIN) & (block > -FLT_MIN)) ? 0 : block;
   NAME(store)(NAME(clamped)(block, -FLT_MAX, FLT_MAX), result + start, inBlock);

@@ -23,7 +23,9 @@ struct DarkInputTests {
     let run = ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: (7, 2)), training: configuration().training,
       settings: ProtocolSettings(), rule: GuardedMinimumDiameterAveraging(), dimension: 10, statistics: 0)
-    let fault = FaultSpecification(name: name, parameters: parameters)
+    // The far vector shows the direction in every coordinate.
+    let fault = FaultSpecification(
+      name: name, parameters: parameters.merging(["every": 1, "weight": 1]) { own, _ in own })
     let own = Vector([0, 0, 0, 0, 0, 0, 0, 0, -1, 1])
     let before = earlier.map { shift in [(step - 1, honest.map { $0.adding(1, times: shift) })] } ?? []
     let steps = before + [(step, honest)]
@@ -46,7 +48,7 @@ struct DarkInputTests {
   }
 
   @Test func darkInflationLowersOnlyTheWeightsOfTheDarkestInput() throws {
-    #expect(try sides("censored-inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
+    #expect(try sides("disguised-inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
     #expect(try sides("dark-inflation", step: 0) == [1, -1, -1, 1, -1, -1, -1, -1, -1, 1])
   }
 
@@ -57,8 +59,9 @@ struct DarkInputTests {
     #expect(try sides("dark-growth", ["turn": 1], step: 99) == hidden + [-1, 1])
   }
 
-  @Test(arguments: [("resonant-growth", 60), ("resonant-inflation", 80)])
-  func resonanceOpposesTheChangeOfTheMeanInTheLastLayer(name: String, onset: Int) throws {
+  @Test(arguments: ["resonant-growth", "resonant-inflation"])
+  func resonanceOpposesTheChangeOfTheMeanInTheLastLayer(name: String) throws {
+    let onset = 92
     let shift = Vector([1, 1, 1, 1, 1, 1, 1, 1, 1, -1])
     let before = try sides(name, step: onset - 1, earlier: shift)
     #expect(before.suffix(2) == [-1, 1])

@@ -72,12 +72,62 @@ import Testing
       let vectors = drawn(6, of: 8, seed: UInt64(step))
       let order = (0..<5).map { ($0 + step) % 5 }
       let knowledge = Knowledge(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
-      search.predict(&predicted, after: vectors[5], knowing: knowledge, LittleIsEnough.moments(of: knowledge.samples))
+      search.predict(&predicted, after: [vectors[5]], knowing: knowledge, LittleIsEnough.moments(of: knowledge.samples))
       var round = Round()
       round.deviations = deviations
       deviations = rule.aggregate(vectors + [vectors[5]], tolerating: 2, in: round).deviations
     }
     #expect((0..<7).map { predicted.deviations[.worker($0)] } == deviations)
+  }
+
+  /// How far the sum of 200 aggregates of the default rule is along a constant direction, beyond the honest means.
+  private func lastingShift() -> Double {
+    let rule = GuardedMinimumDiameterAveraging()
+    let (search, direction) = (search(rule, dimension: 500), Vector(repeating: 1, count: 500))
+    var (memory, shift) = (RuleMemory(), 0.0)
+    for step in 0..<200 {
+      let knowledge = Knowledge(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
+      let moments = LittleIsEnough.moments(of: knowledge.samples)
+      let each = search.disguised(along: direction, ratchets: false, knowing: knowledge, moments, memory: memory)
+      #expect((each == nil) == (step == 0), "there are no deviations in the first step")
+      let forgeries = each ?? [moments.mean, moments.mean]
+      var round = Round()
+      round.deviations = (0..<7).map { memory.deviations[.worker($0)] }
+      let result = rule.aggregate(knowledge.samples + forgeries, tolerating: 2, in: round)
+      memory.record(result, of: rule, from: (0..<7).map(NodeID.worker))
+      shift += result.vector.adding(-1, times: moments.mean).dot(direction) / 500
+    }
+    return shift
+  }
+
+  /// The sum of a worker's noise has the standard deviation sqrt(200). Attackers that are as far out, and orthogonal,
+  /// shift the mean of seven by a quarter of that.
+  @Test func disguisedAttackersShiftTheMemoryAsFarAsHonestNoisePermits() {
+    let shift = lastingShift() / 200.0.squareRoot()
+    #expect(0.2..<0.45 ~= shift, "\(shift)")
+  }
+
+  @Test func aRatchetIsNeverBehindTheHonestMedian() throws {
+    let search = search(GuardedMinimumDiameterAveraging(), dimension: 100)
+    let vectors = drawn(7, of: 100, seed: 1)
+    let (knowledge, direction) = (
+      Knowledge(step: 1, samples: drawn(5, of: 100, seed: 2)), vectors[5].adding(-1, times: vectors[6])
+    )
+    let moments = LittleIsEnough.moments(of: knowledge.samples)
+    var memory = RuleMemory()
+    search.predict(&memory, after: Array(vectors.suffix(2)), knowing: Knowledge(step: 0, samples: vectors), moments)
+    let median = CoordinatewiseMedian().aggregate(knowledge.samples, tolerating: 0).vector
+    for ratchets in [false, true] {
+      let each = try #require(
+        search.disguised(along: direction, ratchets: ratchets, knowing: knowledge, moments, memory: memory))
+      #expect(each.count == 2 && each[0] != each[1])
+      #expect(each.allSatisfy { y in (0..<100).allSatisfy { (y[$0] - median[$0]) * direction[$0] >= 0 } } == ratchets)
+    }
+  }
+
+  @Test(arguments: [1, 2, 5, 8]) func aBareMajorityOfTheServersGetsEachCoordinate(servers: Int) {
+    let shares = (0..<servers).map { Vector(repeating: 1, count: 51).share(of: $0, among: servers, run: 2) }
+    #expect((0..<51).allSatisfy { k in shares.count { $0[k] == 1 } == servers / 2 + 1 })
   }
 
   @Test func shortVectorsKeepLengthsAndAngles() {

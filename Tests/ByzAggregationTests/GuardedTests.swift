@@ -12,10 +12,15 @@ import Testing
     return rule.aggregate(inputs, tolerating: f, in: round)
   }
 
+  private func weights(_ points: [Vector], f: Int) -> [Double] {
+    DistanceMatrix(squaredBetween: points).guardWeights(tolerating: f)
+  }
+
   @Test func theExample() {
-    let result = rule.aggregate([0, 1, 2, 9].map { Vector([$0]) }, tolerating: 1)
-    #expect(result.vector == Vector([1.25]) && result.selected == [0, 1, 2])
-    #expect(result.deviations == [-1.25, -0.25, 0.75, 3.75].map { Vector([$0]) })
+    let inputs = [0, 1, 2, 9].map { Vector([$0]) }
+    let result = rule.aggregate(inputs, tolerating: 1)
+    #expect(result.vector == Vector([1]) && result.selected == [0, 1, 2])
+    #expect(aggregate(inputs, inputs.map { _ in Vector([4]) }, f: 1).vector == Vector([1.4]))
   }
 
   /// Beyond 16 inputs, a network sorts them. Beyond 16,384 elements, there are several chunks.
@@ -26,26 +31,93 @@ import Testing
     let inputs = (0..<n).map { _ in drawn(1) }
     let deviations = (0..<n).map { $0 == 1 ? nil : drawn(10) }
     let center = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).vector
-    func limited(_ index: Int, _ k: Int) -> Float {
-      let sorted = inputs.map { $0[k] }.sorted()
-      let margin = 3 * (sorted[n - 1 - f] - sorted[f])
-      return min(max(inputs[index][k], sorted[f] - margin), sorted[n - 1 - f] + margin)
+    let lasting = deviations.map { $0 ?? Vector(repeating: 0, count: d) }
+    let (u, v) = (weights(inputs, f: f), weights(lasting, f: f))
+    func clamped(_ value: Float, to vectors: [Vector], _ k: Int) -> Float {
+      let sorted = vectors.map { $0[k] }.sorted()
+      return min(max(value, sorted[f]), sorted[n - 1 - f])
     }
+    let shares = v.map { Float($0 / v.reduce(0, +)) }
     let expected = (0..<d).map { k -> Float in
-      let sums = (0..<n).map { limited($0, k) + 0.2 * (deviations[$0]?[k] ?? 0) }.sorted()
-      let target = Float(sums[f..<n - f].reduce(0) { $0 + Double($1) } / Double(n - 2 * f))
-      let sorted = inputs.map { $0[k] }.sorted()
-      return min(max(center[k] + 0.5 * (target - center[k]), sorted[f]), sorted[n - 1 - f])
+      let mean = zip(shares, lasting).reduce(0) { $0 + $1.0 * $1.1[k] }
+      return clamped(center[k] + 0.1 * clamped(mean, to: lasting, k), to: inputs, k)
     }
     let result = aggregate(inputs, deviations, f: f, threads: 2)
     #expect(result.vector == Vector(expected))
     for index in 0..<n {
       let deviation = (0..<d).map { k -> Float in
-        let kept: Float = 0.998 * (deviations[index]?[k] ?? 0)
-        return limited(index, k) + kept - expected[k]
+        let kept: Float = 0.999 * lasting[index][k]
+        return Float(u[index]) * (inputs[index][k] - expected[k]) + kept
       }
       #expect(result.deviations[index] == Vector(deviation))
     }
+  }
+
+  @Test(arguments: [(4, 1, 3), (7, 2, 1), (7, 2, 20), (20, 6, 50)])
+  func weightsEqualTheirFormula(n: Int, f: Int, d: Int) {
+    var generator = SeededGenerator(seed: UInt64(n + d))
+    let points = (0..<n).map { index in (0..<d).map { _ in Double(Float(index + 1) * generator.normal()) } }
+    func dot(_ a: [Double], _ b: [Double]) -> Double { zip(a, b).reduce(0) { $0 + $1.0 * $1.1 } }
+    var expected = points.map { _ in 1.0 }
+    for round in 0..<20 {
+      let center = (0..<d).map { k in dot(expected, points.map { $0[k] }) / expected.reduce(0, +) }
+      let offsets = points.map { zip($0, center).map(-) }
+      let squares = offsets.map { dot($0, $0) }
+      let limited = squares.map { max($0, squares.sorted(by: >)[f]) }
+      let b = limited.map { squares.sorted(by: >)[f] / $0 }
+      expected = (0..<n).map { i in
+        let terms = (0..<n).filter { $0 != i }.map { j -> Double in
+          let product = max(0, dot(offsets[i], offsets[j]))
+          return b[j] * product * product / (limited[i] * limited[j])
+        }
+        return b[i] / (1 + (round < 10 ? 0 : 2) * terms.reduce(0, +))
+      }
+    }
+    let found = weights(points.map { Vector($0.map(Float.init)) }, f: f)
+    #expect(zip(found, expected).allSatisfy { abs($0 - $1 / expected.max()!) < 1e-6 }, "\(found)")
+  }
+
+  /// A far point in the direction of an honest one must not take that one's weight either.
+  @Test(arguments: [(4, 1), (7, 2), (20, 6)], [100, 1e10, 1e37] as [Float])
+  func farPointsMoveNeitherTheMeanNorTheWeights(size: (n: Int, f: Int), distance: Float) {
+    var generator = SeededGenerator(seed: 3)
+    let honest = (0..<size.n - size.f).map { _ in Vector((0..<2_000).map { _ in generator.normal() }) }
+    for aims in [Array(repeating: 0, count: size.f), Array(0..<size.f)] {
+      let found = weights(honest + aims.map { honest[$0].scaled(by: distance) }, f: size.f)
+      #expect(found.prefix(honest.count).allSatisfy { $0 > 0.9 }, "\(found)")
+      #expect(found.suffix(size.f).allSatisfy { $0 * Double(distance) < 0.1 }, "\(found)")
+    }
+  }
+
+  /// Two of seven move the plain mean by 0.29 of their distance, and MDA by 0.4.
+  @Test func copiesMoveTheMeanLittleFromAnyDistance() {
+    var generator = SeededGenerator(seed: 5)
+    let points = (0..<6).map { _ in Vector((0..<2_000).map { _ in generator.normal() }) }
+    for distance in stride(from: Float(0.25), to: 10, by: 0.25) {
+      let found = weights(points.prefix(5) + Array(repeating: points[5].scaled(by: distance), count: 2), f: 2)
+      #expect((found[5] + found[6]) / found.reduce(0, +) * Double(distance) < 0.2, "\(distance)")
+    }
+  }
+
+  @Test func aMoveOfTheModelLeavesDeviationsFinite() {
+    let huge = Float.greatestFiniteMagnitude
+    let (deviation, start, end) = (Vector([1, 1, huge]), Vector([2, 3, -huge]), Vector([3, 3, huge]))
+    #expect(
+      GuardedMinimumDiameterAveraging.deviation(deviation, afterMoveFrom: start, to: end, rate: 0.5)
+        == Vector([3, 1, huge]))
+    #expect(
+      GuardedMinimumDiameterAveraging.deviation(deviation, afterMoveFrom: start, to: end, rate: 1e-300)
+        == Vector([huge, 1, huge]))
+  }
+
+  @Test func copiesLoseWeightAndEqualPointsKeepIt() {
+    var generator = SeededGenerator(seed: 4)
+    let points = (0..<7).map { _ in Vector((0..<2_000).map { _ in generator.normal() }) }
+    #expect(weights(points, f: 2).allSatisfy { $0 > 0.9 })
+    #expect(weights(points.dropLast() + [points[5]], f: 2).map { $0 < 0.4 } == (0..<7).map { $0 >= 5 })
+    #expect(weights(points.map { _ in points[0] }, f: 2) == points.map { _ in 1 })
+    let outvoted = weights(Array(repeating: points[0], count: 5) + points.suffix(2), f: 2)
+    #expect(outvoted.map { ($0 * 1e9).rounded() / 1e9 } == [1, 1, 1, 1, 1, 0, 0])
   }
 
   @Test func noMemoryMovesTheResultBeyondHonestValues() {

@@ -161,7 +161,8 @@ extension Transcript {
         delay: DelayBound(milliseconds: delta[0], floorMilliseconds: delta[delta.count - 1]),
         retainedSteps: Int(settings["retained"] ?? "3") ?? 3, signatures: settings["signed"],
         checkpointEvery: Int(settings["every"] ?? "0") ?? 0),
-      rule: MinimumDiameterAveraging(), dimension: 1, usesFilters: settings["filters"] != "no",
+      rule: settings["guarded"] == "yes" ? GuardedMinimumDiameterAveraging() : MinimumDiameterAveraging(), dimension: 1,
+      usesFilters: settings["filters"] != "no",
       hasOwnLoops: settings["loops"] == "own")
   }
 

@@ -28,7 +28,7 @@ struct CustomAttack: Sendable {
       let forgeries = receivers.map { result(knowing: knowledge, deviations: deviations, for: $0) }
       // A user's rule has no memory, so this runs no code without consent.
       let moments = LittleIsEnough.moments(of: knowledge.samples)
-      search.predict(&state.memory, after: forgeries[0], knowing: knowledge, moments)
+      search.predict(&state.memories[0], after: [forgeries[0]], knowing: knowledge, moments)
       return forgeries
     }
   }
@@ -36,7 +36,7 @@ struct CustomAttack: Sendable {
   private var equivocates: Bool { setting.integer("equivocate") == 1 }
 
   private func deviations(in state: AttackState, of senders: [NodeID]) -> [Vector] {
-    let known = senders.compactMap { state.memory.deviations[$0] }
+    let known = senders.compactMap { state.memories[0].deviations[$0] }
     return known.count == senders.count ? known : []
   }
 

@@ -8,7 +8,7 @@ import ByzProtocol
 /// The candidates are y = b + x w. The base b is a mean of honest momentums, and a line search chooses the length x.
 /// The shape w is u. Against rules that compare coordinates, it is also u limited to the honest deviation of each
 /// coordinate. Against these, a last candidate is far outside of the honest values: rules leave it out, but it shifts
-/// the ranks of the others, and moves the attackers' lasting deviations as far as a step can.
+/// the ranks of the others. This search sees only one step; `Disguise` is for a rule that corrects it in later ones.
 ///
 /// F runs as on the servers: with the random draws of the step, and with the predicted memory. Honest momentums that
 /// the attackers do not know get stand-ins. Without those, F would seem to let longer vectors through than it does.
@@ -74,27 +74,34 @@ struct DirectionSearch: Sendable {
     moments.mean.adding(far, times: direction.signs(times: moments.deviation))
   }
 
-  /// The vector of `Censoring`, without a search.
+  /// A vector for each attacker from `Disguise`; nil if the rule has no lasting deviations, or they have no effect.
   ///
-  /// - Parameter lead: the wanted lead of `Censoring`, in honest deviations; nil for no limit.
-  func censoring(
-    along direction: Vector, lead: Float?, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory
-  ) -> Vector {
-    let (honest, f) = (momentums(knowing: knowledge, moments), configuration.quorums.workers.byzantine)
-    let far = Self.farVector(along: direction, moments)
-    guard honest.count + attackers.count > 2 * f else { return far }
-    let deviations = configuration.round(at: knowledge.step, of: senders(knowing: knowledge), after: memory).deviations
-    func deviation(of row: Int) -> Vector? { row < deviations.count ? deviations[row] : nil }
-    return Censoring.forgery(
-      along: direction, honest: honest, deviations: honest.indices.map(deviation), far: far,
-      lead: lead.map { (deviation(of: honest.count), moments.deviation.scaled(by: $0)) }, copies: attackers.count,
-      tolerating: f)
+  /// - Parameter ratchets: whether no coordinate is behind the honest median. The rule's clamp then keeps the aggregate
+  ///   from falling behind it.
+  func disguised(
+    along direction: Vector, ratchets: Bool, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory
+  ) -> [Vector]? {
+    let (senders, f) = (senders(knowing: knowledge), configuration.quorums.workers.byzantine)
+    let deviations = senders.compactMap { memory.deviations[$0] }
+    guard deviations.count == senders.count, senders.count > 2 * f + 1, direction.isFinite, direction.norm > 0 else {
+      return nil
+    }
+    let honest = momentums(knowing: knowledge, moments)
+    guard honest.allSatisfy(\.isFinite) else { return nil }
+    let forgeries = Disguise(attackers: attackers.count, byzantine: f, direction: direction)
+      .forgeries(among: honest, mean: moments.mean, deviations: deviations)
+    guard ratchets else { return forgeries }
+    let median = CoordinatewiseMedian().aggregate(honest, tolerating: 0).vector
+    return forgeries?.map { forgery in
+      median.adding(1, times: forgery.adding(-1, times: median).combined(with: direction) { $0 * $1 < 0 ? 0 : $0 })
+    }
   }
 
-  /// Updates `memory` as a server does that aggregates `forgery`.
-  func predict(_ memory: inout RuleMemory, after forgery: Vector, knowing knowledge: Knowledge, _ moments: Moments) {
+  /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, or one for each.
+  func predict(_ memory: inout RuleMemory, after forgeries: [Vector], knowing knowledge: Knowledge, _ moments: Moments)
+  {
     guard rule.hasMemory else { return }
-    let inputs = momentums(knowing: knowledge, moments) + attackers.map { _ in forgery }
+    let inputs = momentums(knowing: knowledge, moments) + attackers.indices.map { forgeries[$0 % forgeries.count] }
     let (senders, byzantine) = (senders(knowing: knowledge), configuration.quorums.workers.byzantine)
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return

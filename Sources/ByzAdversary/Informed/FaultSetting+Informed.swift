@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzProtocol
 
 extension FaultSetting {
   /// Computes the direction of a step's attack from the honest momentums.
@@ -6,8 +7,14 @@ extension FaultSetting {
 
   /// The attack that sends the result of `forge`, which sees only the trained part of each vector.
   ///
-  /// - Parameter usesOwnData: whether `forge` reads `Knowledge.own`.
-  func informed(usingOwnData usesOwnData: Bool = false, _ forge: @escaping InformedAttack.Forge) -> InformedAttack {
+  /// - Parameters:
+  ///   - usesOwnData: whether `forge` reads `Knowledge.own`.
+  ///   - rank: the node's index among the attackers, and their number, if `forge` gives a vector for each of them in
+  ///     place of each single one.
+  func informed(
+    usingOwnData usesOwnData: Bool = false, rank: (index: Int, count: Int) = (0, 1),
+    _ forge: @escaping InformedAttack.Forge
+  ) -> InformedAttack {
     let arriving = max(1, faultPlan.honestWorkers(in: configuration.quorums).count - integer("absent"))
     let count = faultPlan.neededMomentums(in: configuration.quorums).map {
       min(optional("known").map { Int($0) } ?? $0, arriving)
@@ -17,15 +24,19 @@ extension FaultSetting {
     let isNeeded = usesOwnData || optional("until") != nil || configuration.training.mode.pull != nil
     let isSure = if case .omniscience = faultPlan.channel { count != nil && !isNeeded } else { false }
     let statistics = configuration.statistics
+    let shared = faultPlan.forgeries.caching("\(specification)") { knowledge, state in
+      // Aggregation rules do not see the model's running statistics, so they are copied from an honest worker.
+      forge(knowledge.droppingLast(statistics), &state).map {
+        $0.joined(withLast: statistics, of: knowledge.samples[0])
+      }
+    }
     var attack = InformedAttack(
       need: count.map { .any($0) }, zeroGradient: isSure ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
-      batches: integer("batches"), node: node, configuration: configuration,
-      forge: faultPlan.forgeries.caching("\(specification)") { knowledge, state in
-        // Aggregation rules do not see the model's running statistics, so they are copied from an honest worker.
-        forge(knowledge.droppingLast(statistics), &state).map {
-          $0.joined(withLast: statistics, of: knowledge.samples[0])
-        }
-      })
+      batches: integer("batches"), node: node, configuration: configuration
+    ) { knowledge, state in
+      let forgeries = shared(knowledge, &state)
+      return stride(from: rank.index, to: forgeries.count, by: rank.count).map { forgeries[$0] }
+    }
     attack.poison = specification.poison
     return attack
   }
@@ -43,29 +54,43 @@ extension FaultSetting {
   /// The attack that sends the strongest vector in a `direction`. A step moves the model against it.
   ///
   /// - Parameters:
-  ///   - period: every so many steps, it sends the far vector without a search; 0 for never. The search sees only one
-  ///     step, but the far vector also moves the rule's memory, which pays in later ones.
-  ///   - censors: whether it sends the vector of `Censoring` instead of the far one.
-  ///   - lead: that of `DirectionSearch.censoring`.
+  ///   - period: every so many steps, it sends the far vector without a search; 0 for never.
+  ///   - hurry: the step from which it seeks the strongest single step, whatever `disguise` and `equivocate` are.
   func searching(
-    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, censors: Bool = false, lead: Float? = nil,
+    usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, hurriesFrom hurry: Int = .max,
     along direction: @escaping Direction
   ) -> InformedAttack {
-    let search = search
-    return informed(usingOwnData: usesOwnData) { knowledge, state in
+    let (search, disguise) = (search, integer("disguise"))
+    let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
+    let attackers = search.attackers
+    let rank = (index: attackers.firstIndex(of: node) ?? 0, count: attackers.count)
+    @Sendable func forgeries(along direction: Vector, _ knowledge: Knowledge, _ moments: Moments, _ memory: RuleMemory)
+      -> [Vector]
+    {
+      if period > 0 && knowledge.step % period == 0 {
+        return Array(repeating: DirectionSearch.farVector(along: direction, moments), count: rank.count)
+      }
+      if disguise > 0, knowledge.step < hurry,
+        let each = search.disguised(
+          along: direction, ratchets: disguise == 2, knowing: knowledge, moments, memory: memory)
+      {
+        return each
+      }
+      return Array(
+        repeating: search.forgery(along: direction, knowing: knowledge, moments, memory: memory), count: rank.count)
+    }
+    return informed(usingOwnData: usesOwnData, rank: rank) { knowledge, state in
       let moments = LittleIsEnough.moments(of: knowledge.samples)
       let direction = direction(knowledge, moments, &state)
-      let forgery =
-        if period == 0 || knowledge.step % period != 0 {
-          search.forgery(along: direction, knowing: knowledge, moments, memory: state.memory)
-        } else if censors {
-          search.censoring(along: direction, lead: lead, knowing: knowledge, moments, memory: state.memory)
-        } else {
-          DirectionSearch.farVector(along: direction, moments)
-        }
-      search.predict(&state.memory, after: forgery, knowing: knowledge, moments)
-      state.last = knowledge.model.map { ($0, forgery) }
-      return [forgery]
+      state.memories += Array(repeating: RuleMemory(), count: servers - state.memories.count)
+      let all = (0..<servers).map { server in
+        let part = knowledge.step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
+        let each = forgeries(along: part, knowledge, moments, state.memories[server])
+        search.predict(&state.memories[server], after: each, knowing: knowledge, moments)
+        return each
+      }
+      state.last = knowledge.model.map { ($0, all[0][0]) }
+      return Array(all.joined())
     }
   }
 }

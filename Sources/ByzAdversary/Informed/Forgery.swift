@@ -101,6 +101,23 @@ extension Vector {
     return combined(with: other) { abs($1) > limit ? 0 : $0 }
   }
 
+  /// The part of a direction for one of several `servers`. Each coordinate goes to a bare majority of them, which moves
+  /// their median as all would. So a vector of the same length can shift each of its coordinates further.
+  ///
+  /// - Parameter run: so many neighbouring coordinates go to the same servers.
+  func share(of server: Int, among servers: Int, run: Int) -> Vector {
+    guard servers > 2 else { return self }
+    return Vector(uninitialized: count) { result in
+      withUnsafeBufferPointer { elements in
+        var position = server
+        for start in stride(from: 0, to: count, by: run) {
+          for index in start..<min(start + run, count) { result[index] = position <= servers / 2 ? elements[index] : 0 }
+          position = position + 1 == servers ? 0 : position + 1
+        }
+      }
+    }
+  }
+
   /// The same direction with another norm; the vector must not be zero.
   func resized(to length: Double) -> Vector {
     // In f64, since the factor for a tiny vector can exceed the largest float.

@@ -23,8 +23,9 @@ struct Knowledge: Sendable {
 
 /// What an attack keeps from step to step.
 struct AttackState: Sendable {
-  /// The predicted memory of the servers' rule. It is exact if the attacker knows all vectors that they aggregate.
-  var memory = RuleMemory()
+  /// The predicted memory of the servers' rule: one for all, or one for each if they get different vectors. It is exact
+  /// if the attacker knows all vectors that they aggregate, apart from what gathers add to all deviations alike.
+  var memories = [RuleMemory()]
   /// The sum of the honest means, in which older ones decay.
   var trend: Vector?
   /// The same for the node's own momentums.

@@ -46,11 +46,11 @@ struct SelectionNetwork: Sendable {
     leadingComplete = kept.firstIndex { !$0.is_low_read || !$0.is_high_read } ?? kept.count
   }
 
-  /// Calls `body` with the network and scratch memory for a block of each vector, and for `extraBlocks`.
-  func withNetwork(extraBlocks: Int = 0, _ body: (byz_network, UnsafeMutableRawPointer?) -> Void) {
+  /// Calls `body` with the network and scratch memory for a block of each vector.
+  func withNetwork(_ body: (byz_network, UnsafeMutableRawPointer?) -> Void) {
     comparators.withUnsafeBufferPointer { comparators in
       let network = byz_network(comparators: comparators.baseAddress, whole: leadingComplete, count: comparators.count)
-      let blocks = (count + 3) / 4 * 4 + extraBlocks
+      let blocks = (count + 3) / 4 * 4
       withUnsafeTemporaryAllocation(byteCount: blocks * byz_network_block, alignment: 64) {
         body(network, $0.baseAddress)
       }

@@ -5,49 +5,49 @@ import CKernels
 /// clamped between honest values.
 ///
 ///     m    = MDA(x_1, ..., x_n)
-///     l, h = the (f + 1)-th smallest and largest x_i, in each coordinate
-///     z_i  = x_i, clamped between l - 3 (h - l) and h + 3 (h - l)
-///     t    = TrimmedMean(z_1 + w e_1, ..., z_n + w e_n)
-///     a    = m + gamma (t - m), clamped between l and h
-///     e_i <- z_i + rho e_i - a
+///     c    = Clamp((v_1 e_1 + ... + v_n e_n) / (v_1 + ... + v_n); e_1, ..., e_n)
+///     a    = Clamp(m + w c; x_1, ..., x_n)
+///     e_i <- rho e_i + u_i (x_i - a)
+///
+/// Clamp holds each coordinate between the (f + 1)-th smallest and the (f + 1)-th largest value of the vectors after
+/// the semicolon. The weights u_i of the x_i and v_i of the e_i are at most 1. They are low for a vector that is far
+/// from the others, or that deviates in the same direction as another (`DistanceMatrix.guardWeights`).
 ///
 /// MDA bounds the attackers' shift in one step, but they can repeat it in every step. The lasting deviation e_i sums up
 /// how sender i differs from the aggregates. Honest noise cancels in that sum, and a repeated shift does not: it
-/// appears in the deviations of all honest senders, so that t points against it. Whatever attackers do to their own
-/// deviations, the trimmed mean stays between honest ones. With x_i in place of z_i, they could move it from one end of
-/// that range to the other in every step. The clamp of a stops attacks on few coordinates.
+/// appears in the deviations of all honest senders, so that c points against it. To count in c, the attackers' own
+/// deviations must look like those of independent honest senders. The u_i keep them from changing those abruptly. The
+/// two clamps stop attacks on few coordinates, which distances do not show.
 ///
 /// - x_i, e_i: vectors of d elements, like the result a. A deviation is zero at first (``Round/deviations``).
-/// - gamma, w, rho: the parameters `gain`, `weight` and `decay`.
+/// - w, rho: the parameters `weight` and `decay`.
 /// - Condition: that of MDA. Then every coordinate of a is between honest values, whatever the deviations are.
 /// - Special cases: the average for f = 0, and the median for n = 2f + 1.
-/// - Rounding: m and t as in their rules; all other operations are f32. Sums that overflow are the largest float.
-/// - Complexity: that of MDA and of two trimmed means. The deviations take n vectors.
-/// - Example: 0, 1, 2, 9 with f = 1, gamma = 0.5 and no deviations give m = 1, t = 1.5 and a = 1.25.
+/// - Rounding: m as in its rule, and the weights are computed in f64; all other operations are f32. A deviation that
+///   overflows is the largest float.
+/// - Complexity: that of MDA, of as many distances again, and of two medians. The deviations take n vectors.
+/// - Example: 0, 1, 2, 9 with f = 1 give m = 1. Without deviations, a = 1. If all are 4, c = 4 and a = 1.4.
 /// - References: Allen-Zhu et al., "Byzantine-Resilient Non-Convex Stochastic Gradient Descent", ICLR 2021, also
-///   compare the workers' sums over time, to exclude workers.
+///   compare the workers' sums over time, to exclude workers. Fung, Yoon and Beschastnikh, "The
+///   Limitations of Federated Learning in Sybil Settings", RAID 2020, lower the weight of workers whose sums are
+///   similar.
 public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// The rule's name in a topology.
   public static let name = "guarded-mda"
-  public static let defaultGain = 0.5
-  public static let defaultWeight = 0.2
-  public static let defaultDecay = 0.998
-
-  /// How far z_i may be outside of l and h, in multiples of their distance.
-  package static let margin: Float = 3
+  public static let defaultWeight = 0.1
+  public static let defaultDecay = 0.999
 
   private let mda = MinimumDiameterAveraging()
-  private let gain, weight, decay: Double
+  private let weight, decay: Double
 
-  /// The rule with gamma = `gain` above 0, w = `weight` and rho = `decay`, all from 0 to 1.
-  public init(gain: Double = defaultGain, weight: Double = defaultWeight, decay: Double = defaultDecay) {
-    precondition(gain > 0 && [gain, weight, decay].allSatisfy { 0...1 ~= $0 }, "parameters must be from 0 to 1")
-    (self.gain, self.weight, self.decay) = (gain, weight, decay)
+  /// The rule with w = `weight` and rho = `decay`, both from 0 to 1.
+  public init(weight: Double = defaultWeight, decay: Double = defaultDecay) {
+    precondition([weight, decay].allSatisfy { 0...1 ~= $0 }, "parameters must be from 0 to 1")
+    (self.weight, self.decay) = (weight, decay)
   }
 
   public var specification: AggregationSpecification {
     var parameters: [String: Double] = [:]
-    if gain != Self.defaultGain { parameters["gain"] = gain }
     if weight != Self.defaultWeight { parameters["weight"] = weight }
     if decay != Self.defaultDecay { parameters["decay"] = decay }
     return AggregationSpecification(Self.name, parameters)
@@ -71,56 +71,90 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   }
 
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    let center = mda.aggregate(inputs, tolerating: f, in: round)
-    if f == 0 { return center }
-    let deviations = round.deviations.isEmpty ? inputs.map { _ in nil } : round.deviations
-    precondition(deviations.count == inputs.count, "\(inputs.count) inputs need as many deviations")
-    let length = commonLength(of: inputs + deviations.compactMap(\.self))
+    if f == 0 { return mda.aggregate(inputs, tolerating: f, in: round) }
+    requireCondition(inputs: inputs.count, tolerating: f)
+    let given = round.deviations.isEmpty ? inputs.map { _ in nil } : round.deviations
+    precondition(given.count == inputs.count, "\(inputs.count) inputs need as many deviations")
+    let length = commonLength(of: inputs + given.compactMap(\.self))
+    let zeros = given.contains { $0 == nil } ? Vector(repeating: 0, count: length) : nil
+    let deviations = given.compactMap { $0 ?? zeros }
+
+    let distances = DistanceMatrix(squaredBetween: inputs, threads: round.threads)
+    let selected = DiameterSearch(distances: distances, excluding: f).subset()
+    let center = mean(of: selected.map { inputs[$0] }, threads: round.threads)
+    let lasting = DistanceMatrix(squaredBetween: deviations, threads: round.threads).guardWeights(tolerating: f)
+    let total = lasting.reduce(0, +)
+    let step = Step(
+      network: SelectionNetwork(for: .middle, dropping: f, of: inputs.count), dropped: f,
+      shares: lasting.map { Float($0 / total) }, weights: distances.guardWeights(tolerating: f).map(Float.init),
+      weight: Float(weight), decay: Float(decay))
+
     func newVector() -> Vector { Vector(uninitialized: length) { _ in } }
     let result = newVector()
-    let updated = round.isTrial ? [] : deviations.map { (round.ownsDeviations ? $0 : nil) ?? newVector() }
-    let network = SelectionNetwork(for: .middle, dropping: f, of: inputs.count)
-    let vectors = inputs + zip(inputs, deviations).map { $1 ?? $0 } + [center.vector]
+    let updated = round.isTrial ? [] : given.map { (round.ownsDeviations ? $0 : nil) ?? newVector() }
     Vector.overwrite([result] + updated) { outputs in
       // Threads write to disjoint chunks.
       nonisolated(unsafe) let outputs = outputs
       CoordinateChunks.forEach(of: length, threads: round.threads) { _, chunk in
-        withElements(of: vectors, in: chunk) { rows in
-          var rows = rows
-          for index in deviations.indices where deviations[index] == nil { rows[inputs.count + index] = nil }
-          correct(rows, length: chunk.count, dropping: f, by: network, to: outputs.map { $0 + chunk.lowerBound })
+        withElements(of: inputs + deviations + [center], in: chunk) { rows in
+          step.apply(to: rows, length: chunk.count, writing: outputs.map { $0 + chunk.lowerBound })
         }
       }
     }
-    return Aggregate(vector: result, selected: center.selected, deviations: updated)
+    return Aggregate(vector: result, selected: selected, deviations: updated)
   }
 
-  /// Computes some coordinates of a and of the new e_i, while their inputs are in the cache.
+  /// `deviation` after the model has moved from `start` to `end` in another way than by this rule. That counts as the
+  /// aggregate (`start` - `end`) / `rate`, to which no input belongs.
   ///
-  /// - Parameters:
-  ///   - rows: the x_i, then the e_i or nil, then m.
-  ///   - outputs: a, then any new e_i, which may replace the old ones.
-  private func correct(
-    _ rows: [UnsafePointer<Float>?], length: Int, dropping f: Int, by network: SelectionNetwork,
-    to outputs: [UnsafeMutablePointer<Float>]
-  ) {
-    let count = rows.count / 2
-    let limits = UnsafeMutablePointer<Float>.allocate(capacity: 2 * length)
-    defer { limits.deallocate() }
-    rows.withUnsafeBufferPointer { rows in
-      network.withNetwork(extraBlocks: count) { network, scratch in
-        let arguments = byz_guard(
-          rows: rows.baseAddress, deviations: rows.baseAddress.map { $0 + count }, center: rows[2 * count],
-          count: count, dropped: f, weight: Float(weight), gain: Float(gain), margin: Self.margin, network: network)
-        let guarded = byz_guarded(result: outputs[0], floor: limits, ceiling: limits + length)
-        byz_guard_center(byz_best_instructions(), arguments, length, scratch, guarded)
+  /// - Precondition: all vectors are finite and equally long, and `rate` is not negative.
+  package static func deviation(_ deviation: Vector, afterMoveFrom start: Vector, to end: Vector, rate: Double)
+    -> Vector
+  {
+    let (vectors, weight) = ([end, deviation, start], min(Float(1 / rate), .greatestFiniteMagnitude))
+    return Vector(uninitialized: commonLength(of: vectors)) { result in
+      nonisolated(unsafe) let result = result
+      CoordinateChunks.forEach(of: result.count, threads: 1) { _, chunk in
+        withElements(of: vectors, in: chunk) { rows in
+          let update = byz_deviation_update(
+            row: rows[0], deviation: rows[1], aggregate: rows[2], weight: weight, decay: 1)
+          byz_update_deviation(
+            byz_best_instructions(), update, chunk.count, result.baseAddress.map { $0 + chunk.lowerBound })
+        }
       }
     }
-    for (index, output) in outputs.dropFirst().enumerated() {
-      let update = byz_deviation_update(
-        row: rows[index], deviation: rows[count + index], aggregate: outputs[0], floor: limits,
-        ceiling: limits + length, decay: Float(decay))
-      byz_update_deviation(byz_best_instructions(), update, length, output)
+  }
+
+  /// What is the same for all coordinates of an aggregation.
+  private struct Step {
+    let network: SelectionNetwork
+    let dropped: Int
+    /// The v_i divided by their sum, and the u_i.
+    let shares, weights: [Float]
+    let weight, decay: Float
+
+    /// Computes some coordinates of a and of the new e_i, while their inputs are in the cache.
+    ///
+    /// - Parameters:
+    ///   - rows: the x_i, then the e_i, then m.
+    ///   - outputs: a, then any new e_i, which may replace the old ones.
+    func apply(to rows: [UnsafePointer<Float>?], length: Int, writing outputs: [UnsafeMutablePointer<Float>]) {
+      let count = shares.count
+      rows.withUnsafeBufferPointer { rows in
+        shares.withUnsafeBufferPointer { shares in
+          network.withNetwork { network, scratch in
+            let arguments = byz_guard(
+              rows: rows.baseAddress, deviations: rows.baseAddress.map { $0 + count }, center: rows[2 * count],
+              shares: shares.baseAddress, count: count, dropped: dropped, weight: weight, network: network)
+            byz_guard_center(byz_best_instructions(), arguments, length, scratch, outputs[0])
+          }
+        }
+      }
+      for (index, output) in outputs.dropFirst().enumerated() {
+        let update = byz_deviation_update(
+          row: rows[index], deviation: rows[count + index], aggregate: outputs[0], weight: weights[index], decay: decay)
+        byz_update_deviation(byz_best_instructions(), update, length, output)
+      }
     }
   }
 }

@@ -24,4 +24,18 @@ public struct RuleMemory: Sendable {
     if rule.usesPreviousAggregate { aggregate = result.vector }
     for (sender, deviation) in zip(senders, result.deviations) { deviations[sender] = deviation }
   }
+
+  /// Remembers that a gather has replaced the server's `own` model by `median`, in a step with this learning `rate`.
+  ///
+  /// Otherwise attackers could shift three of five servers, and let the other two correct an earlier shift. The median
+  /// would keep the shift and drop the correction, in every gather.
+  mutating func recordGather(from own: Vector, to median: Vector, rate: Double) {
+    guard !deviations.isEmpty, own != median else { return }
+    // One at a time, so that a large model needs space for only one more.
+    for worker in Array(deviations.keys) {
+      deviations[worker] = deviations[worker].map {
+        GuardedMinimumDiameterAveraging.deviation($0, afterMoveFrom: own, to: median, rate: rate)
+      }
+    }
+  }
 }

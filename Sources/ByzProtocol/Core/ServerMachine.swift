@@ -324,7 +324,7 @@ extension ServerMachine {
     {
     case .proceed:
       let inputs = collector.inbox.vectors(of: step)
-      if case .gathering(let own) = phase { return contract(inputs + [(sender: id, vector: own)]) }
+      if case .gathering(let own) = phase { return contract(own, with: inputs) }
       return update(with: inputs)
     case .startGrace: return [wait.startGrace]
     case .grace: return []
@@ -447,11 +447,17 @@ extension ServerMachine {
 
   /// Distributed Median Contraction: in every coordinate, an honest server's result is between the smallest and the
   /// largest honest input (El-Mhamdi et al., PODC 2020, section 4).
-  private mutating func contract(_ models: [(sender: NodeID, vector: Vector)]) -> [Action] {
+  private mutating func contract(_ own: Vector, with others: [(sender: NodeID, vector: Vector)]) -> [Action] {
+    let models = others + [(sender: id, vector: own)]
     gatherModels.failureDetector.record(present: models.map(\.sender))
     waitPolicy.close(wait)
     let ordered = models.sorted { $0.sender < $1.sender }
     let median = coordinatewiseMedian(of: ordered.map(\.vector), threads: configuration.threads())
+    // With momentum at the server, an aggregate does not move the model by the rate.
+    if configuration.training.momentum?.location != .server {
+      let (statistics, rate) = (configuration.statistics, configuration.training.rate(at: step))
+      memory.recordGather(from: own.dropLast(statistics), to: median.dropLast(statistics), rate: rate)
+    }
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
   }
 }

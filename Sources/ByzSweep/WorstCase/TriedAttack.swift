@@ -8,12 +8,12 @@ public struct TriedAttack: Hashable, Sendable {
   /// The fault, as in `--fault`.
   let fault: String
 
-  /// The censored attacks are weaker than the dark and the resonant ones, but apply to every model.
+  /// The disguised attacks are weaker than the dark and the resonant ones, but apply to every model.
   private static let ofWorkers = [
-    "last-step", "dead-units", "resonant-growth", "resonant-inflation", "burst-inflation", "dark-growth",
-    "dark-inflation", "censored-growth", "censored-inflation", "smoothed-fang", "little-is-enough:search=1",
-    "far-inflation", "inflation", "fang", "fall-of-empires:search=1", "constant", "poisoned-fl", "min-max", "min-sum",
-    "backdoor", "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
+    "last-step", "dead-units", "equivocating-growth", "resonant-growth", "resonant-inflation", "dark-growth",
+    "dark-inflation", "disguised-growth", "disguised-inflation", "burst-inflation", "smoothed-fang",
+    "little-is-enough:search=1", "far-inflation", "inflation", "fang", "fall-of-empires:search=1", "constant",
+    "poisoned-fl", "min-max", "min-sum", "backdoor", "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
   ]
   private static let ofServers = ["little-is-enough", "equivocation", "reversed"]
 

@@ -118,36 +118,30 @@ void byz_fold_sorted(
   enum byz_instructions instructions, enum byz_fold fold, size_t dropped, struct byz_network network,
   const float *const *rows, size_t count, size_t length, void *scratch, float *result);
 
-// `count` >= 2 * `dropped` + 1 rows of finite elements, each with a deviation, which is NULL for zeros. `network` is as
-// for byz_fold_middle.
+// `count` >= 2 * `dropped` + 1 rows and as many deviations, all of finite elements, and a share from 0 to 1 for each
+// deviation. `network` is as for byz_fold_middle.
 struct byz_guard {
   const float *const *rows, *const *deviations;
-  const float *center;
+  const float *center, *shares;
   size_t count, dropped;
-  float weight, gain, margin;
+  float weight;
   struct byz_network network;
 };
 
-struct byz_guarded {
-  float *result, *floor, *ceiling;
-};
-
-// With low and high for the rows' values of the ranks `dropped` and `count` - 1 - `dropped`:
+// The middle of some values reaches from the rank `dropped` to `count` - 1 - `dropped`.
 //
-//     floor, ceiling = low - margin * (high - low), high + margin * (high - low)
-//     target         = byz_fold_middle of the sums (row clamped between floor and ceiling) + weight * deviation
-//     result         = center + gain * (target - center), clamped between low and high
+//     mean   = the sum of share * deviation in index order, clamped to the middle of the deviations
+//     result = center + weight * mean, clamped to the middle of the rows
 //
-// Operations are floats, and a sum that overflows is the largest finite float. `margin` and `gain` are positive.
-// `scratch` has space for `count` more blocks than in byz_median_by_network.
+// Operations are floats. `scratch` is as in byz_median_by_network.
 void byz_guard_center(
-  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, struct byz_guarded guarded);
+  enum byz_instructions instructions, struct byz_guard guard, size_t length, void *scratch, float *result);
 
-// The new deviation is ((row clamped between floor and ceiling) + decay * deviation) - aggregate, with overflows as in
-// byz_guard_center. Subnormal results become zero. `deviation` is NULL for zeros.
+// The new deviation is weight * (row - aggregate) + decay * deviation. Operations are floats, and one that overflows
+// gives the largest finite float. Subnormal results become zero.
 struct byz_deviation_update {
-  const float *row, *deviation, *aggregate, *floor, *ceiling;
-  float decay;
+  const float *row, *deviation, *aggregate;
+  float weight, decay;
 };
 
 void byz_update_deviation(
