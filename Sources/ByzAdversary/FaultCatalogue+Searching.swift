@@ -161,7 +161,11 @@ extension FaultCatalogue {
       Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
     ]
     return FaultDescription(
-      searching: name, parameters + more, disguised: disguised, needs: needs, summary: summary, direction: formula
+      searching: name, parameters + more, disguised: disguised, needs: needs, summary: summary, direction: formula,
+      conflict: { _, values in
+        values["every", default: every] == 1 && values["disguise", default: disguised] != disguised
+          ? "'disguise' of '\(name)' has no effect with every=1" : nil
+      }
     ) { setting in
       setting.searching(
         usingOwnData: setting.specification.poison != nil, farEvery: setting.integer("every"),

@@ -98,9 +98,12 @@ public struct Aggregate: Sendable {
   /// The lasting deviation of each input's sender after this round; empty if the rule has none.
   public let deviations: [Vector]
 
+  /// For each of `deviations`, the weight from 0 to 1 with which its input has entered it.
+  public let weights: [Float]
+
   /// The result `vector`, to which the inputs at the indices `selected` contributed.
-  public init(vector: Vector, selected: [Int], deviations: [Vector] = []) {
-    (self.vector, self.selected, self.deviations) = (vector, selected, deviations)
+  public init(vector: Vector, selected: [Int], deviations: [Vector] = [], weights: [Float] = []) {
+    (self.vector, self.selected, self.deviations, self.weights) = (vector, selected, deviations, weights)
   }
 }
 

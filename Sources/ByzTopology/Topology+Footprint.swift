@@ -53,8 +53,9 @@ extension Topology {
     // The models and their median, or the median, the gradient and the momentum; and the momentums of R steps.
     guard role == .server else { return max(servers * travelling + 1, 3) + retained * travelling }
     let deviations = rule.hasMemory && !rule.usesPreviousAggregate && quorums.workers.byzantine > 0 ? workers : 0
-    // The momentums with two stages of the aggregate and the new model, or the models of a gather and their median.
-    let step = max(workers * travelling + 3, servers + 1)
+    // The momentums with two stages of the aggregate and the new model, or the models of a gather and their median,
+    // and a new deviation.
+    let step = max(workers * travelling + 3, servers + 1 + min(1, deviations))
     return step + deviations + retained * (travelling < 1 ? 1.5 : 1) + 1
   }
 

@@ -103,10 +103,10 @@ import Testing
     let huge = Float.greatestFiniteMagnitude
     let (deviation, start, end) = (Vector([1, 1, huge]), Vector([2, 3, -huge]), Vector([3, 3, huge]))
     #expect(
-      GuardedMinimumDiameterAveraging.deviation(deviation, afterMoveFrom: start, to: end, rate: 0.5)
+      GuardedMinimumDiameterAveraging.deviation(deviation, adding: 2, timesMoveFrom: start, to: end)
         == Vector([3, 1, huge]))
     #expect(
-      GuardedMinimumDiameterAveraging.deviation(deviation, afterMoveFrom: start, to: end, rate: 1e-300)
+      GuardedMinimumDiameterAveraging.deviation(deviation, adding: .infinity, timesMoveFrom: start, to: end)
         == Vector([huge, 1, huge]))
   }
 

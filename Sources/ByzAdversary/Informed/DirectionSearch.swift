@@ -86,6 +86,7 @@ struct DirectionSearch: Sendable {
     guard deviations.count == senders.count, senders.count > 2 * f + 1, direction.isFinite, direction.norm > 0 else {
       return nil
     }
+    if rule.specification.rule.parameters["weight"] == 0 { return nil }
     let honest = momentums(knowing: knowledge, moments)
     guard honest.allSatisfy(\.isFinite) else { return nil }
     let forgeries = Disguise(attackers: attackers.count, byzantine: f, direction: direction)

@@ -24,7 +24,7 @@ struct Knowledge: Sendable {
 /// What an attack keeps from step to step.
 struct AttackState: Sendable {
   /// The predicted memory of the servers' rule: one for all, or one for each if they get different vectors. It is exact
-  /// if the attacker knows all vectors that they aggregate, apart from what gathers add to all deviations alike.
+  /// if the attacker knows all vectors that they aggregate, apart from what gathers add to the deviations.
   var memories = [RuleMemory()]
   /// The sum of the honest means, in which older ones decay.
   var trend: Vector?

@@ -95,6 +95,7 @@ public struct PreAggregatedRule: AggregationRule {
     var round = round
     if steps.contains(where: { $0 is Bucketing }) { (round.deviations, round.isTrial) = ([], true) }
     let result = rule.aggregate(vectors.map(\.vector), tolerating: f, in: round)
-    return Aggregate(vector: result.vector, selected: traced(result).selected, deviations: result.deviations)
+    return Aggregate(
+      vector: result.vector, selected: traced(result).selected, deviations: result.deviations, weights: result.weights)
   }
 }

@@ -101,17 +101,17 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
         }
       }
     }
-    return Aggregate(vector: result, selected: selected, deviations: updated)
+    return Aggregate(
+      vector: result, selected: selected, deviations: updated, weights: round.isTrial ? [] : step.weights)
   }
 
-  /// `deviation` after the model has moved from `start` to `end` in another way than by this rule. That counts as the
-  /// aggregate (`start` - `end`) / `rate`, to which no input belongs.
+  /// `deviation` + `factor` (`end` - `start`), which is finite as every deviation is.
   ///
-  /// - Precondition: all vectors are finite and equally long, and `rate` is not negative.
-  package static func deviation(_ deviation: Vector, afterMoveFrom start: Vector, to end: Vector, rate: Double)
+  /// - Precondition: all vectors are finite and equally long, and `factor` is not negative.
+  package static func deviation(_ deviation: Vector, adding factor: Double, timesMoveFrom start: Vector, to end: Vector)
     -> Vector
   {
-    let (vectors, weight) = ([end, deviation, start], min(Float(1 / rate), .greatestFiniteMagnitude))
+    let (vectors, weight) = ([end, deviation, start], min(Float(factor), .greatestFiniteMagnitude))
     return Vector(uninitialized: commonLength(of: vectors)) { result in
       nonisolated(unsafe) let result = result
       CoordinateChunks.forEach(of: result.count, threads: 1) { _, chunk in

@@ -111,6 +111,7 @@ extension FaultsCommand {
       An attack that sends *the strongest vector* in a direction searches for it in each step. It tries vectors on the
       run's rule, with the rule's predicted memory, and with one copy for each worker that has the same fault. Honest
       momentums that it does not know get stand-ins, and it keeps a margin then. `known=5` makes the search stronger.
+      With `disguise`, attackers look further ahead: each sends its own vector, which steers its lasting deviation.
 
       If no server is an accomplice, or none has forwarded anything for `retained_steps` steps, a worker estimates
       honest momentums. It simulates `batches` honest workers on mini-batches of its own data, whose momentum starts at
