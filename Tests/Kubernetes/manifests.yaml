@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-c4780b1f-c810dfc0
+  name: byzsgd-joint-run-c4780b1f-43560b2d
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
 immutable: true
 data:
@@ -150,7 +150,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-c810dfc0}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-43560b2d}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
         - {name: tmp, emptyDir: {}}
@@ -208,7 +208,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-c810dfc0}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-43560b2d}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
         - {name: tmp, emptyDir: {}}
