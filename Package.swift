@@ -46,7 +46,8 @@ let package = Package(
     .target(
       name: "ByzProtocol",
       dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzText", "CKernels", "CSodium"]),
-    .target(name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText"]),
+    .target(
+      name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText", "CKernels"]),
     .target(
       name: "ByzLibrary",
       dependencies: ["ByzAdversary", "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzText"],
@@ -250,5 +251,9 @@ for target in package.targets where target.type != .system && !isDependency {
       .unsafeFlags(optimization + ["-enable-testing"]),
       .unsafeFlags(["-assert-config", "Debug"], .when(configuration: .debug)),
     ]
+    if target.name == "ByzSimulation" {
+      // These checks at run time would take a tenth of a swarm's time. A debug build keeps them.
+      target.swiftSettings?.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
+    }
   }
 }

@@ -4,13 +4,13 @@ import ByzProtocol
 ///
 /// Actions pass through the faults in order, events in reverse order. The honest machine does not know of the faults,
 /// and so keeps up with the run.
-struct ByzantineMachine<Honest: Machine>: Machine {
-  private var honest: Honest
-  private let initial: Honest
+struct ByzantineMachine: Machine {
+  private var honest: any Machine
+  private let initial: any Machine
   private var faults: [any Fault]
 
   /// - Parameter honest: a machine that has not handled any event.
-  init(_ honest: Honest, playing faults: [any Fault]) {
+  init(_ honest: any Machine, playing faults: [any Fault]) {
     self.honest = honest
     initial = honest
     self.faults = faults
@@ -28,14 +28,14 @@ struct ByzantineMachine<Honest: Machine>: Machine {
     for index in faults.indices.reversed() {
       var passed: [Event] = []
       for event in events {
-        guard let event = ownTimer(event, of: index) else {
+        guard let event = Self.ownTimer(event, of: index, among: faults.count) else {
           passed.append(event)
           continue
         }
         let interception = faults[index].intercept(event)
         if interception.resetsMachine { honest = initial }
         passed += interception.events
-        actions += rewritten(tagged(interception.actions, by: index), from: index + 1)
+        actions += rewritten(Self.tagged(interception.actions, by: index, among: faults.count), from: index + 1)
       }
       events = passed
     }
@@ -51,26 +51,35 @@ struct ByzantineMachine<Honest: Machine>: Machine {
     if actions.isEmpty { return [] }
     var actions = actions
     for index in faults.indices.dropFirst(first) {
-      actions = actions.flatMap { action in
+      var passed: [Action] = []
+      passed.reserveCapacity(actions.count)
+      for action in actions {
         // A fault sees only its own timers.
-        if case .schedule(.fault, _) = action { [action] } else { tagged(faults[index].rewrite(action), by: index) }
+        if case .schedule(.fault, _) = action {
+          passed.append(action)
+        } else {
+          passed += Self.tagged(faults[index].rewrite(action), by: index, among: faults.count)
+        }
       }
+      actions = passed
     }
     return actions
   }
 
   // Each fault numbers its own timers. Callers see timer n of fault i as n * faults.count + i.
 
-  private func tagged(_ actions: [Action], by index: Int) -> [Action] {
-    actions.map { action in
-      guard case .schedule(.fault(let number), let milliseconds) = action else { return action }
-      return .schedule(.fault(number * faults.count + index), afterMilliseconds: milliseconds)
+  private static func tagged(_ actions: [Action], by index: Int, among count: Int) -> [Action] {
+    var actions = actions
+    for position in actions.indices {
+      guard case .schedule(.fault(let number), let milliseconds) = actions[position] else { continue }
+      actions[position] = .schedule(.fault(number * count + index), afterMilliseconds: milliseconds)
     }
+    return actions
   }
 
   /// `event` with the timer number that fault `index` uses; nil for a timer of another fault.
-  private func ownTimer(_ event: Event, of index: Int) -> Event? {
+  private static func ownTimer(_ event: Event, of index: Int, among count: Int) -> Event? {
     guard case .timer(.fault(let number)) = event else { return event }
-    return number % faults.count == index ? .timer(.fault(number / faults.count)) : nil
+    return number % count == index ? .timer(.fault(number / count)) : nil
   }
 }

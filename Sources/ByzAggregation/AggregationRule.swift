@@ -81,6 +81,8 @@ public struct Round: Sendable {
   public var isTrial = false
   /// The maximum number of threads. It does not affect the result.
   public var threads: Int
+  /// Distances that this process has computed before; nil if it never compares vectors twice.
+  package var distanceCache: DistanceCache?
 
   public init(seed: UInt64 = 0, previous: Vector? = nil, threads: Int = 1) {
     (self.seed, self.previous, self.threads) = (seed, previous, threads)

@@ -170,7 +170,7 @@ extension MetricsEvent {
       case .updated(let step, let model, let contributors, let selected, let sample):
         .updated(
           step: step, workers: contributors, selected: selected, projection: model.projection(seed: seed),
-          noise: sample?.noise ?? [])
+          noise: sample?.noise() ?? [])
       case .adopted(let step, _, let contributors): .adopted(step: step, servers: contributors)
       case .estimated(let step, let loss, let contributors, let source, let distances):
         .estimated(step: step + 1, loss: loss, servers: contributors, source: source, distances: distances)

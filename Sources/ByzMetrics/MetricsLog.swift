@@ -56,13 +56,14 @@ package final class MetricsLog {
     return statvfs(path, &status) != 0 || Double(status.f_bavail) * Double(status.f_frsize) >= Double(spared)
   }
 
-  package func write(_ event: MetricsEvent) {
+  /// - Parameter seconds: the time of the event since the node's start; nil for now.
+  package func write(_ event: MetricsEvent, at seconds: Double? = nil) {
     if missingLines > 0, !isRoomSpared {
       missingLines += 1
       return
     }
     text.removeAll(keepingCapacity: true)
-    MetricsLine(seconds: clock.elapsed(), event: event).write(to: &text)
+    MetricsLine(seconds: seconds ?? clock.elapsed(), event: event).write(to: &text)
     let length = text.utf8.count
     if case .limit(let limit) = bound, length > limit - size {
       return drop("it has reached its limit of \(limit) bytes")

@@ -21,7 +21,7 @@ extension Node {
   }
 
   func end(ofStore failure: String) {
-    end(.failed, "\(failure); free some space or set \(VectorPlacement.variable), and resume the node")
+    end(.failed, "\(failure); free some space or set \(VectorPlacement.directoryVariable), and resume the node")
   }
 
   func perform(_ action: Action) throws {
@@ -165,7 +165,8 @@ extension Node {
 
   var processorTime: ProcessorTime {
     meter.total(
-      work: gradients?.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, links: links.linkProcessorSeconds)
+      work: gradients?.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, records: record.threadSeconds,
+      links: links.linkProcessorSeconds)
   }
 
   func note(_ report: Report) {

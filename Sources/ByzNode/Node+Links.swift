@@ -8,26 +8,40 @@ import ByzTransport
 import Foundation
 
 extension Topology {
-  /// Whether other users or hosts can connect to the run's sockets.
-  private var isReachable: Bool { endpoints.values.contains { !$0.address.hasPrefix("ipc:///") } }
+  /// Whether the sockets of `node` are in a process of their own, as they are where strangers can connect.
+  /// A faulty node has them in its own process, since `LinkHost` sends only what honest nodes send.
+  private func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
 
-  /// Opens the links of `node`. Where strangers can connect, the sockets are in a process of their own. A faulty node
-  /// has its sockets in its own process, since `LinkHost` sends only what honest nodes send.
+  /// Divides the budget of `node` between its own process and that for its links, which stores the vectors that arrive.
+  func divide(_ store: VectorStore.Settings, of node: NodeID) -> (
+    own: VectorStore.Settings, links: VectorStore.Settings
+  ) {
+    let needs = footprint(of: node.role)
+    let all = store.movesLastingVectors ? needs.received + needs.computed : needs.vectors
+    var links = store
+    links.memoryBytes = hasLinkProcess(node) ? Int(Double(store.memoryBytes) * needs.received / all) : 0
+    var own = store
+    own.memoryBytes -= links.memoryBytes
+    return (own, links)
+  }
+
+  /// Opens the links of `node`.
   ///
   /// - Parameters:
   ///   - secretKey: the node's secret key; nil where links are not protected.
+  ///   - store: that of the process with the sockets; nil if vectors are ordinary memory.
   ///   - log: the file to which the process with the sockets appends its errors.
-  func openLinks(of node: NodeID, _ secretKey: SecretKey?, log: String) throws -> any Links {
-    guard isReachable, faults[node] == nil else { return try transport(of: node, secretKey) }
+  func openLinks(of node: NodeID, _ secretKey: SecretKey?, store: VectorStore.Settings?, log: String) throws
+    -> any Links
+  {
+    guard hasLinkProcess(node) else { return try transport(of: node, secretKey) }
     return try RemoteLinks(
       codec(of: node),
       start: { try LinkChild(of: node, on: $0, log: log) },
       setUp: { isAgain in
         Array(
           try JSONEncoder().encode(
-            LinkSetUp(
-              node: node, topology: yaml, secretKey: secretKey?.text, isAgain: isAgain,
-              vectorDirectory: VectorStore.current?.directory, headroom: VectorStore.current?.headroom ?? 0)))
+            LinkSetUp(node: node, topology: yaml, secretKey: secretKey?.text, isAgain: isAgain, store: store)))
       })
   }
 
@@ -108,9 +122,7 @@ private struct LinkSetUp: Codable {
   let topology: String
   let secretKey: String?
   let isAgain: Bool
-  /// Those of the node's `VectorStore`.
-  let vectorDirectory: String?
-  let headroom: Int
+  let store: VectorStore.Settings?
 }
 
 private final class LinkChild: LinkProcess {
@@ -141,7 +153,7 @@ public func hostLinks() {
   let hasEndedNormally = LinkHost.run(on: STDIN_FILENO) { bytes in
     let setUp = try JSONDecoder().decode(LinkSetUp.self, from: Data(bytes))
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
-    VectorStore.current = setUp.vectorDirectory.map { VectorStore(in: $0, headroom: setUp.headroom) }
+    VectorStore.current = setUp.store.map(VectorPlacement.makeStore)
     return try topology.transport(
       of: setUp.node, setUp.secretKey.flatMap { SecretKey($0) }, host: HostedLinks(isRestart: setUp.isAgain))
   }

@@ -96,13 +96,15 @@ public final class Node {
     self.logger = logger
     self.directory = directory
     try topology.checkSocketPaths(of: id)
-    links = try topology.openLinks(of: id, secretKey, log: directory.log(of: id))
+    let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
+    if let stores { VectorStore.current = VectorPlacement.makeStore(stores.own) }
+    links = try topology.openLinks(of: id, secretKey, store: stores?.links, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
     let page = MetricsPage(health: Health(), mailbox: mailbox, steps: topology.training.steps)
     (health, metricsPage) = (page.health, try metrics.map(page.open))
     record = try NodeRecord(
-      of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger)
+      of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
     let hasProgram = id.role == .worker && !topology.model.sources.isEmpty
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {

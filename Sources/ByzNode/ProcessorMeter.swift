@@ -16,10 +16,12 @@ struct ProcessorMeter {
   }
 
   /// The processor time of this process and its children so far. `work` is the time of the thread for gradients or
-  /// evaluations, `links` that of the process for links. The children's other time belongs to the user's program.
-  func total(work: Double, links: Double) -> ProcessorTime {
+  /// evaluations, `records` that of the thread that measures vectors, and `links` that of the process for links. The
+  /// children's other time belongs to the user's program.
+  func total(work: Double, records: Double, links: Double) -> ProcessorTime {
     var total = charged
     total.work = work
+    total.records += records
     total.machine += HelperThreads.processorSeconds
     total.network = max(0, Self.seconds(of: CLOCK_PROCESS_CPUTIME_ID) - total.total) + links
     total.work += max(0, Descendants.processorSeconds - links)

@@ -11,7 +11,7 @@ package enum MemoryPool {
   }
 
   private static let spare = Mutex<[Block]>([])
-  private static let minBytes = 1 << 20
+  private static let minBytes = 1 << 17
   private static let maxBlocks = 12
 
   /// Allocates uninitialized memory, aligned to 64 bytes.

@@ -69,14 +69,7 @@ extension Vector {
 
   /// `ownFactor * self + factor * other`.
   public func scaled(by ownFactor: Float, adding factor: Float, times other: Vector) -> Vector {
-    precondition(count == other.count, "a sum needs vectors of one length, not \(count) and \(other.count)")
-    return Vector(uninitialized: count) { result in
-      decoded.withUnsafeBufferPointer { left in
-        other.decoded.withUnsafeBufferPointer { right in
-          for index in 0..<count { result[index] = ownFactor * left[index] + factor * right[index] }
-        }
-      }
-    }
+    Self.elementwise(self, other) { ownFactor * $0 + factor * $1 }
   }
 }
 

@@ -24,6 +24,9 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   let normBits = Atomic<UInt64>(unknownNorm)
   /// The bits of a NaN that no sum of squares produces.
   static let unknownNorm = UInt64.max
+  /// 0 until `identity` is needed.
+  private let identityBits = Atomic<UInt64>(0)
+  private static let lastIdentity = Atomic<UInt64>(0)
 
   /// Makes a vector of `count` elements. `body` must write all of them, and read none before.
   ///
@@ -80,6 +83,14 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   /// A copy, for tests and small vectors.
   public var elements: [Float] { withUnsafeBufferPointer(Array.init) }
 
+  /// A number that no other vector of this process has, and that changes if the vector is overwritten. A cache can
+  /// recognize the vector by it without keeping it alive.
+  package var identity: UInt64 {
+    let new = Self.lastIdentity.add(1, ordering: .relaxed).newValue
+    let (isNew, known) = identityBits.compareExchange(expected: 0, desired: new, ordering: .relaxed)
+    return isNew ? new : known
+  }
+
   /// Gives `body` access to the elements. A vector in half precision keeps a decoded copy from then on, which
   /// `withElements(of:in:_:)` and `decoded` avoid.
   public func withUnsafeBufferPointer<Result>(
@@ -102,6 +113,7 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     for vector in vectors {
       precondition(vector.halves == 0, "a vector in half precision cannot be overwritten")
       vector.finiteness.store(0, ordering: .relaxed)
+      vector.identityBits.store(0, ordering: .relaxed)
       vector.normBits.store(unknownNorm, ordering: .relaxed)
     }
     withExtendedLifetime(vectors) {
@@ -116,6 +128,7 @@ private let fillsWithNaNs = getenv("BYZSGD_FILL_WITH_NANS") != nil
 extension Vector: Hashable {
   /// Compares bits: 0 and -0 differ, equal NaNs do not.
   public static func == (left: Vector, right: Vector) -> Bool {
+    if left === right { return true }
     guard left.count == right.count else { return false }
     guard left.halves == right.halves else { return left.decoded == right.decoded }
     return memcmp(left.base, right.base, left.storedBytes.count) == 0

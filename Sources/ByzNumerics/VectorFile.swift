@@ -2,14 +2,20 @@ import Glibc
 
 /// A mapped file without a name, with one vector as it travels, and then a random serial number.
 ///
-/// It is written once and never reused. So a node, its links and its Python can use it at the same time, and it
-/// disappears with the last of them, however that ends.
+/// It does not change while a process has it. So a node, its links and its Python can use it at the same time.
+///
+/// A file on the disk disappears with the last of them. A file in memory is lent again and again. Each loan is an open
+/// file description with a shared lock, which the kernel releases with its last descriptor and mapping, in whichever
+/// process these are and however that ends. Python and peers open the file by its `path`, and so have no lock: a node
+/// keeps the loan until Python has answered, and peers check the serial number after they have copied the vector.
 package final class VectorFile: @unchecked Sendable {  // Safe: written only before it is shared.
   package let descriptor: Int32
   /// The vector, without the serial number.
   package let bytes: UnsafeMutableRawBufferPointer
-  /// Tells this file from a later one with the same descriptor.
+  /// Tells this vector from a later one with the same descriptor, or in the same file.
   package let serial: UInt64
+  /// The owner of the mapping if this is a loan; otherwise nil.
+  private let lender: VectorFile?
 
   package static let serialBytes = MemoryLayout<UInt64>.size
 
@@ -21,12 +27,21 @@ package final class VectorFile: @unchecked Sendable {  // Safe: written only bef
       close(descriptor)
       return nil
     }
-    (self.descriptor, self.serial) = (descriptor, serial)
+    self.descriptor = descriptor
+    self.serial = serial
+    lender = nil
     bytes = UnsafeMutableRawBufferPointer(start: base, count: byteCount)
   }
 
+  private init(owning descriptor: Int32, serial: UInt64, lentBy lender: VectorFile) {
+    self.descriptor = descriptor
+    self.serial = serial
+    self.lender = lender
+    bytes = lender.bytes
+  }
+
   deinit {
-    munmap(bytes.baseAddress, bytes.count)
+    if lender == nil { munmap(bytes.baseAddress, bytes.count) }
     close(descriptor)
   }
 
@@ -43,4 +58,36 @@ package final class VectorFile: @unchecked Sendable {  // Safe: written only bef
     else { return nil }
     return serial
   }
+
+  /// Writes a random serial number behind the vector, and returns it; nil on failure.
+  static func writeNewSerial(to descriptor: Int32, byteCount: Int) -> UInt64? {
+    var serial = UInt64.random(in: .min ... .max)
+    return pwrite(descriptor, &serial, serialBytes, byteCount) == serialBytes ? serial : nil
+  }
+}
+
+// MARK: - Loans
+
+extension VectorFile {
+  /// Whether any process still has a loan of this file.
+  var isLent: Bool {
+    guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else { return true }
+    flock(descriptor, LOCK_UN)
+    return false
+  }
+
+  /// The same storage for another vector; nil if this host cannot open or lock it.
+  ///
+  /// - Precondition: the file is not lent.
+  func lend() -> VectorFile? {
+    let loan = open("/proc/self/fd/\(descriptor)", O_RDWR | O_CLOEXEC)
+    guard loan >= 0 else { return nil }
+    guard flock(loan, LOCK_SH | LOCK_NB) == 0, let serial = Self.writeNewSerial(to: loan, byteCount: bytes.count) else {
+      close(loan)
+      return nil
+    }
+    return VectorFile(owning: loan, serial: serial, lentBy: self)
+  }
+
+  func isLoan(of file: VectorFile) -> Bool { lender === file }
 }

@@ -1,11 +1,38 @@
 import Glibc
 import Synchronization
 
-/// A directory on a disk that holds the large vectors of a process, each as a `VectorFile`.
+/// Holds the large vectors of a process, each as a `VectorFile`: in memory up to a budget, and on a disk beyond that.
 ///
-/// The kernel keeps as much of them in memory as there is room for, and takes that memory back when it needs it.
+/// Whatever peers send, vectors thus take no more memory than the budget. The kernel caches those on the disk as far as
+/// there is room, but it also writes nearly all of them to the device.
 package final class VectorStore: Sendable {
-  /// The store of this process; nil if its vectors are in memory.
+  package struct Settings: Codable, Equatable, Sendable {
+    /// Where the vectors beyond the budget are.
+    package var directory: String
+    /// The space in bytes that stays free there, so that a node can still write its checkpoint and its summary.
+    package var headroom = 0
+    /// The budget in bytes.
+    package var memoryBytes = 0
+    /// Whether the budget is too small for all vectors, so that `Vector.lasting` moves vectors to the disk.
+    package var movesLastingVectors = false
+
+    package init(directory: String) { self.directory = directory }
+  }
+
+  /// What the store needs from its host.
+  package struct Memory: Sendable {
+    /// Opens an empty file in memory; -1 on failure.
+    let open: @Sendable () -> Int32
+    /// Whether the host has so little memory left that the budget must not be used.
+    let isShort: @Sendable () -> Bool
+
+    package init(open: @escaping @Sendable () -> Int32, isShort: @escaping @Sendable () -> Bool) {
+      self.open = open
+      self.isShort = isShort
+    }
+  }
+
+  /// The store of this process; nil if its vectors are in ordinary memory.
   package static var current: VectorStore? {
     get { isSet.load(ordering: .relaxed) ? shared.withLock { $0 } : nil }
     set {
@@ -17,46 +44,112 @@ package final class VectorStore: Sendable {
   private static let shared = Mutex<VectorStore?>(nil)
   private static let isSet = Atomic(false)
 
-  /// Smaller vectors are always in memory.
+  /// Smaller vectors are always in ordinary memory.
   package static let minBytes = 1 << 19
 
   /// Whether this process keeps a vector of this size in a file.
   package static func takes(_ byteCount: Int) -> Bool { byteCount >= minBytes && current != nil }
 
-  package let directory: String
-  /// The space in bytes that stays free, so that a node can still write its checkpoint and its summary.
-  package let headroom: Int
+  package let settings: Settings
+  private let memory: Memory?
+  /// The files in memory, whether they are lent or not. Together they stay within the budget.
+  private let buffers = Mutex<[VectorFile]>([])
   private let firstFailure = Mutex<String?>(nil)
 
-  package init(in directory: String, headroom: Int) { (self.directory, self.headroom) = (directory, headroom) }
+  /// - Parameter memory: nil to use only the disk.
+  package init(_ settings: Settings, memory: Memory? = nil) {
+    self.settings = settings
+    self.memory = memory
+  }
 
   /// Why a file could not be made; nil if all could. The process should then end, since its vectors go to memory.
   package var failure: String? { firstFailure.withLock { $0 } }
 
-  /// A new file with reserved space; nil if the vector is small, or after setting `failure`.
+  /// A file with reserved space; nil if the vector is small, or after setting `failure`.
   package func makeFile(byteCount: Int) -> VectorFile? {
     guard byteCount >= Self.minBytes else { return nil }
-    var (path, space) = (Array("\(directory)/vector-XXXXXX".utf8CString), statvfs())
+    return borrowMemory(byteCount: byteCount) ?? makeFileOnDisk(byteCount: byteCount)
+  }
+
+  /// `vector`, or a copy on the disk if it would keep the budget from other vectors.
+  func lasting(_ vector: Vector) -> Vector {
+    guard settings.movesLastingVectors, let file = vector.file, buffers.withLock({ $0.contains(where: file.isLoan) }),
+      let copy = makeFileOnDisk(byteCount: file.bytes.count), let base = copy.bytes.baseAddress
+    else { return vector }
+    copy.bytes.copyMemory(from: vector.storedBytes)
+    return Vector(borrowing: base, count: vector.count, halves: vector.halves, owner: copy)
+  }
+
+  private func borrowMemory(byteCount: Int) -> VectorFile? {
+    guard let memory, byteCount <= settings.memoryBytes else { return nil }
+    let isShort = memory.isShort()
+    return buffers.withLock { buffers in
+      guard !isShort else {
+        buffers.removeAll { !$0.isLent }
+        return nil
+      }
+      if let idle = buffers.first(where: { $0.bytes.count == byteCount && !$0.isLent }) { return idle.lend() }
+      // Idle buffers have the size of the other precision.
+      while buffers.reduce(byteCount, { $0 + $1.bytes.count }) > settings.memoryBytes {
+        guard let idle = buffers.firstIndex(where: { !$0.isLent }) else { return nil }
+        buffers.remove(at: idle)
+      }
+      let descriptor = memory.open()
+      guard descriptor >= 0, Self.reserve(byteCount, in: descriptor) == 0,
+        let buffer = VectorFile(owning: descriptor, byteCount: byteCount)
+      else { return nil }
+      buffers.append(buffer)
+      return buffer.lend()
+    }
+  }
+
+  private func openOnDisk() -> Int32 {
+    var path = Array("\(settings.directory)/vector-XXXXXX".utf8CString)
     let descriptor = mkstemp(&path)
-    guard descriptor >= 0 else { return fail(errno, byteCount) }
+    guard descriptor >= 0 else { return descriptor }
     unlink(path)
     _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-    let isFull = fstatvfs(descriptor, &space) == 0 && space.f_bavail * space.f_frsize < UInt(byteCount + headroom)
-    // Writing to a mapped page without space on the disk would end the process.
-    var code = isFull ? ENOSPC : EINTR
-    while code == EINTR { code = posix_fallocate(descriptor, 0, byteCount + VectorFile.serialBytes) }
-    var serial = UInt64.random(in: .min ... .max)
-    if code == 0, pwrite(descriptor, &serial, VectorFile.serialBytes, byteCount) < 0 { code = errno }
-    guard code == 0 else {
+    return descriptor
+  }
+
+  /// These files are not reused: deleting one cancels the writes that the kernel has not done yet.
+  private func makeFileOnDisk(byteCount: Int) -> VectorFile? {
+    let descriptor = openOnDisk()
+    guard descriptor >= 0 else { return fail(errno, byteCount) }
+    var space = statvfs()
+    if fstatvfs(descriptor, &space) == 0, space.f_bavail * space.f_frsize < UInt(byteCount + settings.headroom) {
       close(descriptor)
-      return fail(code, byteCount)
+      return fail(ENOSPC, byteCount)
     }
+    let code = Self.reserve(byteCount, in: descriptor)
+    guard code == 0 else { return fail(code, byteCount) }
     return VectorFile(owning: descriptor, byteCount: byteCount) ?? fail(ENOMEM, byteCount)
+  }
+
+  /// Gives an empty file space for a vector, and a serial number. Writing to a mapped page without space would end the
+  /// process.
+  ///
+  /// - Returns: 0, or an error code after closing the file.
+  private static func reserve(_ byteCount: Int, in descriptor: Int32) -> Int32 {
+    var code = EINTR
+    while code == EINTR { code = posix_fallocate(descriptor, 0, byteCount + VectorFile.serialBytes) }
+    if code == 0, VectorFile.writeNewSerial(to: descriptor, byteCount: byteCount) == nil { code = errno }
+    if code != 0 { close(descriptor) }
+    return code
   }
 
   private func fail(_ code: Int32, _ byteCount: Int) -> VectorFile? {
     let reason = String(cString: strerror(code))
-    firstFailure.withLock { $0 = $0 ?? "cannot keep another vector of \(byteCount) bytes in \(directory): \(reason)" }
+    let failure = "cannot keep another vector of \(byteCount) bytes in \(settings.directory): \(reason)"
+    firstFailure.withLock { $0 = $0 ?? failure }
     return nil
   }
+}
+
+extension Vector {
+  /// The same elements, for a node that keeps them for several steps.
+  ///
+  /// If a `VectorStore` has too little memory for all vectors, this is a copy on the disk. That is written once,
+  /// whereas the memory can take another vector in each step.
+  package var lasting: Vector { VectorStore.current?.lasting(self) ?? self }
 }

@@ -50,36 +50,38 @@ final class NodeMetrics {
 
   /// Writes the line of `event`.
   ///
-  /// - Parameter isKept: whether the line belongs into `metrics.jsonl`; nil if that follows from the event.
-  func write(_ event: MetricsEvent, isKept: Bool? = nil) {
+  /// - Parameters:
+  ///   - seconds: the time of the event since the node's start.
+  ///   - isKept: whether the line belongs into `metrics.jsonl`; nil if that follows from the event.
+  func write(_ event: MetricsEvent, at seconds: Double, isKept: Bool? = nil) {
     let isKept = isKept ?? keeps(event)
     switch event {
     case .updated(let step, _, _, _, _), .estimated(let step, _, _, _, _):
       hasStep = true
       if isKept {
-        writeOmitted()
+        writeOmitted(at: seconds)
       } else {
         omitted.count(event)
         lastOmitted = step
       }
-    case .started, .resumed: writeOmitted()
+    case .started, .resumed: writeOmitted(at: seconds)
     case .evaluated(_, let accuracy?, _, _) where accuracy.isFinite: bestAccuracy = max(bestAccuracy ?? 0, accuracy)
     default: break
     }
     if isKept {
-      permanent.write(event)
+      permanent.write(event, at: seconds)
     } else if let open = openRecent {
       (recent, openRecent) = (open(), nil)
     }
-    recent?.write(event)
+    recent?.write(event, at: seconds)
   }
 
   /// Writes the counts of the steps without a line. Shares of a sample would be wrong for anything periodic, such as
   /// some attacks.
-  func writeOmitted() {
+  func writeOmitted(at seconds: Double) {
     guard omitted.steps > 0 else { return }
     let accuracy = bestAccuracy == writtenAccuracy ? nil : bestAccuracy
-    permanent.write(.omitted(step: lastOmitted, omitted, bestAccuracy: accuracy))
+    permanent.write(.omitted(step: lastOmitted, omitted, bestAccuracy: accuracy), at: seconds)
     (omitted, writtenAccuracy) = (noSteps, bestAccuracy)
   }
 

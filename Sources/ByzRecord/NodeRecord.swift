@@ -12,6 +12,8 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
+  /// Owns `metrics`, `comparison` and `suppressed`.
+  private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
   /// The last validation, if it has no line yet.
@@ -39,15 +41,20 @@ package final class NodeRecord {
   private var unmovedModel: Vector?
   package var step: Int { known.step }
 
+  /// From so many parameters on, a pass over a model takes longer than to wake a thread.
+  private static let minHeavyDimension = 1 << 18
+
   /// Starts the record of a process, or continues that of an earlier one.
   ///
   /// - Parameters:
   ///   - isContinued: whether the whole run was stopped and resumed.
   ///   - logger: gets a warning if the disk is full.
+  ///   - usesThread: whether vectors are measured on another thread. Lines are then written a moment later.
   package init(
     of id: NodeID, in topology: Topology, directory: RunDirectory, isContinued: Bool = false, clock: NodeClock = .real,
-    logger: Logger? = nil
+    logger: Logger? = nil, usesThread: Bool = false
   ) throws {
+    queue = RecordQueue(usesThread: usesThread)
     self.id = id
     self.topology = topology
     self.directory = directory
@@ -74,10 +81,13 @@ package final class NodeRecord {
     }
     // This summary belongs to an earlier process.
     unlink(directory.summary(of: id))
-    metrics.write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
+    write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
   }
 
-  package func noteReadiness() { metrics.write(.ready) }
+  /// The processor time of the thread that measures vectors, in seconds.
+  package var threadSeconds: Double { queue.processorSeconds }
+
+  package func noteReadiness() { write(.ready) }
 
   /// Records the skipped examples, the resets and the warnings that have come with a gradient.
   package func note(fallbacksOf sample: GradientSample) {
@@ -87,10 +97,10 @@ package final class NodeRecord {
   }
 
   /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
-  package func note(epsilon: Double, step: Int) { metrics.write(.spent(step: step + 1, epsilon: epsilon)) }
+  package func note(epsilon: Double, step: Int) { write(.spent(step: step + 1, epsilon: epsilon)) }
 
   private func writeFallbacks() {
-    if fallbacks != writtenFallbacks { metrics.write(.fellBack(fallbacks)) }
+    if fallbacks != writtenFallbacks { write(.fellBack(fallbacks)) }
     writtenFallbacks = fallbacks
   }
 
@@ -110,8 +120,8 @@ package final class NodeRecord {
   package func noteRestart(after traffic: TrafficCounters) {
     known.restarts += 1
     workShare = 1
-    metrics.write(.sent(traffic.sent))
-    metrics.write(.started(at: clock.time()))
+    write(.sent(traffic.sent))
+    write(.started(at: clock.time()))
   }
 
   /// Records a report of the node's state machine.
@@ -128,10 +138,7 @@ package final class NodeRecord {
     switch report {
     case .updated(let step, _, let contributors, let selected, let sample):
       known.step = step
-      if let sample {
-        comparison.add(sample, from: contributors)
-        suppressed.add(sample)
-      }
+      if let sample { compare(sample, from: contributors) }
       for worker in selected { selections[worker, default: 0] += 1 }
       countArrivals(contributors)
     case .adopted(let step, _, _), .resumed(let step, _):
@@ -173,7 +180,7 @@ package final class NodeRecord {
     if let processor { measure(processor) }
     write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
-      metrics.write(.sent(traffic.sent), isKept: topology.training.keepsEvaluation(of: step))
+      write(.sent(traffic.sent), isKept: topology.training.keepsEvaluation(of: step))
     }
   }
 
@@ -181,7 +188,24 @@ package final class NodeRecord {
   package func noteFinalModel() { known.step = topology.training.steps }
 
   private func write(_ report: Report, isKept: Bool? = nil) {
-    metrics.write(MetricsEvent(report, seed: topology.seed), isKept: isKept)
+    let hasModel = if case .updated = report { true } else { false }
+    let isHeavy = hasModel && topology.model.dimension >= Self.minHeavyDimension
+    queue.perform(isHeavy: isHeavy) { [metrics, seed = topology.seed, seconds = clock.elapsed()] in
+      metrics.write(MetricsEvent(report, seed: seed), at: seconds, isKept: isKept)
+    }
+  }
+
+  private func write(_ event: MetricsEvent, isKept: Bool? = nil) {
+    queue.perform { [metrics, seconds = clock.elapsed()] in metrics.write(event, at: seconds, isKept: isKept) }
+  }
+
+  private func compare(_ sample: AggregationSample, from workers: [NodeID]) {
+    // The previous sample is several steps old, so this hardly ever waits. It bounds the vectors in the queue.
+    queue.wait()
+    queue.perform(isHeavy: true) { [self] in
+      comparison.add(sample, from: workers)
+      suppressed.add(sample)
+    }
   }
 
   /// Whether `what` was not counted yet at `step` or later. If so, it counts now.
@@ -200,7 +224,7 @@ package final class NodeRecord {
     known.addWarnings(result.warnings)
     let isKept = topology.training.keepsEvaluation(of: step)
     known.take(result, step: step)
-    metrics.write(
+    write(
       .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics), isKept: isKept)
   }
 
@@ -237,9 +261,10 @@ package final class NodeRecord {
     try keep(checkpoints, hasCompleted: outcome == .completed, traffic: traffic)
     writeValidation()
     writeFallbacks()
-    metrics.writeOmitted()
+    queue.wait()
+    metrics.writeOmitted(at: clock.elapsed())
     // If the run is resumed, the counts of this process are read from here.
-    metrics.write(.sent(traffic.sent))
+    write(.sent(traffic.sent))
     let summary = summary(outcome, reason: reason, traffic)
     // Without a summary, the node counts as lost.
     try directory.makingRoom(for: id, in: topology) { try JSON.write(summary, to: directory.summary(of: id)) }
@@ -265,6 +290,7 @@ package final class NodeRecord {
   }
 
   package func summary(_ outcome: Outcome, reason: String?, _ traffic: TrafficCounters) -> NodeSummary {
+    queue.wait()
     var summary = known
     (summary.outcome, summary.reason) = (outcome, reason)
     // Steps that are repeated after a restart count again.

@@ -9,7 +9,7 @@ public struct ProcessorTime: Codable, Sendable, Equatable {
   public var network = 0.0
   /// A worker's gradients, a server's evaluations, and all Python programs.
   public var work = 0.0
-  /// Writing metrics.
+  /// Measuring vectors for metrics, and writing these.
   public var records = 0.0
 
   public init() {}

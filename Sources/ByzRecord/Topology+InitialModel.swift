@@ -16,7 +16,7 @@ extension Topology {
 
   /// Throws what `initialParameters` would. For a large model it holds no vector, and leaves placeholders to the nodes.
   package func checkInitialModel() throws {
-    guard vectorBytes >= VectorPlacement.largeBytes else {
+    guard vectorBytes >= 64 << 20 else {
       _ = try initialParameters()
       return
     }

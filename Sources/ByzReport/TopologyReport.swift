@@ -279,28 +279,34 @@ public struct TopologyReport {
       """
   }
 
-  /// What the processes of a node take without a model.
-  private static let nodeBytes = 40e6
-
-  /// Memory and disk of a node, and whether this host has them for all nodes.
+  /// Memory, disk and writes of a node, and whether this host has room for all nodes.
   private var needs: String {
-    let (placement, all) = (VectorPlacement(topology), topology.quorums.nodeIDs)
+    let placement = VectorPlacement(topology)
+    let all = topology.quorums.nodeIDs
     let groups = [
       ("a server", [NodeID.server(0)], topology.neighbours(of: .server(0))),
       ("a worker", [.worker(0)], topology.neighbours(of: .worker(0))), ("all nodes on one host", all, all),
     ]
-    let lines = groups.map { name, nodes, neighbours in
-      let (needs, usesFiles) = (topology.footprint(of: nodes), placement.usesFiles(among: neighbours))
-      let memory =
-        Self.nodeBytes * Double(nodes.count) + needs.tensors + needs.optimizer + (usesFiles ? 0 : needs.vectors)
-      let files = usesFiles ? "\(byteSize(needs.vectors)) of disk for vectors, and " : ""
-      return "  \(name): \(byteSize(memory)) of memory, \(files)\(byteSize(needs.checkpoints)) of disk for checkpoints"
+    var sizes = ["needs on a host like this one, beside data and activations:"]
+    var writes = ["writes to the disk, beside logs and metrics:"]
+    for (name, nodes, neighbours) in groups {
+      let needs = placement.needs(of: nodes, among: neighbours)
+      let footprint = topology.footprint(of: nodes)
+      let files = needs.disk > 0 ? "\(byteSize(needs.disk)) of disk for vectors, and " : ""
+      sizes.append(
+        "  \(name): \(byteSize(needs.memory)) of memory, \(files)\(byteSize(footprint.checkpoints)) of disk for "
+          + "checkpoints")
+      let total = byteSize(Double(topology.training.steps) * needs.writesPerStep + footprint.checkpointWrites)
+      writes.append(
+        needs.writesPerStep > 0
+          ? "  \(name): about \(byteSize(needs.writesPerStep)) of vectors in each step, and with checkpoints \(total) "
+            + "in the whole run"
+          : "  \(name): no vectors, and about \(total) of checkpoints in the whole run")
     }
+    sizes.append(
+      "  hostile peers can add at most \(byteSize(topology.hostileBytes(at: .server))) of vectors to a server")
     let problem = placement.problem(running: all, in: ".").map { ["  warning: if all run on this host, \($0)"] } ?? []
-    return
-      (["needs, beside data, activations and Python's libraries:"] + lines
-      + ["  hostile peers can add at most \(byteSize(topology.hostileBytes(at: .server))) of vectors to a server"]
-      + problem)
+    return (sizes + problem + (placement.areVectorsLarge ? writes : []))
       .joined(separator: "\n")
   }
 

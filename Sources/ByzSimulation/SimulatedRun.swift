@@ -66,7 +66,7 @@ public final class SimulatedRun {
   public func run(trace: ((TraceEvent) throws -> Void)? = nil) throws -> RunSummary {
     defer { interruption.cancel() }
     let start = ContinuousClock.now
-    var simulation = try Simulation(
+    let simulation = try Simulation(
       of: topology.with { $0.rule = AggregateCache(of: topology.rule) },
       observer: { [unowned self] event in
         try trace?(event)
@@ -231,10 +231,10 @@ extension SimulatedRun {
   }
 
   private func withExactNoise(_ report: Report) -> Report {
-    guard case .updated(let step, let parameters, let contributors, let selected, var sample?) = report,
-      !sample.noise.isEmpty
-    else { return report }
-    sample.noise = noise.values(of: step)
+    guard case .updated(let step, let parameters, let contributors, let selected, var sample?) = report else {
+      return report
+    }
+    sample.exactNoise = noise.values(of: step)
     return .updated(step: step, parameters: parameters, contributors: contributors, selected: selected, sample: sample)
   }
 

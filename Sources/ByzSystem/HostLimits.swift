@@ -20,29 +20,84 @@ package struct HostLimits: Sendable, Equatable {
   ///   - root: where their file systems are. A container may see only its own group, as the root.
   func limited(byGroups groups: String, in root: String) -> HostLimits {
     var limits = self
-    for line in groups.split(separator: "\n") {
-      let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-      guard fields.count == 3 else { continue }
-      let names = fields[2].split(separator: "/")
-      for depth in 0...names.count {
-        let group = "\(root)/\(fields[1])/\(names.prefix(depth).joined(separator: "/"))"
-        func numbers(in files: String...) -> [Int] {
-          files.map { Self.text(of: "\(group)/\($0)") }
-            .flatMap { $0.split(whereSeparator: \.isWhitespace) }.compactMap { Int($0) }.filter { $0 > 0 }
-        }
-        limits.memoryBytes = (numbers(in: "memory.max", "memory.limit_in_bytes") + [limits.memoryBytes]).min() ?? 0
-        // Without a limit, the quota is no positive number.
-        let share = numbers(in: "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us")
-        if share.count == 2 { limits.processors = min(limits.processors, (share[0] - 1) / share[1] + 1) }
-      }
+    for group in ControlGroup.all(listedIn: groups, in: root) {
+      limits.memoryBytes = min(limits.memoryBytes, group.memoryLimit ?? .max)
+      // Without a limit, the quota is no positive number.
+      let share = group.numbers(in: "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us")
+      if share.count == 2 { limits.processors = min(limits.processors, (share[0] - 1) / share[1] + 1) }
     }
     return limits
   }
+}
 
-  private static func text(of path: String) -> String {
-    String(decoding: (try? readNamedFile(path, atMost: 1 << 16)) ?? Data(), as: UTF8.self)
+/// Tells how much memory this process could still get, within the limits of its control groups.
+package struct MemoryGauge: Sendable {
+  private let hostFile: String
+  private let groups: [(group: ControlGroup, limit: Int)]
+
+  package static let current = MemoryGauge(
+    hostFile: "/proc/meminfo", groups: text(of: "/proc/self/cgroup"), in: "/sys/fs/cgroup")
+
+  /// The parameters `groups` and `root` are those of `HostLimits.limited(byGroups:in:)`.
+  init(hostFile: String, groups: String, in root: String) {
+    self.hostFile = hostFile
+    // Version 1 has a huge number for no limit.
+    self.groups = ControlGroup.all(listedIn: groups, in: root).compactMap { group in
+      group.memoryLimit.flatMap { $0 < 1 << 60 ? (group, $0) : nil }
+    }
+  }
+
+  /// In bytes, with what the kernel can reclaim, such as cached files; `Int.max` if that is unknown.
+  package var availableBytes: Int {
+    let onHost = Self.sum(of: ["MemAvailable:"], in: hostFile).map { 1024 * $0 } ?? .max
+    return groups.reduce(onHost) { available, limited in
+      let names: Set<Substring> = limited.group.isVersion1 ? ["total_rss", "total_shmem"] : ["anon", "shmem"]
+      return min(available, limited.limit - (Self.sum(of: names, in: "\(limited.group.path)/memory.stat") ?? 0))
+    }
+  }
+
+  /// The sum of the numbers in those lines of a file that begin with one of `names`; nil if there is none.
+  private static func sum(of names: Set<Substring>, in path: String) -> Int? {
+    let numbers = text(of: path).utf8.split(separator: UInt8(ascii: "\n")).compactMap { line -> Int? in
+      let words = line.split(separator: UInt8(ascii: " "), maxSplits: 2).map(Substring.init)
+      return words.count > 1 && names.contains(words[0]) ? Int(words[1]) : nil
+    }
+    return numbers.isEmpty ? nil : numbers.reduce(0, +)
   }
 }
+
+private struct ControlGroup {
+  let path: String
+  let isVersion1: Bool
+
+  /// The groups in `text`, which is as in `/proc/self/cgroup`, and their ancestors.
+  static func all(listedIn text: String, in root: String) -> [ControlGroup] {
+    text.split(separator: "\n").flatMap { line -> [ControlGroup] in
+      let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+      guard fields.count == 3 else { return [] }
+      let names = fields[2].split(separator: "/")
+      return (0...names.count).map { depth in
+        ControlGroup(
+          path: "\(root)/\(fields[1])/\(names.prefix(depth).joined(separator: "/"))", isVersion1: !fields[1].isEmpty)
+      }
+    }
+  }
+
+  var memoryLimit: Int? { numbers(in: "memory.max", "memory.limit_in_bytes").min() }
+
+  /// The positive numbers in these files of the group.
+  func numbers(in files: String...) -> [Int] {
+    files.flatMap { text(of: "\(path)/\($0)").split(whereSeparator: \.isWhitespace) }
+      .compactMap { Int($0) }.filter { $0 > 0 }
+  }
+}
+
+private func text(of path: String) -> String {
+  String(decoding: (try? readNamedFile(path, atMost: 1 << 16)) ?? Data(), as: UTF8.self)
+}
+
+/// Opens an empty file in memory, which has no name and cannot be shortened; -1 on failure.
+package func openMemoryFile() -> Int32 { byz_open_memory() }
 
 /// The file system of a directory.
 package struct FileSystem: Sendable {

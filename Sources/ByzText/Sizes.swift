@@ -11,3 +11,14 @@ package func short(_ value: Double, _ rule: FloatingPointRoundingRule = .toNeare
   let rounded = (value * digits).rounded(rule) / digits
   return rounded == rounded.rounded() ? "\(Int(rounded))" : "\(rounded)"
 }
+
+/// Reads a number of bytes as Kubernetes writes it, such as `0`, `500M` or `4Gi`; nil for anything else.
+package func bytes(inQuantity text: String) -> Double? {
+  let units = ["": 1, "M": 1e6, "G": 1e9, "T": 1e12, "Mi": 0x1p20, "Gi": 0x1p30, "Ti": 0x1p40]
+  let digits = text.prefix { "0"..."9" ~= $0 }
+  guard let number = UInt32(digits), let unit = units[String(text.dropFirst(digits.count))],
+    // Without a unit, it is probably not meant as bytes.
+    unit > 1 || number == 0
+  else { return nil }
+  return Double(number) * unit
+}

@@ -2,61 +2,145 @@ import ByzAggregation
 import ByzProtocol
 import ByzWorkload
 
-/// What nodes need for a model, in bytes. Data, activations, frozen layers and the programs themselves come on top.
+/// What nodes need for a model, in bytes. Data, activations and frozen layers come on top.
 package struct Footprint: Equatable, Sendable {
-  /// The vectors at the peak of a step: in memory, or as files.
-  package var vectors = 0.0
+  /// The processes without a model, with Python and its libraries if they run a user's code.
+  package var processes = 0.0
   /// The tensors of a user's program: weights, and gradients on a worker; and the inputs of a rule in Python.
   package var tensors = 0.0
   /// The state of a program's own optimizer, if that is Adam.
   package var optimizer = 0.0
+
+  /// At the peak of a step, the vectors that peers have sent.
+  package var received = 0.0
+  /// At the peak of a step, the other vectors that are replaced in each step.
+  package var computed = 0.0
+  /// The vectors that are kept for several steps (`Vector.lasting`).
+  package var lasting = 0.0
+  /// Without a `VectorStore`, the further copies through which vectors reach peers, links and Python.
+  package var copies = 0.0
+  /// The received and computed vectors, and the lasting ones, that are written in a step on average.
+  package var transientPerStep = 0.0, lastingPerStep = 0.0
+
   /// One checkpoint, and all checkpoints, best models and saved optimizers that are kept.
   package var checkpoint = 0.0, checkpoints = 0.0
+  /// All of these that are written in the run, if each evaluation finds a better model.
+  package var checkpointWrites = 0.0
+
+  /// All memory but that of vectors.
+  package var programs: Double { processes + tensors + optimizer }
+  /// The vectors at the peak of a step.
+  package var vectors: Double { received + computed + lasting }
+
+  fileprivate static var parts: [WritableKeyPath<Footprint, Double>] {
+    [
+      \.processes, \.tensors, \.optimizer, \.received, \.computed, \.lasting, \.copies, \.transientPerStep,
+      \.lastingPerStep, \.checkpoint, \.checkpoints, \.checkpointWrites,
+    ]
+  }
 }
 
 extension Topology {
   /// The size of a vector in full precision.
   package var vectorBytes: Int { 4 * model.dimension }
 
+  /// Whether other users or hosts can connect to the run's sockets.
+  package var isReachable: Bool {
+    nodes.contains { $0.key.role == .server && $0.value.address?.hasPrefix("ipc:///") == false }
+  }
+
   /// What `nodes` need together among honest peers.
   package func footprint(of nodes: [NodeID]) -> Footprint {
-    nodes.map { footprint(of: $0.role) }.reduce(into: Footprint()) { sum, one in
-      for part in [\Footprint.vectors, \.tensors, \.optimizer, \.checkpoint, \.checkpoints] {
-        sum[keyPath: part] += one[keyPath: part]
-      }
+    Role.allCases.reduce(into: Footprint()) { sum, role in
+      let one = footprint(of: role)
+      let count = Double(nodes.count { $0.role == role })
+      for part in Footprint.parts { sum[keyPath: part] += count * one[keyPath: part] }
     }
   }
 
+  /// What a node needs among honest peers.
   package func footprint(of role: Role) -> Footprint {
-    let (vector, hasProgram) = (Double(vectorBytes), !model.sources.isEmpty)
-    let hasMomentum = training.momentum?.location == (role == .server ? .server : .worker)
-    let saved =
-      role == .server ? 1.0 + (hasMomentum ? 1 : 0) + (rule.usesPreviousAggregate ? 1 : 0) : hasMomentum ? 1 : 0
-    let optimizer = role == .worker && model.hasOwnOptimizer ? 2.0 : 0
-    let periodic = settings.checkpointEvery > 0 ? (training.steps - 1) / settings.checkpointEvery : 0
-    let best = role == .server ? min(settings.keptBestModels, (training.steps - 1) / training.evaluateEvery) : 0
-    let kept = saved * Double(min(periodic, 4) + 1) + Double(best) + optimizer * Double(min(periodic, 3) + 2)
-    let ruleInputs = role == .server && CustomFunction(aggregation.rule) != nil ? quorums.workers.count + 1 : 0
-    return Footprint(
-      // A program keeps its initial model.
-      vectors: vector * (vectorCount(of: role) + (hasProgram ? 1 : 0)),
-      tensors: vector * Double((hasProgram ? (role == .server ? 1 : 2) : 0) + ruleInputs),
-      optimizer: vector * optimizer,
-      checkpoint: vector * saved, checkpoints: vector * kept)
+    var counts = role == .server ? serverVectors : workerVectors
+    countProgram(of: role, in: &counts)
+    countCheckpoints(of: role, in: &counts)
+    // The process for links has its own copy of what arrives and leaves. Nodes of one host keep what they have sent in
+    // shared memory.
+    counts.copies += counts.lasting + (isReachable ? counts.received : 0)
+    var footprint = Footprint()
+    for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
+    let runsPython = !model.sources.isEmpty || (role == .server && CustomFunction(aggregation.rule) != nil)
+    footprint.processes = Self.nodeBytes + (runsPython ? Self.pythonBytes : 0)
+    return footprint
+  }
+
+  private static let nodeBytes = 40e6
+  /// Python with PyTorch, without a GPU.
+  private static let pythonBytes = 300e6
+
+  /// The size of a vector between servers and workers, as a share of one in full precision.
+  private var travelling: Double { training.precision == .bfloat16 ? 0.5 : 1 }
+
+  /// The size of the rounded copy that a node makes of what it sends, in the same unit.
+  private var rounded: Double { training.precision == .bfloat16 ? 0.5 : 0 }
+
+  private var retained: Double { Double(protocolConfiguration.settings.retainedSteps) }
+
+  /// In vectors of full precision.
+  private var serverVectors: Footprint {
+    let workers = Double(quorums.workers.count)
+    let otherServers = Double(quorums.servers.count - 1)
+    let gathersPerStep = otherServers > 0 ? 1 / Double(training.gatherEvery) : 0
+    let deviations = rule.hasMemory && !rule.usesPreviousAggregate && quorums.workers.byzantine > 0 ? workers : 0
+    // Two stages of the aggregate, and the new model.
+    let results = 3 + (training.momentum?.location == .server ? 1.0 : 0)
+    var counts = Footprint()
+    // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
+    counts.received = 2 * workers * travelling + otherServers
+    counts.computed = results + deviations
+    // The models of R steps and of their gathers, and one that is being evaluated.
+    counts.lasting = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
+    counts.transientPerStep =
+      workers * travelling + results + rounded + deviations + gathersPerStep * (otherServers + 1 + deviations)
+    counts.lastingPerStep = 1 + rounded + gathersPerStep
+    return counts
   }
 
   /// In vectors of full precision.
-  private func vectorCount(of role: Role) -> Double {
-    let (servers, workers) = (Double(quorums.servers.count), Double(quorums.workers.count))
-    let retained = Double(protocolConfiguration.settings.retainedSteps)
-    let travelling = training.precision == .bfloat16 ? 0.5 : 1
-    // The models and their median, or the median, the gradient and the momentum; and the momentums of R steps.
-    guard role == .server else { return max(servers * travelling + 1, 3) + retained * travelling }
-    let deviations = rule.hasMemory && !rule.usesPreviousAggregate && quorums.workers.byzantine > 0 ? workers : 0
-    // The momentums with two stages of the aggregate and the new model, or the models of a gather and their median,
-    // and a new deviation.
-    let step = max(workers * travelling + 3, servers + 1 + min(1, deviations))
-    return step + deviations + retained * (travelling < 1 ? 1.5 : 1) + 1
+  private var workerVectors: Footprint {
+    let models = Double(quorums.servers.count) * travelling
+    // The median, the gradient, and the momentum.
+    let results = 3 + rounded
+    var counts = Footprint()
+    // Signed models are kept until the next ones have arrived.
+    counts.received = settings.areVectorsSigned ? 2 * models : models
+    counts.computed = results + 1
+    counts.lasting = retained * travelling
+    counts.transientPerStep = models + results
+    counts.lastingPerStep = travelling
+    return counts
+  }
+
+  private func countProgram(of role: Role, in counts: inout Footprint) {
+    if role == .server, CustomFunction(aggregation.rule) != nil { counts.tensors += Double(quorums.workers.count + 1) }
+    guard !model.sources.isEmpty else { return }
+    counts.tensors += role == .server ? 1 : 2
+    counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0
+    // A program keeps its initial model.
+    counts.lasting += 1
+    // Spare slots in the memory that it shares with its node.
+    counts.copies += 4
+  }
+
+  private func countCheckpoints(of role: Role, in counts: inout Footprint) {
+    let momentum = training.momentum?.location == (role == .server ? .server : .worker) ? 1.0 : 0
+    let periodic = Double(settings.checkpointEvery > 0 ? (training.steps - 1) / settings.checkpointEvery : 0)
+    let keepsBest = role == .server && settings.keptBestModels > 0
+    let evaluations = keepsBest ? Double((training.steps - 1) / training.evaluateEvery) : 0
+    counts.checkpoint = momentum + (role == .server ? 1 + (rule.usesPreviousAggregate ? 1 : 0) : 0)
+    counts.checkpoints =
+      counts.checkpoint * (min(periodic, 4) + 1) + min(Double(settings.keptBestModels), evaluations)
+      + counts.optimizer * (min(periodic, 3) + 2)
+    counts.checkpointWrites = (counts.checkpoint + counts.optimizer) * (periodic + 1) + evaluations
   }
 
   /// How many more bytes of vectors hostile peers can make a node hold, at most.

@@ -443,7 +443,7 @@ extension Transport {
   ) throws -> NodeID? {
     // Without keys, the first message of a connection names its owner.
     let owner = connection.owner ?? (admitted.contains(claimed) ? claimed : nil)
-    guard let owner, let peer = session.sender(of: message, claiming: claimed, over: owner) else {
+    guard let owner, let peer = Session.sender(of: message, claiming: claimed, over: owner) else {
       countDropped(from: connection.owner, "impostor")
       return nil
     }

@@ -85,10 +85,17 @@ enum byz_instructions byz_best_instructions(void) { return byz_instructions_port
 #endif
 
 void byz_squared_distances(
-  enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, double *scratch,
-  double *squares
+  enum byz_instructions instructions, const float *const *rows, size_t count, size_t wanted, size_t length,
+  double *scratch, double *squares
 ) {
-  CALL(squared_distances, rows, count, length, (doubles8 *)scratch, squares);
+  CALL(squared_distances, rows, count, wanted, length, (doubles8 *)scratch, squares);
+}
+
+void byz_moments(
+  enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, float *means,
+  float *deviations
+) {
+  CALL(moments, rows, count, length, means, deviations);
 }
 
 void byz_mean(

@@ -58,7 +58,7 @@ INLINE void NAME(add_rows)(
 }
 
 static void NAME(squared_distances)(
-  const float *const *rows, size_t count, size_t length, doubles8 *scratch, double *squares
+  const float *const *rows, size_t count, size_t wanted, size_t length, doubles8 *scratch, double *squares
 ) {
   for (size_t index = 0; index < count * count; index++) squares[index] = 0;
   for (size_t start = 0; start < length; start += byz_distance_block) {
@@ -67,7 +67,7 @@ static void NAME(squared_distances)(
     for (size_t row = 0; row < count; row++) NAME(widen)(rows[row] + start, inBlock, scratch + STEPS * row);
     size_t steps = (inBlock + 7) / 8;
     // Two rows at a time, with each other and with all later rows.
-    for (size_t first = 0; first + 2 <= count; first += 2) {
+    for (size_t first = 0; first < wanted && first + 2 <= count; first += 2) {
       const doubles8 *left = scratch + STEPS * first;
       double *sums = squares + count * first + first;
       NAME(add_squares)(left, 1, left + STEPS, 1, steps, sums + 1, 0);

@@ -8,6 +8,7 @@
 #include "Mean.h"
 #include "Median.h"
 #include "MedianByNetwork.h"
+#include "Moments.h"
 #include "Momentum.h"
 #include "Norm.h"
 #include "Projection.h"

@@ -43,7 +43,7 @@ enum SimulationBenchmark {
     let gradient = PartBenchmark.gradient(of: topology)
     var (steps, gradients): ([Double], [Double]) = ([], [])
     try progress.repeating(rounds, [topology], name: \.name) { topology in
-      var simulation = try Simulation(
+      let simulation = try Simulation(
         of: topology, observer: { _ in if progress.isInterrupted() { throw Interrupted() } },
         gradients: { try topology.gradientSource(of: $0, sharing: common) })
       let start = processorSeconds

@@ -27,9 +27,8 @@ import Testing
   }
 
   private func forgery(_ search: DirectionSearch, along direction: Vector, knowing samples: [Vector]) -> Vector {
-    search.forgery(
-      along: direction, knowing: Knowledge(step: 0, samples: samples), LittleIsEnough.moments(of: samples),
-      memory: RuleMemory())
+    let others = search.others(knowing: Knowledge(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
+    return search.forgeries(along: direction, among: others, memories: [RuleMemory()])[0]
   }
 
   @Test(arguments: rules.indices) func movesTheAggregateAsFarAsAnyPowerOfTwo(index: Int) {
@@ -72,7 +71,8 @@ import Testing
       let vectors = drawn(6, of: 8, seed: UInt64(step))
       let order = (0..<5).map { ($0 + step) % 5 }
       let knowledge = Knowledge(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
-      search.predict(&predicted, after: [vectors[5]], knowing: knowledge, LittleIsEnough.moments(of: knowledge.samples))
+      let others = search.others(knowing: knowledge, LittleIsEnough.moments(of: knowledge.samples))
+      search.predict(&predicted, after: [vectors[5]], among: others)
       var round = Round()
       round.deviations = deviations
       deviations = rule.aggregate(vectors + [vectors[5]], tolerating: 2, in: round).deviations
@@ -88,7 +88,8 @@ import Testing
     for step in 0..<200 {
       let knowledge = Knowledge(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
       let moments = LittleIsEnough.moments(of: knowledge.samples)
-      let each = search.disguised(along: direction, ratchets: false, knowing: knowledge, moments, memory: memory)
+      let others = search.others(knowing: knowledge, moments)
+      let each = search.disguised(along: direction, ratchets: false, among: others, memory: memory)
       #expect((each == nil) == (step == 0), "there are no deviations in the first step")
       let forgeries = each ?? [moments.mean, moments.mean]
       var round = Round()
@@ -115,11 +116,12 @@ import Testing
     )
     let moments = LittleIsEnough.moments(of: knowledge.samples)
     var memory = RuleMemory()
-    search.predict(&memory, after: Array(vectors.suffix(2)), knowing: Knowledge(step: 0, samples: vectors), moments)
+    let first = search.others(knowing: Knowledge(step: 0, samples: vectors), moments)
+    search.predict(&memory, after: Array(vectors.suffix(2)), among: first)
+    let others = search.others(knowing: knowledge, moments)
     let median = CoordinatewiseMedian().aggregate(knowledge.samples, tolerating: 0).vector
     for ratchets in [false, true] {
-      let each = try #require(
-        search.disguised(along: direction, ratchets: ratchets, knowing: knowledge, moments, memory: memory))
+      let each = try #require(search.disguised(along: direction, ratchets: ratchets, among: others, memory: memory))
       #expect(each.count == 2 && each[0] != each[1])
       #expect(each.allSatisfy { y in (0..<100).allSatisfy { (y[$0] - median[$0]) * direction[$0] >= 0 } } == ratchets)
     }

@@ -44,7 +44,7 @@ private let lengths = [0, 1, 7, 8, 9, 15, 16, 17, 33, 127, 128, 129, 130, 1000]
           var squares = [Double](repeating: .nan, count: count * count)
           withUnsafeTemporaryAllocation(byteCount: 8 * count * byz_distance_block, alignment: 64) { room in
             let blocks = room.baseAddress?.assumingMemoryBound(to: Double.self)
-            withElements(of: inputs) { byz_squared_distances(set, $0, count, length, blocks, &squares) }
+            withElements(of: inputs) { byz_squared_distances(set, $0, count, count, length, blocks, &squares) }
           }
           #expect(squares.map(\.bitPattern) == expected, "\(kind), n = \(count), d = \(length), \(set)")
         }

@@ -7,7 +7,7 @@ import Testing
 /// Inputs that are files in half precision, and deviations that are overwritten.
 @Suite struct StoredInputTests {
   private func inputs() throws -> [Vector] {
-    let store = VectorStore(in: NSTemporaryDirectory(), headroom: 0)
+    let store = VectorStore(.init(directory: NSTemporaryDirectory()))
     var generator = SeededGenerator(seed: 1)
     let numbers = Vector((0..<271_000).map { _ in generator.normal() })
     return try (0..<7).map { index in

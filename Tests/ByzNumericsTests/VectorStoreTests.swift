@@ -1,4 +1,5 @@
 import Foundation
+import Synchronization
 import Testing
 
 @testable import ByzNumerics
@@ -11,7 +12,7 @@ import Testing
   deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   @Test func aFileHasNoNameAndItsSpaceIsReserved() throws {
-    let store = VectorStore(in: directory, headroom: 0)
+    let store = VectorStore(.init(directory: directory))
     let file = try #require(store.makeFile(byteCount: 1 << 20))
     var status = stat()
     #expect(fstat(file.descriptor, &status) == 0 && status.st_blocks * 512 >= 1 << 20 && status.st_mode & 0o077 == 0)
@@ -22,16 +23,103 @@ import Testing
   }
 
   @Test func theHeadroomStaysFree() {
-    let store = VectorStore(in: directory, headroom: 1 << 60)
+    var settings = VectorStore.Settings(directory: directory)
+    settings.headroom = 1 << 60
+    let store = VectorStore(settings)
     #expect(store.makeFile(byteCount: 1 << 20) == nil)
     #expect(store.failure == "cannot keep another vector of 1048576 bytes in \(directory): No space left on device")
   }
+
+  // MARK: The budget
+
+  private static let size = 1 << 20
+
+  private final class Host: Sendable {
+    let isShort = Atomic(false)
+    let openedCount = Atomic(0)
+  }
+
+  private let host = Host()
+
+  /// A store whose memory is /dev/shm.
+  private func store(forVectors count: Int, movesLastingVectors: Bool = false) -> VectorStore {
+    var settings = VectorStore.Settings(directory: directory)
+    settings.memoryBytes = count * Self.size
+    settings.movesLastingVectors = movesLastingVectors
+    let memory = VectorStore.Memory(
+      open: { [host] in
+        host.openedCount.add(1, ordering: .relaxed)
+        let name = "/byzsgd-\(UUID().uuidString)"
+        defer { shm_unlink(name) }
+        return shm_open(name, O_RDWR | O_CREAT | O_EXCL, 0o600)
+      }, isShort: { [host] in host.isShort.load(ordering: .relaxed) })
+    return VectorStore(settings, memory: memory)
+  }
+
+  private func isOnDisk(_ file: VectorFile?) throws -> Bool {
+    try FileManager.default.destinationOfSymbolicLink(atPath: #require(file).path).hasPrefix(directory)
+  }
+
+  @Test func onlyVectorsBeyondTheBudgetAreOnTheDisk() throws {
+    let store = store(forVectors: 2)
+    let files = (0..<3).map { _ in store.makeFile(byteCount: Self.size) }
+    #expect(try files.map(isOnDisk) == [false, false, true])
+  }
+
+  @Test func memoryIsUsedAgainWithAnotherSerialNumber() throws {
+    let store = store(forVectors: 5)
+    let serials = (0..<3).compactMap { _ in store.makeFile(byteCount: Self.size)?.serial }
+    #expect(Set(serials).count == 3)
+    #expect(host.openedCount.load(ordering: .relaxed) == 1)
+  }
+
+  /// The process for links gets such a copy of the descriptor.
+  @Test func memoryIsNotUsedAgainWhileAnotherProcessHasIt() throws {
+    let store = store(forVectors: 1)
+    var passed = store.makeFile(byteCount: Self.size).flatMap { file in
+      withExtendedLifetime(file) { VectorFile(owning: dup(file.descriptor), byteCount: Self.size) }
+    }
+    #expect(try isOnDisk(store.makeFile(byteCount: Self.size)))
+    #expect(try !isOnDisk(passed))
+    passed = nil
+    #expect(try !isOnDisk(store.makeFile(byteCount: Self.size)))
+  }
+
+  @Test func idleMemoryMakesRoomForAnotherSize() throws {
+    let store = store(forVectors: 1)
+    #expect(try !isOnDisk(store.makeFile(byteCount: Self.size)))
+    let halves = (0..<3).map { _ in store.makeFile(byteCount: Self.size / 2) }
+    #expect(try halves.map(isOnDisk) == [false, false, true])
+  }
+
+  @Test func theBudgetIsNotUsedWhileTheHostIsShortOfMemory() throws {
+    let store = store(forVectors: 5)
+    for isShort in [false, true, false] {
+      host.isShort.store(isShort, ordering: .relaxed)
+      #expect(try isOnDisk(store.makeFile(byteCount: Self.size)) == isShort)
+    }
+    // The first buffer was given back to the host.
+    #expect(host.openedCount.load(ordering: .relaxed) == 2)
+  }
+
+  @Test(arguments: [false, true]) func aLastingVectorLeavesASmallBudget(isSmall: Bool) throws {
+    let store = store(forVectors: 1, movesLastingVectors: isSmall)
+    let file = try #require(store.makeFile(byteCount: Self.size))
+    file.bytes.initializeMemory(as: Float.self, repeating: 3)
+    let vector = Vector(borrowing: try #require(file.bytes.baseAddress), count: Self.size / 4, halves: 0, owner: file)
+    let lasting = store.lasting(vector)
+    #expect(lasting == vector)
+    #expect(try isOnDisk(lasting.file) == isSmall)
+    #expect(store.lasting(lasting) === lasting)
+  }
+
+  // MARK: Half precision
 
   /// An odd number of elements in half precision leaves the exact ones unaligned.
   @Test(arguments: [0, 3]) func aVectorInHalfPrecisionBehavesLikeItsDecoding(exact: Int) throws {
     var generator = SeededGenerator(seed: 1)
     let full = Vector((0..<270_000).map { _ in generator.normal() })
-    let store = VectorStore(in: directory, headroom: 0)
+    let store = VectorStore(.init(directory: directory))
     let file = try #require(store.makeFile(byteCount: 2 * (full.count + exact)))
     full.writeHalf(to: file.bytes, keeping: exact)
     let (half, rounded) = (Vector(halfIn: file, keeping: exact), full.roundedToHalf(keeping: exact))

@@ -82,22 +82,21 @@ import Testing
   @Test func thePartsOfAWaitPassOneByOne() {
     var wait = QuorumWait(.momentum, step: 4, round: 4, graceInParts: [10, 10, 20])
     let failureDetector = FailureDetector(of: [.worker(0), .worker(1), .worker(2)], in: .synchronous(.filtered(.own)))
-    func verdict(_ present: [NodeID]) -> QuorumWait.Verdict {
-      wait.verdict(present: present, quorum: 2, failureDetector: failureDetector, at: .zero)
+    /// The lengths of the timers that the wait starts; nil if it is over.
+    func timers(with present: [NodeID] = [.worker(0), .worker(1)]) -> [Int]? {
+      wait.awaitOthers(than: present, by: failureDetector, at: .zero)?.compactMap { action in
+        if case .schedule(_, let milliseconds) = action { milliseconds } else { nil }
+      }
     }
-    let two = [NodeID.worker(0), .worker(1)]
-    #expect(verdict([.worker(0)]) == .missing)
-    for passed in 0..<3 {
-      #expect(verdict(two) == .startGrace && verdict(two) == .grace)
+    #expect(timers(with: [.worker(0), .worker(1), .worker(2)]) == nil)
+    for (passed, milliseconds) in [10, 10, 20].enumerated() {
+      #expect(timers() == [milliseconds])
       #expect(wait.passed == passed)
       wait.end(.grace(.momentum, step: 3))
-      #expect(verdict(two) == .grace)
+      #expect(timers() == [])
       wait.end(.grace(.momentum, step: 4))
     }
-    #expect(verdict(two) == .proceed)
-    var full = QuorumWait(.momentum, step: 4, round: 4, graceInParts: [10])
-    #expect(
-      full.verdict(present: two + [.worker(2)], quorum: 2, failureDetector: failureDetector, at: .zero) == .proceed)
+    #expect(timers() == nil)
   }
 
   // MARK: The grace period
@@ -120,10 +119,9 @@ import Testing
     var wait = policy.wait(for: kind, step: 3)
     let failureDetector = FailureDetector(of: [.server(0), .server(1)], in: mode)
     var total = 0
-    while case .startGrace = wait.verdict(
-      present: [.server(0)], quorum: 1, failureDetector: failureDetector, at: start + .milliseconds(quorumMilliseconds))
-    {
-      guard case .schedule(let timer, let milliseconds) = wait.startGrace else { return nil }
+    let now = start + .milliseconds(quorumMilliseconds)
+    while let actions = wait.awaitOthers(than: [.server(0)], by: failureDetector, at: now) {
+      guard case .schedule(let timer, let milliseconds)? = actions.first else { return nil }
       total += milliseconds
       wait.end(timer)
     }
@@ -137,6 +135,29 @@ import Testing
     #expect(grace(.momentum, quorumMilliseconds: quorumMilliseconds) == momentums)
     #expect(grace(.model, quorumMilliseconds: quorumMilliseconds) == models)
     #expect(grace(.gatherModel, quorumMilliseconds: quorumMilliseconds) == models)
+  }
+
+  @Test(arguments: [(3_000, [100, 100, 200, 400, 400]), (600, [100, 100, 200, 200, 200])])
+  func pausesBetweenRequestsDoubleWithinAStep(lingerMilliseconds: Int, expected: [Int]) {
+    let configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (5, 1), workers: (7, 2)),
+      training: TrainingParameters(
+        mode: .asynchronous, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
+      settings: ProtocolSettings(retryMilliseconds: 100, lingerMilliseconds: lingerMilliseconds),
+      rule: MinimumDiameterAveraging(), dimension: 1)
+    var policy = WaitPolicy(configuration)
+    for step in 0..<5 { policy.beginStep(at: .milliseconds(10 * step)) }
+    var now = Duration.milliseconds(40)
+    for step in 4...5 {
+      let wait = policy.wait(for: .model, step: step)
+      var pauses: [Int] = []
+      while pauses.count < expected.count, case .schedule(_, let pause) = policy.scheduleRetry(of: wait, at: now) {
+        pauses.append(pause)
+        now += .milliseconds(pause)
+      }
+      #expect(pauses == expected, "step \(step)")
+      policy.beginStep(at: now)
+    }
   }
 
   @Test func aTopologyCanSwitchTheGracePeriodOff() {

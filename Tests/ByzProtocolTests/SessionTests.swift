@@ -23,11 +23,10 @@ import Testing
   }
 
   @Test func aMessageCountsOnlyForTheOwnerOfItsLink() {
-    let session = session(of: .server(0), isSigned: true)
-    #expect(session.sender(of: model, claiming: .server(1), over: .server(1)) == .server(1))
-    #expect(session.sender(of: model, claiming: .server(2), over: .server(1)) == nil)
-    #expect(session.sender(of: nil, claiming: .server(2), over: .server(1)) == nil)
-    #expect(session.sender(of: forwarded, claiming: .server(2), over: .server(1)) == .server(1))
+    #expect(Session.sender(of: model, claiming: .server(1), over: .server(1)) == .server(1))
+    #expect(Session.sender(of: model, claiming: .server(2), over: .server(1)) == nil)
+    #expect(Session.sender(of: nil, claiming: .server(2), over: .server(1)) == nil)
+    #expect(Session.sender(of: forwarded, claiming: .server(2), over: .server(1)) == .server(1))
   }
 
   @Test func aVectorHasAGenuineSignatureExactlyIfTheRunIsSigned() {

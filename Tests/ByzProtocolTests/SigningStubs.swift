@@ -43,13 +43,13 @@ extension Statement.Hash {
 }
 
 extension SignedStatement {
-  init(by author: NodeID, of subject: Statement.Subject, _ number: UInt64, isGenuine: Bool = true) {
+  convenience init(by author: NodeID, of subject: Statement.Subject, _ number: UInt64, isGenuine: Bool = true) {
     self.init(Statement(by: author, of: subject, Statement.Hash(number)), signature: [isGenuine ? 1 : 0])
   }
 
   /// Reads `server-2:model:5:7`, by which server-2 signs its model [7] of step 5, or the incarnation
   /// `worker-0:beginning:1`. At the end, `:forged` marks a false signature.
-  init?(_ text: String) {
+  convenience init?(_ text: String) {
     let words = text.split(separator: ":").map(String.init)
     let numbers = words.compactMap { UInt64($0) }
     guard words.count > 2, let author = NodeID(words[0]), let first = numbers.first, let last = numbers.last else {

@@ -78,7 +78,7 @@ private let modes: [TrainingMode] =
 @Suite struct LostGradientTests {
   private func run(_ topology: Topology) throws -> (result: Simulation.Result, lost: [NodeID: [Int]]) {
     var lost: [NodeID: [Int]] = [:]
-    var simulation = try Simulation(
+    let simulation = try Simulation(
       of: topology,
       observer: { occurrence in
         if case .reported(.nonFinite(let step)) = occurrence.what { lost[occurrence.node, default: []].append(step) }

@@ -16,7 +16,7 @@ import Testing
       noise.note(occurrence)
       guard case .reported(.updated(let step, _, _, _, let sample)) = occurrence.what else { continue }
       #expect((sample == nil) == (step % 8 != 0))
-      guard let estimate = sample?.noise.first else { continue }
+      guard let estimate = sample?.noise().first else { continue }
       let values = noise.values(of: step)
       #expect(values.count == 2 && values.allSatisfy { abs($0 / estimate - 1) < 1e-4 }, "\(values), \(estimate)")
       known[step] = values

@@ -12,13 +12,19 @@ import Testing
   private static let names = ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? [])
     .filter { $0.hasSuffix(".yaml") }.map { String($0.dropLast(5)) }.sorted()
 
-  private static func run(_ name: String, set assignments: [String] = []) throws -> (Topology, Simulation.Result) {
+  /// - Parameter backsOff: false to repeat requests every `retry_ms`, which is the timing that showed the bugs.
+  private static func run(
+    _ name: String, set assignments: [String] = [], backsOff: Bool = true
+  ) throws -> (Topology, Simulation.Result) {
     let topology = try Topology(file: "\(directory)/\(name).yaml", overriding: assignments)
-    return (topology, Swarm.run(topology))
+    var hooks = Simulation.Hooks.identity
+    if !backsOff { hooks.configure = { $0.maxRetryFactor = 1 } }
+    return (topology, Swarm.run(topology, hooks: hooks))
   }
 
-  @Test(arguments: names.filter { $0 != "known-stall" }) func fixedBugsDoNotReturn(name: String) throws {
-    let (topology, result) = try Self.run(name)
+  @Test(arguments: names.filter { $0 != "known-stall" }, [true, false])
+  func fixedBugsDoNotReturn(name: String, backsOff: Bool) throws {
+    let (topology, result) = try Self.run(name, backsOff: backsOff)
     #expect(result.violations.isEmpty, "\(result.violations)")
     #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
   }
@@ -76,7 +82,7 @@ import Testing
   /// The digest is the same in every build and on every platform, since the gradients use no mathematics library.
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
-    let (_, result) = try Self.run("worker-wants-a-forgotten-step")
+    let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
     #expect(result.digest == "1519cdf8e5550ce3")
   }
 }

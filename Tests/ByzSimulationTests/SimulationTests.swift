@@ -97,7 +97,7 @@ private let rough = Schedule(
   @Test func theNumberOfThreadsDoesNotChangeTheRun() throws {
     let topology = quadratic(faults: [.server(4): arbitrary, .worker(3): arbitrary], schedule: rough)
     let digests = try [0, 1, 3].map { threads in
-      var simulation = try Simulation(of: topology, threads: threads) { try topology.gradientSource(of: $0) }
+      let simulation = try Simulation(of: topology, threads: threads) { try topology.gradientSource(of: $0) }
       return try simulation.run().digest
     }
     #expect(Set(digests).count == 1)
@@ -110,7 +110,7 @@ private let rough = Schedule(
   @Test func anObserversErrorEndsTheRun() throws {
     struct Enough: Error {}
     var events = 0
-    var simulation = try Simulation(
+    let simulation = try Simulation(
       of: quadratic(),
       observer: { _ in
         events += 1

@@ -4,7 +4,8 @@ import Testing
 @testable import ByzSystem
 
 @Suite struct HostLimitsTests {
-  private func limits(_ groups: String, _ files: [String: String]) throws -> [Int] {
+  /// Gives `body` a directory with `files`, which are texts by their paths.
+  private func withFiles<Result>(_ files: [String: String], _ body: (String) -> Result) throws -> Result {
     let root = URL(filePath: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
     defer { try? FileManager.default.removeItem(at: root) }
     for (name, text) in files {
@@ -12,8 +13,27 @@ import Testing
       try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
       try Data("\(text)\n".utf8).write(to: file)
     }
-    let limits = HostLimits(memoryBytes: 1_000, processors: 64).limited(byGroups: groups, in: root.path)
+    return body(root.path)
+  }
+
+  private func limits(_ groups: String, _ files: [String: String]) throws -> [Int] {
+    let limits = try withFiles(files) {
+      HostLimits(memoryBytes: 1_000, processors: 64).limited(byGroups: groups, in: $0)
+    }
     return [limits.memoryBytes, limits.processors]
+  }
+
+  @Test(arguments: [("0::/free", 2_048), ("0::/small", 300), ("4:memory:/", 450)])
+  func cachedFilesCountAsAvailable(groups: String, expected: Int) throws {
+    let files = [
+      "meminfo": "MemFree:   1 kB\nMemAvailable:   2 kB", "free/memory.max": "max",
+      "small/memory.max": "1000", "small/memory.stat": "anon 500\nfile 400\nshmem 200\nshmem_thp 100",
+      "memory/memory.limit_in_bytes": "1000", "memory/memory.stat": "rss 1\ntotal_rss 500\ntotal_shmem 50",
+    ]
+    let available = try withFiles(files) {
+      MemoryGauge(hostFile: "\($0)/meminfo", groups: groups, in: $0).availableBytes
+    }
+    #expect(available == expected)
   }
 
   @Test func theLowestLimitOfAnyAncestorCounts() throws {

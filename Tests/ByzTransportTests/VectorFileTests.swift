@@ -9,7 +9,7 @@ import Testing
   private static let size = 1 << 20
 
   private func file(of byte: UInt8) throws -> VectorFile {
-    let file = try #require(VectorStore(in: NSTemporaryDirectory(), headroom: 0).makeFile(byteCount: Self.size))
+    let file = try #require(VectorStore(.init(directory: NSTemporaryDirectory())).makeFile(byteCount: Self.size))
     memset(try #require(file.bytes.baseAddress), Int32(byte), Self.size)
     return file
   }

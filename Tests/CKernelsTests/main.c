@@ -69,7 +69,7 @@ static void check_distances(void) {
     }
   }
   CHECK("squared_distances", count * count * sizeof(double), expected,
-        byz_squared_distances(set, rows, count, length, scratch, result));
+        byz_squared_distances(set, rows, count, count, length, scratch, result));
   free(scratch);
 
   for (size_t row = 0; row < count; row++) weights[row] = (double)draw(kind_plain) / 3;
@@ -97,6 +97,27 @@ static void check_combinations(float *expected) {
     expected[index] = (float)(sum / (double)count);
   }
   CHECK("mean", size, expected, byz_mean(set, rows, count, length, result));
+}
+
+static void check_moments(float *expected) {
+  size_t size = length * sizeof(float);
+  float *means = malloc(size);
+  for (size_t index = 0; index < length; index++) {
+    float sum = rows[0][index];
+    for (size_t row = 1; row < count; row++) sum += rows[row][index];
+    expected[index] = sum * (1 / (float)count);
+  }
+  CHECK("moments, means", size, expected, byz_moments(set, rows, count, length, result, NULL));
+  for (size_t index = 0; index < length; index++) {
+    float squares = 0;
+    for (size_t row = 0; row < count; row++) {
+      float difference = rows[row][index] - expected[index];
+      squares += difference * difference;
+    }
+    expected[index] = sqrtf(squares / (float)(count > 1 ? count - 1 : 1));
+  }
+  CHECK("moments, deviations", size, expected, byz_moments(set, rows, count, length, means, result));
+  free(means);
 }
 
 // A network that sorts `count` values by comparing neighbours in `count` rounds. The ranks from `first` to `last` are
@@ -223,6 +244,7 @@ static void check_case(void) {
   }
   check_distances();
   check_combinations(expected);
+  check_moments(expected);
   check_sorted(expected);
   if (count == 3) {
     check_elementwise(expected);

@@ -2,14 +2,15 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Runs whose vectors are files. The variable makes that so for a model that is quick to train.
+/// Runs whose vectors are files. A small budget makes that so for a model that is quick to train.
 @Suite(.tier(.commands), .serialized) struct LargeModelTests {
   private let directory: TemporaryDirectory
 
   init() throws { directory = try TemporaryDirectory() }
 
-  private func run(_ arguments: [String], inFiles: Bool) throws -> Program.Result {
-    let variable = "BYZSGD_VECTOR_DIRECTORY=\(inFiles ? directory.path : "")"
+  /// - Parameter budget: empty for vectors in ordinary memory.
+  private func run(_ arguments: [String], budget: String) throws -> Program.Result {
+    let variable = "BYZSGD_VECTOR_MEMORY=\(budget)"
     return try Running([variable, Program.path] + arguments + ["--quiet"], program: "/usr/bin/env").wait()
   }
 
@@ -35,21 +36,22 @@ import Testing
       quorum: {signatures: \(betweenHosts)}
       """, to: "topology.yaml")
     if betweenHosts { try #require(try Program.run("keys", topology).status == 0) }
-    let models = try [false, true].map { inFiles in
-      let files = RunFiles(path: "\(directory.path)/run-\(inFiles)")
+    // 6 MB are enough for some of the vectors, and 1 GB for all.
+    let models = try ["", "0", "6M", "1G"].map { budget in
+      let files = RunFiles(path: "\(directory.path)/run-\(budget)")
       let keys = betweenHosts ? ["--keys", "\(directory.path)/keys"] : []
       for arguments in [
         ["launch", topology, "--run-directory", files.path],
         ["resume", files.path, "--set", "training.steps=8", "--code", "\(directory.path)/program.py"] + keys,
       ] {
-        let result = try run(arguments, inFiles: inFiles)
+        let result = try run(arguments, budget: budget)
         try #require(result.status == 0, "\(result)")
       }
-      #expect(files.log(of: "worker-0").contains("keeps its vectors in files") == inFiles)
+      #expect(files.log(of: "worker-0").contains("of vectors in memory, and any others in") == !budget.isEmpty)
       try #require(try Program.run("export", files.path, "\(files.path).safetensors").status == 0)
       return try Data(contentsOf: URL(filePath: "\(files.path).safetensors"))
     }
-    #expect(models[0] == models[1])
+    #expect(Set(models).count == 1)
   }
 
   /// The attackers overhear momentums in pieces, and equivocate.
@@ -60,7 +62,7 @@ import Testing
         "launch", "\(Repository.root)/topologies/quadratic.yaml", "--run-directory", files.path, "--set",
         "model.dimension=300000", "--set", "model.noise=0", "--set", "training.steps=30", "--set",
         "training.gradient_clip=null",
-      ], inFiles: true)
+      ], budget: "8M")
     let summary = try files.summary()
     #expect(result.status == 0 && summary.loss ?? .infinity < 30_000, "\(result)")
     #expect(summary.workers[6].forged?.overheard ?? 0 > 0)
@@ -77,7 +79,8 @@ import Testing
       workers: {count: 1, byzantine: 0}
       """, to: "topology.yaml")
     let launch = try Running(
-      ["BYZSGD_VECTOR_DIRECTORY=\(vectors)", Program.path, "launch", topology, "--run-directory", files.path],
+      ["BYZSGD_VECTOR_DIRECTORY=\(vectors)", "BYZSGD_VECTOR_MEMORY=0"]
+        + [Program.path, "launch", topology, "--run-directory", files.path],
       program: "/usr/bin/env")
     try #require(launch.waitsForSteps())
     // A file has its name for a moment.

@@ -136,10 +136,10 @@ spec:
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
           args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
-          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 54Mi}]
           ports: [{name: metrics, containerPort: 9300}, {name: links, containerPort: 7000}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
-          resources: {requests: {cpu: 100m, memory: 553Mi}, limits: {cpu: 1}}
+          resources: {requests: {cpu: 100m, memory: 570Mi}, limits: {cpu: 1}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
@@ -194,10 +194,10 @@ spec:
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
           args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
-          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}]
+          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 39Mi}]
           ports: [{name: metrics, containerPort: 9300}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
-          resources: {requests: {cpu: 100m, memory: 546Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
+          resources: {requests: {cpu: 100m, memory: 558Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:

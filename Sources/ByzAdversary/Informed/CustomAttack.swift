@@ -28,7 +28,7 @@ struct CustomAttack: Sendable {
       let forgeries = receivers.map { result(knowing: knowledge, deviations: deviations, for: $0) }
       // A user's rule has no memory, so this runs no code without consent.
       let moments = LittleIsEnough.moments(of: knowledge.samples)
-      search.predict(&state.memories[0], after: [forgeries[0]], knowing: knowledge, moments)
+      search.predict(&state.memories[0], after: [forgeries[0]], among: search.others(knowing: knowledge, moments))
       return forgeries
     }
   }

@@ -17,10 +17,11 @@ import ByzProtocol
 /// Shejwalkar and Houmansadr, "Manipulating the Byzantine" (NDSS 2021), who choose the lengths of attacks in this way.
 struct DirectionSearch: Sendable {
   private let configuration: ProtocolConfiguration
+  private let distanceCache: DistanceCache
   /// The workers that send the forged vector.
   let attackers: [NodeID]
   /// The other workers, honest ones first.
-  private let others: [NodeID]
+  private let otherWorkers: [NodeID]
   /// How many momentums of the others reach the servers in time.
   let arriving: Int
 
@@ -33,40 +34,73 @@ struct DirectionSearch: Sendable {
   init(
     for name: String, by node: NodeID, absent: Int = 0, in configuration: ProtocolConfiguration, faultPlan: FaultPlan
   ) {
+    var configuration = configuration
+    distanceCache = configuration.distanceCache ?? DistanceCache()
+    configuration.distanceCache = distanceCache
     self.configuration = configuration
     let workers = configuration.quorums.workerIDs
     let attackers = workers.filter { $0 == node || faultPlan.faults[$0]?.contains(name) == true }
     let honest = workers.filter { $0 != node && faultPlan.faults[$0] == nil }
     self.attackers = attackers
-    others = honest + workers.filter { !attackers.contains($0) && !honest.contains($0) }
-    arriving = max(1, configuration.quorums.workers.quorum - attackers.count, others.count - absent)
+    otherWorkers = honest + workers.filter { !attackers.contains($0) && !honest.contains($0) }
+    arriving = max(1, configuration.quorums.workers.quorum - attackers.count, otherWorkers.count - absent)
   }
 
   private var rule: any AggregationRule { configuration.rule }
 
+  /// What attackers assume of the other workers in a step, whichever server they attack.
+  final class Others {
+    /// The workers of `momentums`, and then the attackers.
+    let senders: [NodeID]
+    /// The known momentums, and then stand-ins.
+    let momentums: [Vector]
+    private(set) lazy var median = coordinatewiseMedian(of: momentums)
+    let knowledge: Knowledge
+    let moments: Moments
+
+    fileprivate init(senders: [NodeID], momentums: [Vector], knowledge: Knowledge, moments: Moments) {
+      self.senders = senders
+      self.momentums = momentums
+      self.knowledge = knowledge
+      self.moments = moments
+    }
+  }
+
+  func others(knowing knowledge: Knowledge, _ moments: Moments) -> Others {
+    Others(
+      senders: senders(knowing: knowledge), momentums: momentums(knowing: knowledge, moments), knowledge: knowledge,
+      moments: moments)
+  }
+
   /// The strongest vector that was found; the honest mean if `direction` is zero or not finite.
-  func forgery(along direction: Vector, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory) -> Vector
-  {
-    guard direction.isFinite, direction.norm > 0 else { return moments.mean }
-    let honest = momentums(knowing: knowledge, moments)
+  ///
+  /// - Parameter memories: the rule's memory at each server.
+  /// - Returns: a vector for each of them.
+  func forgeries(along direction: Vector, among others: Others, memories: [RuleMemory]) -> [Vector] {
+    let moments = others.moments
+    guard direction.norm > 0, direction.isFinite else { return memories.map { _ in moments.mean } }
     // Honest momentums that are all equal give no unit of length.
     let unit = [moments.deviation.norm, moments.mean.norm].first { $0 > 0 } ?? 1
     let direction = direction.resized(to: unit)
-    var round = configuration.round(at: knowledge.step, of: senders(knowing: knowledge), after: memory)
-    round.isTrial = true
-    let target = Target(
-      rule: rule, honest: honest, known: min(knowledge.samples.count, honest.count), copies: attackers.count,
-      byzantine: configuration.quorums.workers.byzantine,
-      round: round, direction: direction)
+    let targets = memories.map { target(along: direction, among: others, memory: $0) }
     let isIsotropic = rule.isotropicPart?.specification == rule.specification
     let shapes = isIsotropic ? [direction] : shapes(of: direction, within: moments.deviation)
-    var candidates =
-      rule.isotropicPart.map { target.strongest(of: shapes, against: $0) }
-      ?? shapes.map { target.strongest(from: moments.mean, along: $0).vector }
-    if isIsotropic { return candidates[0] }
+    // The isotropic part of a rule has no memory, so one search serves all servers.
+    let common = rule.isotropicPart.map { targets[0].strongest(of: shapes, against: $0) }
+    if isIsotropic, let common { return memories.map { _ in common[0] } }
     let far = Self.farVector(along: direction, moments)
-    candidates.append(far)
-    return candidates.map { ($0, target.damage(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? far
+    return targets.map { target in
+      let candidates = (common ?? shapes.map { target.strongest(from: moments.mean, along: $0).vector }) + [far]
+      return candidates.map { ($0, target.damage(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? far
+    }
+  }
+
+  private func target(along direction: Vector, among others: Others, memory: RuleMemory) -> Target {
+    var round = configuration.round(at: others.knowledge.step, of: others.senders, after: memory)
+    round.isTrial = true
+    return Target(
+      rule: rule, honest: others.momentums, known: min(others.knowledge.samples.count, others.momentums.count),
+      copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, round: round, direction: direction)
   }
 
   /// The vector that is far outside of the honest values in each coordinate, on the side of `direction`.
@@ -78,42 +112,40 @@ struct DirectionSearch: Sendable {
   ///
   /// - Parameter ratchets: whether no coordinate is behind the honest median. The rule's clamp then keeps the aggregate
   ///   from falling behind it.
-  func disguised(
-    along direction: Vector, ratchets: Bool, knowing knowledge: Knowledge, _ moments: Moments, memory: RuleMemory
-  ) -> [Vector]? {
-    let (senders, f) = (senders(knowing: knowledge), configuration.quorums.workers.byzantine)
-    let deviations = senders.compactMap { memory.deviations[$0] }
-    guard deviations.count == senders.count, senders.count > 2 * f + 1, direction.isFinite, direction.norm > 0 else {
-      return nil
-    }
+  func disguised(along direction: Vector, ratchets: Bool, among others: Others, memory: RuleMemory) -> [Vector]? {
+    let f = configuration.quorums.workers.byzantine
+    let deviations = others.senders.compactMap { memory.deviations[$0] }
+    guard deviations.count == others.senders.count, deviations.count > 2 * f + 1, direction.norm > 0, direction.isFinite
+    else { return nil }
     if rule.specification.rule.parameters["weight"] == 0 { return nil }
-    let honest = momentums(knowing: knowledge, moments)
-    guard honest.allSatisfy(\.isFinite) else { return nil }
-    let forgeries = Disguise(attackers: attackers.count, byzantine: f, direction: direction)
-      .forgeries(among: honest, mean: moments.mean, deviations: deviations)
+    guard others.momentums.allSatisfy(\.isFinite) else { return nil }
+    let disguise = Disguise(
+      attackers: attackers.count, byzantine: f, direction: direction, distanceCache: distanceCache)
+    let forgeries = disguise.forgeries(among: others.momentums, mean: others.moments.mean, deviations: deviations)
     guard ratchets else { return forgeries }
-    let median = CoordinatewiseMedian().aggregate(honest, tolerating: 0).vector
     return forgeries?.map { forgery in
-      median.adding(1, times: forgery.adding(-1, times: median).combined(with: direction) { $0 * $1 < 0 ? 0 : $0 })
+      Vector.elementwise(forgery, others.median, direction) { forgery, median, direction in
+        let lead = forgery - median
+        return median + (lead * direction < 0 ? 0 : lead)
+      }
     }
   }
 
   /// Updates `memory` as a server does that aggregates `forgeries`: one for all attackers, or one for each.
-  func predict(_ memory: inout RuleMemory, after forgeries: [Vector], knowing knowledge: Knowledge, _ moments: Moments)
-  {
+  func predict(_ memory: inout RuleMemory, after forgeries: [Vector], among others: Others) {
     guard rule.hasMemory else { return }
-    let inputs = momentums(knowing: knowledge, moments) + attackers.indices.map { forgeries[$0 % forgeries.count] }
-    let (senders, byzantine) = (senders(knowing: knowledge), configuration.quorums.workers.byzantine)
+    let inputs = others.momentums + attackers.indices.map { forgeries[$0 % forgeries.count] }
+    let byzantine = configuration.quorums.workers.byzantine
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return
     }
-    let round = configuration.round(at: knowledge.step, of: senders, after: memory)
-    memory.record(rule.aggregate(inputs, tolerating: byzantine, in: round), of: rule, from: senders)
+    let round = configuration.round(at: others.knowledge.step, of: others.senders, after: memory)
+    memory.record(rule.aggregate(inputs, tolerating: byzantine, in: round), of: rule, from: others.senders)
   }
 
   /// The workers of `momentums(knowing:)`, and then the attackers.
   func senders(knowing knowledge: Knowledge) -> [NodeID] {
-    let all = knowledge.senders + others.filter { !knowledge.senders.contains($0) } + attackers
+    let all = knowledge.senders + otherWorkers.filter { !knowledge.senders.contains($0) } + attackers
     return all.prefix(arriving) + attackers
   }
 
@@ -132,7 +164,7 @@ struct DirectionSearch: Sendable {
   /// Different shapes with the norm of `direction`, from the most even one to `direction` itself.
   private func shapes(of direction: Vector, within deviation: Vector) -> [Vector] {
     let even = direction.signs(times: deviation)
-    let limited = direction.combined(with: deviation) { max(-$1, min($0, $1)) }
+    let limited = Vector.elementwise(direction, deviation) { max(-$1, min($0, $1)) }
     let all = rule.isCoordinatewise ? [even] : [even, limited, direction]
     let shapes = all.filter { $0.norm > 0 }.map { $0.resized(to: direction.norm) }.reduce(into: [Vector]()) {
       shapes, shape in

@@ -11,6 +11,7 @@ struct Disguise {
   /// The rule's f.
   let byzantine: Int
   let direction: Vector
+  let distanceCache: DistanceCache
 
   /// The share of the way to its goal that a deviation should go in one step.
   private static let pace: Float = 0.2
@@ -28,16 +29,17 @@ struct Disguise {
   func forgeries(among honest: [Vector], mean: Vector, deviations: [Vector]) -> [Vector]? {
     let others = Array(deviations.prefix(honest.count))
     let (center, spread) = LittleIsEnough.moments(of: others)
-    guard center.isFinite, spread.isFinite, spread.norm > 0 else { return nil }
-    let shape = direction.resized(to: spread.norm).combined(with: spread) {
-      max(-Self.reach * $1, min($0, Self.reach * $1))
+    guard center.isFinite, spread.norm > 0, spread.isFinite else { return nil }
+    let scale = spread.norm / direction.norm
+    let shape = Vector.elementwise(direction, spread) { direction, spread in
+      max(-Self.reach * spread, min(Float(Double(direction) * scale), Self.reach * spread))
     }
     let parts = split(shape, among: deviations.count)
     let length = strongestFactor(of: parts, beside: others, atMost: .infinity)
     let steps = zip(parts, deviations.suffix(attackers)).map { part, own in
-      center.adding(length, times: part).adding(-1, times: own)
+      Vector.elementwise(center, part, own) { center, part, own in center + length * part - own }
     }
-    guard steps.allSatisfy(\.isFinite) else { return nil }
+    guard steps.allSatisfy(\.norm.isFinite) else { return nil }
     let factor = strongestFactor(of: steps, beside: honest, atMost: Self.pace)
     return steps.map { mean.adding(factor, times: $0) }
   }
@@ -47,18 +49,13 @@ struct Disguise {
     let shared = Float(attackers) / Float(inputs)
     let own = shared + (1 - shared) * Float(attackers)
     return (0..<attackers).map { attacker in
-      Vector(uninitialized: shape.count) { part in
-        shape.withUnsafeBufferPointer { shape in
-          for index in shape.indices { part[index] = shared * shape[index] }
-          for index in stride(from: attacker, to: shape.count, by: attackers) { part[index] = own * shape[index] }
-        }
-      }
+      shape.scaled(repeating: (0..<attackers).map { $0 == attacker ? own : shared })
     }
   }
 
   /// The x for which the vectors mean(`honest`) + x `offsets` move the rule's weighted mean furthest along them.
   private func strongestFactor(of offsets: [Vector], beside honest: [Vector], atMost limit: Float) -> Float {
-    let short = Target.embedded(honest + offsets)
+    let short = Target.embedded(honest + offsets, distanceCache)
     let (honest, offsets) = (Array(short.prefix(honest.count)), Array(short.suffix(attackers)))
     let (mean, spread) = LittleIsEnough.moments(of: honest)
     let common = Forgery.mean(of: offsets)
@@ -69,7 +66,8 @@ struct Disguise {
       let weights = DistanceMatrix(squaredBetween: all).guardWeights(tolerating: byzantine)
       return zip(weights, all).reduce(0) { $0 + $1.0 * $1.1.dot(common) } / weights.reduce(0, +)
     }
-    let factors = Self.lengths.map { min(limit, Float($0 * spread.norm / common.norm)) }
+    let all = Self.lengths.map { Float($0 * spread.norm / common.norm) }
+    let factors = all.filter { $0 < limit } + (all.allSatisfy { $0 < limit } ? [] : [limit])
     return factors.map { ($0, shift(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? 0
   }
 }

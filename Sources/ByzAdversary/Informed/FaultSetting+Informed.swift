@@ -64,31 +64,31 @@ extension FaultSetting {
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
     let rank = (index: attackers.firstIndex(of: node) ?? 0, count: attackers.count)
-    @Sendable func forgeries(along direction: Vector, _ knowledge: Knowledge, _ moments: Moments, _ memory: RuleMemory)
-      -> [Vector]
+    /// For each of `memories`, a vector for each attacker.
+    @Sendable func forgeries(along direction: Vector, among others: DirectionSearch.Others, _ memories: [RuleMemory])
+      -> [[Vector]]
     {
-      if period > 0 && knowledge.step % period == 0 {
-        return Array(repeating: DirectionSearch.farVector(along: direction, moments), count: rank.count)
+      let step = others.knowledge.step
+      func copies(_ vector: Vector) -> [Vector] { Array(repeating: vector, count: rank.count) }
+      let isFar = period > 0 && step % period == 0
+      if step >= hurry, !isFar {
+        return search.forgeries(along: direction, among: others, memories: memories).map(copies)
       }
-      if disguise > 0, knowledge.step < hurry,
-        let each = search.disguised(
-          along: direction, ratchets: disguise == 2, knowing: knowledge, moments, memory: memory)
-      {
-        return each
+      return memories.enumerated().map { server, memory in
+        let part = step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
+        if isFar { return copies(DirectionSearch.farVector(along: part, others.moments)) }
+        let disguised =
+          disguise > 0 ? search.disguised(along: part, ratchets: disguise == 2, among: others, memory: memory) : nil
+        return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
-      return Array(
-        repeating: search.forgery(along: direction, knowing: knowledge, moments, memory: memory), count: rank.count)
     }
     return informed(usingOwnData: usesOwnData, rank: rank) { knowledge, state in
       let moments = LittleIsEnough.moments(of: knowledge.samples)
       let direction = direction(knowledge, moments, &state)
+      let others = search.others(knowing: knowledge, moments)
       state.memories += Array(repeating: RuleMemory(), count: servers - state.memories.count)
-      let all = (0..<servers).map { server in
-        let part = knowledge.step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
-        let each = forgeries(along: part, knowledge, moments, state.memories[server])
-        search.predict(&state.memories[server], after: each, knowing: knowledge, moments)
-        return each
-      }
+      let all = forgeries(along: direction, among: others, state.memories)
+      for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
       state.last = knowledge.model.map { ($0, all[0][0]) }
       return Array(all.joined())
     }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import CKernels
 
 /// Vectors that attackers compute from honest momentums (`samples`), which they know or estimate.
 enum Forgery {
@@ -49,47 +50,23 @@ enum Forgery {
     guard let model, let last, case let change = last.model.adding(-1, times: model), change.norm > 0,
       last.forgery.norm > 0
     else { return signs }
-    return signs.combined(with: change.adding(-1, times: last.forgery.resized(to: change.norm))) { $0 * abs($1) }
+    return Vector.elementwise(signs, change.adding(-1, times: last.forgery.resized(to: change.norm))) { $0 * abs($1) }
   }
 
   /// - Precondition: `samples` is not empty.
   static func mean(of samples: [Vector]) -> Vector {
-    Vector(uninitialized: samples[0].count) { result in
-      for block in blocks(of: result.count) { writeMean(of: samples, in: block, to: result) }
+    Vector(uninitialized: samples[0].count) { mean in
+      withElements(of: samples) {
+        byz_moments(byz_best_instructions(), $0, $0.count, mean.count, mean.baseAddress, nil)
+      }
     }
-  }
-
-  static func writeMean(of samples: [Vector], in block: Range<Int>, to result: UnsafeMutableBufferPointer<Float>) {
-    let factor = 1 / Float(samples.count)
-    samples[0].withUnsafeBufferPointer { sample in for index in block { result[index] = sample[index] } }
-    for sample in samples.dropFirst() {
-      sample.withUnsafeBufferPointer { sample in for index in block { result[index] += sample[index] } }
-    }
-    for index in block { result[index] *= factor }
-  }
-
-  /// Ranges of coordinates small enough for the L1 cache.
-  static func blocks(of count: Int) -> some Sequence<Range<Int>> {
-    stride(from: 0, to: count, by: 2048).lazy.map { $0..<min($0 + 2048, count) }
   }
 }
 
 extension Vector {
-  /// The result of `operation` for the elements of both vectors at each index.
-  @inline(__always) func combined(with other: Vector, _ operation: (Float, Float) -> Float) -> Vector {
-    precondition(count == other.count, "\(count) elements do not fit to \(other.count)")
-    return Vector(uninitialized: count) { result in
-      withUnsafeBufferPointer { left in
-        other.withUnsafeBufferPointer { right in
-          for index in 0..<count { result[index] = operation(left[index], right[index]) }
-        }
-      }
-    }
-  }
-
   /// `magnitudes` with the signs of this vector, and zeros where it has zeros.
   func signs(times magnitudes: Vector) -> Vector {
-    combined(with: magnitudes) { $0 == 0 ? 0 : Float(signOf: $0, magnitudeOf: $1) }
+    Vector.elementwise(self, magnitudes) { $0 == 0 ? 0 : Float(signOf: $0, magnitudeOf: $1) }
   }
 
   /// Zeros in about the `share` of the coordinates in which `other` has its largest magnitudes.
@@ -98,7 +75,7 @@ extension Vector {
     // A sample gives the quantile without sorting the whole vector.
     let sample = stride(from: 0, to: count, by: count / 2048 | 1).map { abs(other[$0]) }.sorted()
     let limit = sample[Int((1 - share) * Double(sample.count - 1))]
-    return combined(with: other) { abs($1) > limit ? 0 : $0 }
+    return Vector.elementwise(self, other) { abs($1) > limit ? 0 : $0 }
   }
 
   /// The part of a direction for one of several `servers`. Each coordinate goes to a bare majority of them, which moves
@@ -107,14 +84,29 @@ extension Vector {
   /// - Parameter run: so many neighbouring coordinates go to the same servers.
   func share(of server: Int, among servers: Int, run: Int) -> Vector {
     guard servers > 2 else { return self }
+    return scaled(repeating: (0..<servers * run).map { (server + $0 / run) % servers <= servers / 2 ? 1 : 0 })
+  }
+
+  /// Multiplies element i by `factors[i % factors.count]`. A factor of 0 gives +0, whatever the element is.
+  func scaled(repeating factors: [Float]) -> Vector {
+    // Whole periods in a long row, so that the inner loop can be vectorized.
+    let row = Array(repeatElement(factors, count: 512 / factors.count + 1).joined())
     return Vector(uninitialized: count) { result in
       withUnsafeBufferPointer { elements in
-        var position = server
-        for start in stride(from: 0, to: count, by: run) {
-          for index in start..<min(start + run, count) { result[index] = position <= servers / 2 ? elements[index] : 0 }
-          position = position + 1 == servers ? 0 : position + 1
+        for start in stride(from: 0, to: count, by: row.count) {
+          let end = min(start + row.count, count)
+          Self.multiply(.init(rebasing: elements[start..<end]), by: row, into: .init(rebasing: result[start..<end]))
         }
       }
+    }
+  }
+
+  private static func multiply(
+    _ elements: UnsafeBufferPointer<Float>, by factors: [Float], into result: UnsafeMutableBufferPointer<Float>
+  ) {
+    for index in 0..<min(elements.count, factors.count, result.count) {
+      let product = factors[index] * elements[index]
+      result[index] = factors[index] == 0 ? 0 : product
     }
   }
 
@@ -122,7 +114,7 @@ extension Vector {
   func resized(to length: Double) -> Vector {
     // In f64, since the factor for a tiny vector can exceed the largest float.
     let factor = length / norm
-    return combined(with: self) { element, _ in Float(Double(element) * factor) }
+    return Vector.elementwise(self, self) { element, _ in Float(Double(element) * factor) }
   }
 
   /// The inner product, by the law of cosines in f64.

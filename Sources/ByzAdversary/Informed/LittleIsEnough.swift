@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import CKernels
 
 /// "A little is enough": sends mean - z deviations of honest vectors, coordinate by coordinate.
 ///
@@ -13,23 +14,12 @@ enum LittleIsEnough {
   /// The mean and standard deviation of every coordinate. A single sample has the deviation zero.
   static func moments(of samples: [Vector]) -> Moments {
     let count = samples[0].count
-    let divisor = Float(max(samples.count - 1, 1))
-    let both = Vector(uninitialized: 2 * count) { both in
-      let (mean, result) = (
-        UnsafeMutableBufferPointer(rebasing: both[..<count]), UnsafeMutableBufferPointer(rebasing: both[count...])
-      )
-      for block in Forgery.blocks(of: count) {
-        Forgery.writeMean(of: samples, in: block, to: mean)
-        for index in block { result[index] = 0 }
-        for sample in samples {
-          sample.withUnsafeBufferPointer { sample in
-            for index in block { result[index] += (sample[index] - mean[index]) * (sample[index] - mean[index]) }
-          }
-        }
-        for index in block { result[index] = (result[index] / divisor).squareRoot() }
-      }
+    let mean = Vector(uninitialized: count) { _ in }
+    let deviation = Vector(uninitialized: count) { _ in }
+    Vector.overwrite([mean, deviation]) { outputs in
+      withElements(of: samples) { byz_moments(byz_best_instructions(), $0, $0.count, count, outputs[0], outputs[1]) }
     }
-    return (both.part(0..<count), both.part(count..<2 * count))
+    return (mean, deviation)
   }
 
   /// z_max, the largest z at which the forgeries still look like the majority: the normal quantile of (n - f - s) /

@@ -55,7 +55,7 @@ struct Target {
   /// So there is time for a second base: the mean of the honest momentums that the attackers would like to be selected
   /// with, which are those furthest along `direction`.
   func strongest(of shapes: [Vector], against isotropic: any AggregationRule) -> [Vector] {
-    let short = Self.embedded(honest + shapes + [direction])
+    let short = Self.embedded(honest + shapes + [direction], round.distanceCache)
     var small = self
     (small.rule, small.round) = (isotropic, Round(seed: round.seed))
     small.round.isTrial = true
@@ -72,8 +72,8 @@ struct Target {
   }
 
   /// k vectors of k elements with the same inner products as the k `vectors`: the rows of the Cholesky factor.
-  static func embedded(_ vectors: [Vector]) -> [Vector] {
-    let distances = DistanceMatrix(squaredBetween: vectors)
+  static func embedded(_ vectors: [Vector], _ cache: DistanceCache? = nil) -> [Vector] {
+    let distances = cache?.squaredDistances(between: vectors) ?? DistanceMatrix(squaredBetween: vectors)
     let squares = vectors.map { $0.norm * $0.norm }
     var rows = vectors.map { _ in [Double](repeating: 0, count: vectors.count) }
     for row in vectors.indices {

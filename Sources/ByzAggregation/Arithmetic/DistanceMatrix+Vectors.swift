@@ -18,24 +18,27 @@ extension DistanceMatrix {
   /// - Example: (0, 0), (3, 4) and (0, 1) give D[0, 1] = 25, D[0, 2] = 1 and D[1, 2] = 18.
   public init(squaredBetween inputs: [Vector], threads: Int = 1) {
     // In a simulation, colluding attackers all send one object, which is compared once.
-    var indexOf: [ObjectIdentifier: Int] = [:]
     var distinct: [Vector] = []
     let indices = inputs.map { input in
-      if let index = indexOf[ObjectIdentifier(input)] { return index }
-      indexOf[ObjectIdentifier(input)] = distinct.count
+      if let index = distinct.firstIndex(where: { $0 === input }) { return index }
       distinct.append(input)
       return distinct.count - 1
     }
     let count = distinct.count
-    let squares = CoordinateChunks.sums(over: distinct, count: count * count, threads: threads) {
-      rows, length, squares in
+    let squares = Self.squares(between: distinct, fromFirst: count, threads: threads)
+    let all = count == inputs.count ? squares : indices.flatMap { row in indices.map { squares[row * count + $0] } }
+    self.init(count: inputs.count, values: all)
+  }
+
+  /// The squared distances in row-major order. Only those from the first `wanted` vectors to all are valid.
+  static func squares(between vectors: [Vector], fromFirst wanted: Int, threads: Int) -> [Double] {
+    let count = vectors.count
+    return CoordinateChunks.sums(over: vectors, count: count * count, threads: threads) { rows, length, squares in
       let size = count * byz_distance_block * MemoryLayout<Double>.stride
       withUnsafeTemporaryAllocation(byteCount: size, alignment: 64) { room in
         let blocks = room.baseAddress?.assumingMemoryBound(to: Double.self)
-        byz_squared_distances(byz_best_instructions(), rows, count, length, blocks, squares)
+        byz_squared_distances(byz_best_instructions(), rows, count, wanted, length, blocks, squares)
       }
     }
-    let all = count == inputs.count ? squares : indices.flatMap { row in indices.map { squares[row * count + $0] } }
-    self.init(count: inputs.count, values: all)
   }
 }

@@ -27,7 +27,7 @@ public struct NearestNeighbourMixing: PreAggregation {
   }
 
   public func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate] {
-    let distances = DistanceMatrix(squaredBetween: inputs, threads: round.threads)
+    let distances = round.squaredDistances(between: inputs)
     var means: [[Int]: Vector] = [:]
     return inputs.indices.map { index in
       let nearest = ([index] + distances.others(nearestTo: index).prefix(inputs.count - f - 1)).sorted()

@@ -50,7 +50,7 @@ public struct Bulyan: AggregationRule {
     let selected =
       f == 0
       ? Array(inputs.indices)
-      : Self.selection(by: DistanceMatrix(squaredBetween: inputs, threads: round.threads), tolerating: f).sorted()
+      : Self.selection(by: round.squaredDistances(between: inputs), tolerating: f).sorted()
     let vector = sortedFold(.around_median, dropping: 2 * f, of: selected.map { inputs[$0] }, threads: round.threads)
     return Aggregate(vector: vector, selected: selected)
   }

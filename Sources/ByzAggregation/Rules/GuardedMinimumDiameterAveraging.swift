@@ -79,10 +79,10 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     let zeros = given.contains { $0 == nil } ? Vector(repeating: 0, count: length) : nil
     let deviations = given.compactMap { $0 ?? zeros }
 
-    let distances = DistanceMatrix(squaredBetween: inputs, threads: round.threads)
+    let distances = round.squaredDistances(between: inputs)
     let selected = DiameterSearch(distances: distances, excluding: f).subset()
     let center = mean(of: selected.map { inputs[$0] }, threads: round.threads)
-    let lasting = DistanceMatrix(squaredBetween: deviations, threads: round.threads).guardWeights(tolerating: f)
+    let lasting = round.squaredDistances(between: deviations).guardWeights(tolerating: f)
     let total = lasting.reduce(0, +)
     let step = Step(
       network: SelectionNetwork(for: .middle, dropping: f, of: inputs.count), dropped: f,
@@ -92,12 +92,16 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     func newVector() -> Vector { Vector(uninitialized: length) { _ in } }
     let result = newVector()
     let updated = round.isTrial ? [] : given.map { (round.ownsDeviations ? $0 : nil) ?? newVector() }
+    let rows = inputs + deviations + [center]
     Vector.overwrite([result] + updated) { outputs in
       // Threads write to disjoint chunks.
       nonisolated(unsafe) let outputs = outputs
       CoordinateChunks.forEach(of: length, threads: round.threads) { _, chunk in
-        withElements(of: inputs + deviations + [center], in: chunk) { rows in
-          step.apply(to: rows, length: chunk.count, writing: outputs.map { $0 + chunk.lowerBound })
+        for start in stride(from: chunk.lowerBound, to: chunk.upperBound, by: Step.length) {
+          let part = start..<min(start + Step.length, chunk.upperBound)
+          withElements(of: rows, in: part) {
+            step.apply(to: $0, length: part.count, writing: outputs.map { $0 + start })
+          }
         }
       }
     }
@@ -132,6 +136,9 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     /// The v_i divided by their sum, and the u_i.
     let shares, weights: [Float]
     let weight, decay: Float
+
+    /// The coordinates of one call of `apply`. It reads 2 n + 1 vectors twice, so these parts must fit into a cache.
+    static let length = 4096
 
     /// Computes some coordinates of a and of the new e_i, while their inputs are in the cache.
     ///

@@ -50,7 +50,6 @@ public struct MinimumDiameterAveraging: SelectingRule {
   func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
     if f == 0 { return Array(inputs.indices) }
     // Squares have the same order as distances. Roots could turn different values into ties.
-    return DiameterSearch(distances: DistanceMatrix(squaredBetween: inputs, threads: round.threads), excluding: f)
-      .subset()
+    return DiameterSearch(distances: round.squaredDistances(between: inputs), excluding: f).subset()
   }
 }

@@ -35,7 +35,7 @@ public struct MultiBulyan: AggregationRule {
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     if f == 0 { return Average().aggregate(inputs, tolerating: 0, in: round) }
-    let choices = Self.choices(by: DistanceMatrix(squaredBetween: inputs, threads: round.threads), tolerating: f)
+    let choices = Self.choices(by: round.squaredDistances(between: inputs), tolerating: f)
     let averages = choices.map { choice in mean(of: choice.map { inputs[$0] }, threads: round.threads) }
     let vector = sortedFold(.around_median, dropping: 2 * f, of: averages, threads: round.threads)
     return Aggregate(vector: vector, selected: Set(choices.joined()).sorted())

@@ -39,7 +39,7 @@ public struct MultiKrum: SelectingRule {
 
   func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
     let nearest = inputs.count - f - 2
-    let scores = KrumScores(distances: DistanceMatrix(squaredBetween: inputs, threads: round.threads))
+    let scores = KrumScores(distances: round.squaredDistances(between: inputs))
     return scores.best(keep ?? nearest, nearest: nearest).sorted()
   }
 }

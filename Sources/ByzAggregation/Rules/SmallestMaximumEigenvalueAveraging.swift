@@ -62,6 +62,6 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
 
   func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
     if f == 0 { return Array(inputs.indices) }
-    return SpreadSearch.subset(of: DistanceMatrix(squaredBetween: inputs, threads: round.threads), excluding: f)
+    return SpreadSearch.subset(of: round.squaredDistances(between: inputs), excluding: f)
   }
 }

@@ -113,7 +113,7 @@ extension Manifests {
   private func claim(of node: NodeID) -> String {
     let needs = topology.footprint(of: node.role)
     // A full disk ends a node, so there is room for all that hostile peers can send.
-    let vectors = topology.vectorBytes > 1 << 20 ? needs.vectors + topology.hostileBytes(at: node.role) : 0
+    let vectors = VectorPlacement(topology).areVectorsLarge ? needs.vectors + topology.hostileBytes(at: node.role) : 0
     let bytes = needs.checkpoints + needs.checkpoint + vectors
     let fields =
       ["accessModes: [ReadWriteOncePod]", "resources: {requests: {storage: \(Int(bytes / 0x1p30) + 2)Gi}}"]
@@ -177,11 +177,12 @@ extension Manifests {
     let ports =
       ["{name: metrics, containerPort: \(Pod.metricsPort)}"]
       + (topology.nodes[node]?.port.map { ["{name: links, containerPort: \($0)}"] } ?? [])
+    let budget = vectorBudget(of: node).map { ", {name: \(VectorPlacement.memoryVariable), value: \(mebibytes($0))}" }
     return [
       "name: node", "image: \"\(settings.image)\"", "command: [byzsgd]",
       "args: [\(arguments.map { "\"\($0)\"" }.joined(separator: ", "))]",
       "env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: \(Pod.state)}, "
-        + "{name: \(Pod.secretVariable), value: \(names.secret)}]",
+        + "{name: \(Pod.secretVariable), value: \(names.secret)}\(budget ?? "")]",
       "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",
       "resources: \(resources(of: node))", Pod.containerSecurity, "terminationMessagePolicy: FallbackToLogsOnError",
       "volumeMounts:",
@@ -191,12 +192,29 @@ extension Manifests {
       }
   }
 
+  /// Without `--memory`, a pod requests no more than this for its vectors, so that common hosts can run it.
+  private static let maxDefaultBudget = 8 * 0x1p30
+
+  /// The bytes of memory for the vectors of `node`; nil if they are too small for a budget.
+  ///
+  /// A node could not find this out: a pod without a limit sees all memory of its host, and the topology does not say
+  /// that each node has a pod of its own.
+  private func vectorBudget(of node: NodeID) -> Double? {
+    guard VectorPlacement(topology).areVectorsLarge else { return nil }
+    let needs = topology.footprint(of: node.role)
+    return settings.memory.flatMap(bytes(inQuantity:)).map { VectorPlacement.budget(in: $0, besides: needs) }
+      ?? min(needs.vectors, Self.maxDefaultBudget)
+  }
+
+  private func mebibytes(_ bytes: Double) -> String { "\(Int((bytes / 0x1p20).rounded(.up)))Mi" }
+
   private func resources(of node: NodeID) -> String {
     let needs = topology.footprint(of: node.role)
-    let vectors = topology.vectorBytes < VectorPlacement.largeBytes ? needs.vectors : 0
-    // For the programs and their libraries.
-    let base = topology.code(of: [node]).isEmpty ? 128 : 512
-    let memory = settings.memory ?? "\(base + Int((needs.tensors + needs.optimizer + vectors) / 0x1p20))Mi"
+    // Without a budget, what hostile peers send is in memory, too.
+    let vectors = vectorBudget(of: node) ?? needs.vectors + needs.copies + topology.hostileBytes(at: node.role)
+    // For the programs and their libraries, and some data.
+    let base = topology.code(of: [node]).isEmpty ? 128 * 0x1p20 : 512 * 0x1p20
+    let memory = settings.memory ?? mebibytes(base + needs.tensors + needs.optimizer + vectors)
     let limits =
       ["cpu: \(settings.processors)"] + (settings.memory.map { ["memory: \($0)"] } ?? [])
       + (settings.gpus > 0 && node.role == .worker ? ["nvidia.com/gpu: \(settings.gpus)"] : [])

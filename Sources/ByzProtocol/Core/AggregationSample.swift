@@ -1,7 +1,7 @@
 import ByzAggregation
 import ByzNumerics
 
-/// One aggregation of a server, for measurements. It shares its vectors' memory, so receivers must not keep it.
+/// One aggregation of a server, for measurements. It shares its vectors' memory, so receivers release it soon.
 public struct AggregationSample: Sendable {
   /// The momentums without statistics, in the order of their senders.
   public let inputs: [Vector]
@@ -9,12 +9,18 @@ public struct AggregationSample: Sendable {
   public let tolerated: Int
   /// The rule's result.
   public let aggregate: Vector
-  /// The variance-to-norm ratio of the honest momentums, and then of their gradients, as far as they are known.
-  public var noise: [Double]
+  /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
+  public var exactNoise: [Double]?
 
-  /// Estimates the noise of `inputs`, which takes several passes over them.
+  /// A sample that copies and computes nothing.
   public init(of inputs: [Vector], tolerating f: Int, aggregate: Vector) {
-    (self.inputs, tolerated, self.aggregate) = (inputs, f, aggregate)
-    noise = VarianceToNorm.estimate(of: inputs, tolerating: f, around: aggregate).map { [$0] } ?? []
+    self.inputs = inputs
+    self.aggregate = aggregate
+    tolerated = f
+  }
+
+  /// Returns `exactNoise`, or else an estimate of its first number, which takes several passes over the inputs.
+  public func noise() -> [Double] {
+    exactNoise ?? VarianceToNorm.estimate(of: inputs, tolerating: tolerated, around: aggregate).map { [$0] } ?? []
   }
 }

@@ -33,8 +33,11 @@ struct Inbox: ReceivedVectors {
     precondition(step >= wanted, "a node's step never decreases, but \(step) came after \(wanted)")
     guard step > wanted else { return }
     wanted = step
-    current = newest.filter { $0.value.step == step }.mapValues(\.vector)
-    newest = newest.filter { $0.value.step > step }
+    current.removeAll(keepingCapacity: true)
+    for (peer, held) in newest where held.step <= step {
+      if held.step == step { current[peer] = held.vector }
+      newest[peer] = nil
+    }
   }
 
   func holds(_ step: Int, from peer: NodeID) -> Bool {
@@ -44,6 +47,8 @@ struct Inbox: ReceivedVectors {
   func vector(of step: Int, from peer: NodeID) -> Vector? {
     step == wanted ? current[peer] : newest[peer].flatMap { $0.step == step ? $0.vector : nil }
   }
+
+  func count(of step: Int) -> Int { step == wanted ? current.count : newest.values.count { $0.step == step } }
 
   /// Unordered.
   func senders(of step: Int) -> [NodeID] {
@@ -66,5 +71,7 @@ struct Inbox: ReceivedVectors {
   }
 
   /// The newest step after `wanted` of which `quorum` vectors have arrived.
-  func newestStep(heldFrom quorum: Int) -> Int? { newest.values.lazy.map(\.step).steps(occurring: quorum).first }
+  func newestStep(heldFrom quorum: Int) -> Int? {
+    newest.count < quorum ? nil : newest.values.lazy.map(\.step).steps(occurring: quorum).first
+  }
 }

@@ -109,20 +109,20 @@ public enum Action: Sendable {
   /// (`Message.slot`).
   case send(Message, to: [NodeID])
   /// Send another node's vector (`Message.forwarded`) with that node's signature.
-  case forward(Message, SignedStatement, to: [NodeID])
+  indirect case forward(Message, SignedStatement, to: [NodeID])
   /// Compute the gradient at this vector on mini-batch `draw` of `step`. Draw 0 is the node's own mini-batch. Other
   /// draws and `poison` are for adversaries. `work` is nil for the run's full work.
-  case computeGradient(step: Int, draw: Int, poison: Poison? = nil, work: WorkSize? = nil, at: Vector)
+  indirect case computeGradient(step: Int, draw: Int, poison: Poison? = nil, work: WorkSize? = nil, at: Vector)
   /// Return the event `timer` after this many milliseconds.
   case schedule(Timer, afterMilliseconds: Int)
   /// Record a report for metrics and progress.
-  case report(Report)
+  indirect case report(Report)
   /// Act on the end of a worker's own training loop.
   case notify(Notice)
   /// Write the checkpoint to disk. Nothing waits for it, unless it is of the last step.
-  case save(Checkpoint)
+  indirect case save(Checkpoint)
   /// Tell the operator.
-  case warn(ResumeWarning)
+  indirect case warn(ResumeWarning)
   /// Persist the node's generations.
   case promise(GenerationRecord)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
@@ -147,7 +147,7 @@ public enum Action: Sendable {
   /// Tell all accomplices that the given node sent the message.
   case leak(Message, of: NodeID)
   /// Send the message with damaged header bytes.
-  case garble(Message, to: [NodeID], [Damage])
+  indirect case garble(Message, to: [NodeID], [Damage])
 }
 
 /// A change to one byte of a frame.

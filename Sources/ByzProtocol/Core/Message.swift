@@ -39,6 +39,8 @@ public enum StatementTopic: UInt8, CaseIterable, Sendable {
 }
 
 /// A message between nodes.
+///
+/// Large and rare cases are indirect, here and in `Action`, so that the frequent ones are cheap to copy.
 public enum Message: Hashable, Sendable {
   /// A vector of one step.
   ///
@@ -47,7 +49,7 @@ public enum Message: Hashable, Sendable {
   /// `ProtocolConfiguration.reply`.
   case vector(VectorKind, step: Int, Vector)
   /// A model or checkpoint of another server, with that server's signature. It counts as sent by that server.
-  case forwarded(VectorKind, step: Int, Vector, of: NodeID)
+  indirect case forwarded(VectorKind, step: Int, Vector, of: NodeID)
   /// Requests the vector of `step`, or a newer one if the receiver no longer keeps it. If it does not exist yet, the
   /// receiver sends it later.
   ///
@@ -61,13 +63,13 @@ public enum Message: Hashable, Sendable {
   /// The digest of the sender's model of `step`, for a worker that pulls this model from another server.
   case digest(step: Int, ModelDigest)
   /// The steps from which the sender, a restarted server, can resume.
-  case resumption(ResumeVote)
+  indirect case resumption(ResumeVote)
   /// The sender's generation, and whether it wants another one.
   case generation(GenerationVote)
   /// Signed statements of any nodes, where vectors are signed.
   case statements(StatementTopic, [SignedStatement])
   /// How many of the receiver's momentums arrived in time at the sender, a server, and were used.
-  case counts(MomentumCounts)
+  indirect case counts(MomentumCounts)
   /// When the receiver's last momentum arrived at the sender, a server. Sent in every step where workers adapt their
   /// work.
   case arrival(Arrival)

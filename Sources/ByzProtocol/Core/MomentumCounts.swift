@@ -115,7 +115,8 @@ struct MomentumLedger {
 
   mutating func modelSent(of step: Int, to worker: NodeID, at time: Duration) {
     guard !accounts[worker.index].models.contains(where: { $0.step == step }) else { return }
-    accounts[worker.index].models = accounts[worker.index].models.suffix(Self.maxModels - 1) + [(step, time)]
+    if accounts[worker.index].models.count == Self.maxModels { accounts[worker.index].models.removeFirst() }
+    accounts[worker.index].models.append((step, time))
   }
 
   /// - Parameter isQuorumComplete: whether other workers' momentums completed the quorum before.

@@ -34,6 +34,10 @@ public struct ProtocolConfiguration: Sendable {
   package var toleratedLag = 0
   /// How many threads an aggregation may use now. Results do not depend on it.
   package var threads: @Sendable () -> Int = { 1 }
+  /// Nil if the process never compares vectors twice. Results do not depend on it.
+  package var distanceCache: DistanceCache?
+  /// Where steps are quick, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
+  package var maxRetryFactor = 4
 
   public init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
@@ -69,6 +73,7 @@ public struct ProtocolConfiguration: Sendable {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
     var round = Round(seed: generator.next(), previous: memory.aggregate, threads: threads())
     round.deviations = senders.map { memory.deviations[$0] }
+    round.distanceCache = distanceCache
     return round
   }
 

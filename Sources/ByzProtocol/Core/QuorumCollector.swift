@@ -2,6 +2,7 @@
 struct QuorumCollector {
   private let kind: VectorKind
   private let quorums: Quorums
+  private let mayWorkersLeave: Bool
   let peers: [NodeID]
   var inbox: Inbox
   var failureDetector: FailureDetector
@@ -11,6 +12,7 @@ struct QuorumCollector {
   init(of kind: VectorKind, by peers: [NodeID], wanting step: Int, in configuration: ProtocolConfiguration) {
     self.kind = kind
     quorums = configuration.quorums
+    mayWorkersLeave = configuration.hasOwnLoops
     self.peers = peers
     inbox = Inbox(wanting: step)
     failureDetector = FailureDetector(of: peers, in: configuration.training.mode)
@@ -26,6 +28,17 @@ struct QuorumCollector {
     case .gatherModel: quorums.servers.quorum - 1
     case .model, .checkpoint: quorums.servers.quorum
     }
+  }
+
+  /// How many vectors of `step` are needed, once some workers have left.
+  func quorum(of step: Int, after departures: Departures) -> Int {
+    guard kind == .momentum, mayWorkersLeave else { return quorum(of: step) }
+    return quorums.momentumQuorum(besides: missingConvicted(at: step), left: absent(at: step, after: departures).count)
+  }
+
+  /// The workers that have left, and whose vector of `step` will therefore not arrive.
+  func absent(at step: Int, after departures: Departures) -> [NodeID] {
+    departures.of(.worker, at: step).keys.filter { !inbox.holds(step, from: $0) && !convicted.contains($0) }
   }
 
   /// The peers whose vector of `step` is missing and may still arrive.

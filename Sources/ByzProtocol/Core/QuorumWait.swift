@@ -3,14 +3,6 @@
 /// A quorum of n - f vectors contains an honest one. The grace period therefore only has to cover the delay between
 /// honest nodes, however long a step takes.
 struct QuorumWait {
-  enum Verdict: Equatable {
-    case missing
-    /// Set the timer of the next part of the grace period.
-    case startGrace
-    case grace
-    case proceed
-  }
-
   let kind: VectorKind
   let step: Int
   /// The number of this wait among those for vectors of its kind.
@@ -61,7 +53,6 @@ struct QuorumWait {
   }
 
   private var graceTimer: Timer { .grace(kind, step: step) }
-  var startGrace: Action { .schedule(graceTimer, afterMilliseconds: parts[passed]) }
   var retryTimer: Timer { .retry(kind, step: step) }
 
   /// The length of the grace period in milliseconds. The first call, when the quorum is complete, decides it.
@@ -74,16 +65,16 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
-  /// - Parameter absent: peers that have left, for which the grace period does not wait.
-  mutating func verdict(
-    present: [NodeID], absent: [NodeID] = [], quorum: Int, failureDetector: FailureDetector, at time: Duration
-  ) -> Verdict {
-    guard present.count >= quorum else { return .missing }
+  /// Waits for further vectors, once the quorum is complete.
+  ///
+  /// - Parameter peers: those whose vectors have arrived, or that have left.
+  /// - Returns: nil if the node may proceed. Otherwise the timer of the grace period's next part, unless that runs.
+  mutating func awaitOthers(than peers: [NodeID], by failureDetector: FailureDetector, at time: Duration) -> [Action]? {
     fixGrace(at: time)
-    guard failureDetector.expectsMore(than: present + absent, in: round), passed < parts.count else { return .proceed }
-    if isPartRunning { return .grace }
+    guard passed < parts.count, failureDetector.expectsMore(than: peers, in: round) else { return nil }
+    if isPartRunning { return [] }
     isPartRunning = true
-    return .startGrace
+    return [.schedule(graceTimer, afterMilliseconds: parts[passed])]
   }
 
   mutating func end(_ timer: Timer) {
@@ -145,7 +136,7 @@ struct WaitPolicy {
   /// Only a late node requests other servers' models. On a slow link, others are often slightly ahead, and their models
   /// would delay the vectors in flight.
   func isLate(at time: Duration) -> Bool {
-    stepTimes.median.map { time - began >= $0 * 2 } ?? true
+    stepTimes.median.map { time - began >= $0 + $0 } ?? true
   }
 
   /// How long a node serves others after the last step. On slow links, that is the time of a few steps.
@@ -170,7 +161,7 @@ struct WaitPolicy {
       : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 0.25 : 0.5
     let share = QuorumWait.Share(
       fraction: fraction, start: began,
-      maxTime: stepTimes.median.map { $0 * 2 },
+      maxTime: stepTimes.median.map { $0 + $0 },
       limit: configuration.settings.graceMilliseconds)
     return QuorumWait(
       kind, step: step, round: round(of: kind, at: step), graceInParts: parts.filter { $0 > 0 },
@@ -178,14 +169,35 @@ struct WaitPolicy {
   }
 
   func scheduleRetry(of wait: QuorumWait, at time: Duration) -> Action {
-    let pause = Int((retryPause(after: time - began) / .milliseconds(1)).rounded(.up))
+    let elapsed = time - began
+    let pause = retryPause(after: elapsed)
     let shortest = configuration.settings.retryMilliseconds
-    return .schedule(
-      wait.retryTimer, afterMilliseconds: pause > max(shortest, Self.quickMilliseconds) ? pause : shortest)
+    let milliseconds =
+      if pause > .milliseconds(max(shortest, Self.quickMilliseconds)) {
+        Int((pause / .milliseconds(1)).rounded(.up))
+      } else {
+        // A server that is behind counts its requests to decide how it catches up, so they keep their pace.
+        areStepsQuick && wait.requestsWhileBehind == 0 ? backedOffMilliseconds(after: elapsed) : shortest
+      }
+    return .schedule(wait.retryTimer, afterMilliseconds: milliseconds)
   }
 
-  /// Quicker steps keep `retry_ms`, which is lower only if someone wants frequent requests.
+  /// Quicker steps begin with pauses of `retry_ms`, which is lower only if someone wants frequent requests.
   private static let quickMilliseconds = 250
+
+  private var areStepsQuick: Bool { stepTimes.median ?? .zero <= .milliseconds(Self.quickMilliseconds) }
+
+  /// The time that the step has taken, between `retry_ms` and `maxRetryFactor` times that. So pauses double.
+  ///
+  /// Requests that have not helped so far will hardly help now. Each step begins with short pauses again, so attackers
+  /// that delay a step cannot affect later ones. A node that is behind still asks three times while others linger.
+  private func backedOffMilliseconds(after elapsed: Duration) -> Int {
+    let shortest = configuration.settings.retryMilliseconds
+    // With signatures, a server asks one worker after the other, and f_w of them may be silent.
+    let requestCount = 3 + (configuration.areVectorsSigned ? configuration.quorums.workers.byzantine : 0)
+    let longest = min(configuration.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
+    return max(shortest, min(Int(elapsed / .milliseconds(1)), longest))
+  }
 
   /// The time until a node repeats its requests, if that is longer than `retry_ms`.
   ///
@@ -197,7 +209,8 @@ struct WaitPolicy {
     guard stepTimes.count > 1, let shortest = stepTimes.shortest, let usual = stepTimes.median else {
       return min(elapsed / 2, .milliseconds(Self.maxRetriesSkipped * configuration.settings.retryMilliseconds))
     }
-    return elapsed < usual * 2 ? min(shortest, usual * 2 - elapsed) : shortest
+    let untilLate = usual + usual - elapsed
+    return untilLate > .zero ? min(shortest, untilLate) : shortest
   }
 
   private static let maxRetriesSkipped = 32

@@ -10,7 +10,8 @@ package struct RecentTimes {
   var shortest: Duration? { times.min() }
 
   package mutating func record(_ time: Duration) {
-    times = (times + [time]).suffix(Self.maxCount)
+    if times.count == Self.maxCount { times.removeFirst() }
+    times.append(time)
     median = times.upperMedian
   }
 }

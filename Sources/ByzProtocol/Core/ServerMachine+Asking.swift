@@ -33,8 +33,11 @@ extension ServerMachine {
 
   /// Whether an honest worker is past `step`: f_w + 1 workers are.
   func isHonestWorker(past step: Int) -> Bool {
-    let ahead = workers.count { worker in
-      max(momentums.inbox.newestStep(from: worker) ?? -1, (pendingRequests[worker]?.step ?? 0) - 1) > step
+    // A closure would copy the whole machine.
+    var ahead = 0
+    for worker in workers
+    where max(momentums.inbox.newestStep(from: worker) ?? -1, (pendingRequests[worker]?.step ?? 0) - 1) > step {
+      ahead += 1
     }
     return ahead > configuration.quorums.workers.byzantine
   }

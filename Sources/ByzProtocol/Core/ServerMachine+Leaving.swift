@@ -3,20 +3,6 @@ extension ServerMachine {
   /// How often a late server requests what it lacks before it blames those that left. It may only have fallen behind.
   private static let requestsBeforeStall = 4
 
-  /// The workers that have left, and whose momentum of this step will therefore not arrive.
-  var absentWorkers: [NodeID] {
-    departures.of(.worker, at: step).keys.filter {
-      !momentums.inbox.holds(step, from: $0) && !momentums.convicted.contains($0)
-    }
-  }
-
-  /// How many momentums of this step are needed.
-  var momentumQuorum: Int {
-    guard configuration.hasOwnLoops else { return momentums.quorum(of: step) }
-    return configuration.quorums.momentumQuorum(
-      besides: momentums.missingConvicted(at: step), left: absentWorkers.count)
-  }
-
   mutating func noteReturn(of peer: NodeID, at step: Int? = nil) {
     if departures.forget(peer, seenAt: step) { lingering.expect(peer) }
   }
@@ -40,8 +26,9 @@ extension ServerMachine {
 
   /// Reports once in a step that the quorum is missing after workers have left.
   mutating func reportStall() -> [Action] {
-    guard case .collecting = phase, hasWaitedInVain, stalledStep != step, !absentWorkers.isEmpty,
-      momentums.inbox.senders(of: step).count < momentumQuorum
+    guard case .collecting = phase, hasWaitedInVain, stalledStep != step,
+      !momentums.absent(at: step, after: departures).isEmpty,
+      momentums.inbox.count(of: step) < momentums.quorum(of: step, after: departures)
     else { return [] }
     stalledStep = step
     return [.notify(.stalled(left: departures.of(.worker)))]

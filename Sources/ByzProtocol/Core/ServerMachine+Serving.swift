@@ -67,7 +67,7 @@ extension ServerMachine {
   mutating func modelForWorkers(of step: Int, _ model: Vector) -> Vector {
     if configuration.training.precision == .float32 { return model }
     if let known = modelsForWorkers[step] { return known }
-    let rounded = configuration.encoding.rounded(model)
+    let rounded = configuration.encoding.rounded(model).lasting
     modelsForWorkers[step] = rounded
     return rounded
   }

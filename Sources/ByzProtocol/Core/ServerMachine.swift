@@ -236,7 +236,8 @@ public struct ServerMachine: Machine {
   private mutating func receive(momentum: Vector, of step: Int, from sender: NodeID) -> [Action] {
     noteReturn(of: sender, at: step)
     waitPolicy.vectorArrived(.momentum, step: step, during: wait)
-    let isQuorumComplete = step == self.step && momentums.inbox.senders(of: step).count >= momentumQuorum
+    let isQuorumComplete =
+      step == self.step && momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
     let rejection = momentums.inbox.take(momentum, step: step, from: sender)
     if rejection == nil || rejection == .late {
       ledger.receive(step, from: sender, at: now, isQuorumComplete: isQuorumComplete)
@@ -313,22 +314,25 @@ extension ServerMachine {
     return [waitPolicy.scheduleRetry(of: wait, at: now)]
   }
 
+  /// Continues if the awaited vectors have arrived.
+  ///
+  /// This runs for every vector, so it calls no computed property of the machine: the compiler would copy the whole
+  /// machine for each.
   private mutating func advance() -> [Action] {
-    guard let collector = awaited else { return [] }
-    let (present, quorum) = (collector.inbox.senders(of: step), awaitedQuorum)
-    if case .collecting = phase, present.count >= quorum, let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) {
-      return actions
-    }
-    switch wait.verdict(
-      present: present, absent: absentWorkers, quorum: quorum, failureDetector: collector.failureDetector, at: now)
-    {
-    case .proceed:
-      let inputs = collector.inbox.vectors(of: step)
-      if case .gathering(let own) = phase { return contract(own, with: inputs) }
-      return update(with: inputs)
-    case .startGrace: return [wait.startGrace]
-    case .grace: return []
-    case .missing: return stopIfDeserted() ?? askIfBehind()
+    switch phase {
+    case .collecting:
+      let quorum = momentums.quorum(of: step, after: departures)
+      guard momentums.inbox.count(of: step) >= quorum else { return stopIfDeserted() ?? askIfBehind() }
+      if let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) { return actions }
+      let present = momentums.inbox.senders(of: step) + momentums.absent(at: step, after: departures)
+      return wait.awaitOthers(than: present, by: momentums.failureDetector, at: now)
+        ?? update(with: momentums.inbox.vectors(of: step))
+    case .gathering(let own):
+      guard gatherModels.inbox.count(of: step) >= gatherModels.quorum(of: step) else { return askIfBehind() }
+      return wait.awaitOthers(than: gatherModels.inbox.senders(of: step), by: gatherModels.failureDetector, at: now)
+        ?? contract(own, with: gatherModels.inbox.vectors(of: step))
+    case .resuming, .lingering, .diverged:
+      return []
     }
   }
 
@@ -339,8 +343,6 @@ extension ServerMachine {
     case .resuming, .lingering, .diverged: nil
     }
   }
-
-  var awaitedQuorum: Int { if case .gathering = phase { gatherModels.quorum(of: step) } else { momentumQuorum } }
 
   private mutating func update(with inputs: [(sender: NodeID, vector: Vector)]) -> [Action] {
     let contributors = inputs.map(\.sender)
@@ -390,6 +392,7 @@ extension ServerMachine {
   }
 
   mutating func move(to step: Int, with model: Vector) -> [Action] {
+    let model = model.lasting
     self.step = step
     self.model = model
     aggregated?.sample = nil
@@ -438,6 +441,7 @@ extension ServerMachine {
 
 extension ServerMachine {
   mutating func gather(_ updated: Vector) -> [Action] {
+    let updated = updated.lasting
     phase = .gathering(own: updated)
     // The momentums of this step are no longer needed.
     momentums.inbox.want(step + 1)

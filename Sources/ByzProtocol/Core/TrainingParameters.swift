@@ -335,8 +335,8 @@ extension ProtocolSettings {
       }),
     .integer(
       "retry_ms", \.retryMilliseconds, in: 1...maxWait,
-      "The shortest interval at which a waiting node repeats its requests. Where steps take longer than this and "
-        + "250 ms, it waits for about a step. More frequent requests do not get more replies."),
+      "The shortest interval at which a waiting node repeats its requests. Within a step, the interval doubles up to "
+        + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
     .integer(
       "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
       "How long a node that has reached the last step serves the others."),

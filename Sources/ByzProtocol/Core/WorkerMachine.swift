@@ -286,14 +286,10 @@ extension WorkerMachine {
       // Waiting for more models of an old step would make the worker fall further behind.
       return estimate(at: step)
     }
-    let present = models.inbox.senders(of: models.wanted)
+    guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
     let failureDetector = wait.followsPull ? pullFailureDetector : models.failureDetector
-    switch wait.verdict(present: present, quorum: quorum, failureDetector: failureDetector, at: now) {
-    case .proceed: return estimate(at: models.wanted)
-    case .startGrace: return [wait.startGrace]
-    case .grace: return []
-    case .missing: return catchUp()
-    }
+    return wait.awaitOthers(than: models.inbox.senders(of: models.wanted), by: failureDetector, at: now)
+      ?? estimate(at: models.wanted)
   }
 
   private mutating func estimate(at step: Int) -> [Action] {
@@ -431,7 +427,7 @@ extension WorkerMachine {
     let encoding = configuration.encoding
     let momentum = encoding.rounded(
       estimator.update(gradient: gradient, at: parameters, share: workPolicy.currentShare))
-    if momentum.isFinite { return (momentum, true) }
+    if momentum.isFinite { return (momentum.lasting, true) }
     let statistics = configuration.statistics
     var own = momentum.dropLast(statistics)
     if !own.isFinite {

@@ -120,7 +120,7 @@ public struct Session: Sendable {
   ///   - message: the message; nil for the greeting of a new connection.
   ///   - claimed: the node that the message claims to be from.
   ///   - owner: the node at the other end of the link.
-  public func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID) -> NodeID? {
+  public static func sender(of message: Message?, claiming claimed: NodeID, over owner: NodeID) -> NodeID? {
     // A forwarded vector claims to be from its author.
     if case .forwarded? = message { return owner }
     return claimed == owner ? owner : nil

@@ -27,7 +27,9 @@ struct GenerationAgreement {
   private let withHonestServer: Int
   /// For how long a complaint counts. Servers repeat theirs, and one that stops has withdrawn it.
   private let lifetime: Duration
-  private var peers: [NodeID: Peer] = [:]
+  /// By index. A node that has sent nothing, like this node itself, is in generation 0 and has no complaint.
+  private var servers: [Peer]
+  private var workers: [Peer]
 
   init(of role: Role, from record: GenerationRecord, in configuration: ProtocolConfiguration) {
     self.record = record
@@ -35,10 +37,13 @@ struct GenerationAgreement {
     quorums = configuration.quorums
     withHonestServer = configuration.generationQuorum
     lifetime = Patience.minimum(in: configuration)
+    servers = Array(repeating: Peer(), count: quorums.servers.count)
+    workers = Array(repeating: Peer(), count: role == .server ? quorums.workers.count : 0)
   }
 
+  /// - Precondition: `sender` is a peer of this node.
   mutating func note(_ vote: GenerationVote, from sender: NodeID, at time: Duration) {
-    var peer = peers[sender] ?? Peer()
+    var peer = self[sender]
     if vote.record.entered > peer.record.entered { peer.isRestarted = false }
     if vote.record.entered >= peer.record.entered {
       peer.isRestarted = peer.isRestarted || vote.isRestarted
@@ -46,21 +51,24 @@ struct GenerationAgreement {
     }
     peer.record = GenerationRecord(
       entered: max(peer.record.entered, vote.record.entered), ready: max(peer.record.ready, vote.record.ready))
-    peers[sender] = peer
+    self[sender] = peer
   }
 
   /// Whether a peer has said that it was restarted in this generation.
-  var hasRestartedPeer: Bool { peers.values.contains { $0.isRestarted && $0.record.entered == record.entered } }
+  var hasRestartedPeer: Bool {
+    let entered = record.entered
+    return [servers, workers].joined().contains { $0.isRestarted && $0.record.entered == entered }
+  }
 
   /// Whether n_w - f_w workers have reached this generation. Without them, another generation would not help.
   var hasWorkers: Bool {
-    let present = peers.count { $0.key.role == .worker && $0.value.record.entered >= record.entered }
+    let present = workers.count { $0.record.entered >= record.entered }
     return record.entered == 0 || present >= quorums.workers.count - quorums.workers.byzantine
   }
 
   /// Whether `peer` may not know yet what this node knows.
   func isBehind(_ peer: NodeID) -> Bool {
-    let theirs = peers[peer]?.record ?? GenerationRecord()
+    let theirs = self[peer].record
     return theirs.entered < record.entered || (peer.role == .server && theirs.ready < record.ready)
   }
 
@@ -87,10 +95,15 @@ struct GenerationAgreement {
     record.entered = max(record.entered, agreed)
   }
 
-  private var servers: [Peer] { peers.filter { $0.key.role == .server }.map(\.value) }
+  private subscript(peer: NodeID) -> Peer {
+    get { peer.role == .server ? servers[peer.index] : workers[peer.index] }
+    set { if peer.role == .server { servers[peer.index] = newValue } else { workers[peer.index] = newValue } }
+  }
 
   /// The highest number that `count` of `numbers` have reached; 0 if there are fewer.
   private static func reached(by count: Int, of numbers: [Int]) -> Int {
-    numbers.sorted(by: >).dropFirst(max(count, 1) - 1).first ?? 0
+    var highest = 0
+    for number in numbers where number > highest && numbers.count(where: { $0 >= number }) >= count { highest = number }
+    return highest
   }
 }

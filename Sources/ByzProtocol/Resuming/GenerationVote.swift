@@ -35,8 +35,8 @@ extension GenerationVote {
 
   public var bytes: [UInt8] {
     let flags = (isRestarted ? 1 : 0) | (isComplaining ? 2 : 0) | (isWaiting ? 4 : 0)
-    return [record.entered, record.ready].flatMap { withUnsafeBytes(of: UInt32($0).littleEndian, Array.init) }
-      + [UInt8(flags)]
+    let numbers = UInt64(UInt32(record.ready)) << 32 | UInt64(UInt32(record.entered))
+    return (0..<Self.length).map { $0 < 8 ? UInt8(truncatingIfNeeded: numbers >> (8 * $0)) : UInt8(flags) }
   }
 
   /// Reads a payload; nil if no honest node sends it.

@@ -4,7 +4,10 @@
 /// since a restarted server does not know the usual step. It doubles with each generation until the server passes
 /// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
 struct Patience {
-  private let configuration: ProtocolConfiguration
+  private let minimum: Duration
+  private let startGrace: Duration
+  /// T.
+  private var limit: Duration
   private var stepTimes = RecentTimes()
   private var doublings = 0
   private var highestStep: Int
@@ -22,7 +25,10 @@ struct Patience {
   }
 
   init(_ configuration: ProtocolConfiguration, highestStep: Int) {
-    (self.configuration, self.highestStep) = (configuration, highestStep)
+    minimum = Self.minimum(in: configuration)
+    startGrace = .milliseconds(configuration.startGraceMilliseconds)
+    limit = minimum
+    self.highestStep = highestStep
   }
 
   mutating func restart(at time: Duration) { since = time }
@@ -35,20 +41,22 @@ struct Patience {
     if let highestStepAt {
       stepTimes.record(min((time - highestStepAt) / (step - highestStep), limit * 2))
       doublings = 0
+      updateLimit()
     }
     (highestStep, highestStepAt) = (step, time)
   }
 
   mutating func enterGeneration(at time: Duration) {
     doublings = min(doublings + 1, Self.maxDoublings)
+    updateLimit()
     restart(at: time)
   }
 
   func isOver(at time: Duration) -> Bool {
-    time - since >= limit + .milliseconds(highestStep == 0 ? configuration.startGraceMilliseconds : 0)
+    time - since >= limit + (highestStep == 0 ? startGrace : .zero)
   }
 
-  private var limit: Duration {
-    max(Self.minimum(in: configuration), (stepTimes.median ?? .zero) * 4) * (1 << doublings)
+  private mutating func updateLimit() {
+    limit = max(minimum, (stepTimes.median ?? .zero) * 4) * (1 << doublings)
   }
 }

@@ -114,14 +114,14 @@ struct Resumption {
 
   mutating func updateReady() -> Bool {
     let steps = others.values.reduce(own.saved) { $0.union($1.saved).union($1.ready) }.subtracting(own.ready)
-    let ready = steps.filter { mayPropose($0) || count(of: $0, in: \.ready) > byzantine }
+    let ready = steps.filter { mayPropose($0) || readyCount(of: $0) > byzantine }
     let previous = own.ready
     own.ready = own.ready.union(ready).newest
     return own.ready != previous
   }
 
   private func mayPropose(_ step: Int) -> Bool {
-    count(of: step, in: \.saved) >= quorum && (step > 0 || !delaysStart)
+    claimCount(of: step) >= quorum && (step > 0 || !delaysStart)
       && (!forwardsCheckpoints || step == forwardedStep)
   }
 
@@ -129,16 +129,22 @@ struct Resumption {
   /// servers serve that checkpoint.
   var delaysStart: Bool {
     others.count + 1 < quorum
-      || claimed.contains { $0 > 0 && count(of: $0, in: \.saved) > (hasWaited ? 3 * byzantine : byzantine) }
+      || claimed.contains { $0 > 0 && claimCount(of: $0) > (hasWaited ? 3 * byzantine : byzantine) }
   }
 
   /// The newest step from which q_ps servers are ready to continue.
-  var agreedStep: Int? { own.ready.filter { count(of: $0, in: \.ready) >= quorum }.max() }
+  var agreedStep: Int? { own.ready.filter { readyCount(of: $0) >= quorum }.max() }
 
   private var claimed: Set<Int> { others.values.reduce(own.saved) { $0.union($1.saved) } }
 
-  private func count(of step: Int, in list: KeyPath<ResumeVote, Set<Int>>) -> Int {
-    (others.values + [own]).count { $0[keyPath: list].contains(step) }
+  /// How many servers, this one included, claim a checkpoint of `step`.
+  private func claimCount(of step: Int) -> Int {
+    others.values.count { $0.saved.contains(step) } + (own.saved.contains(step) ? 1 : 0)
+  }
+
+  /// How many servers, this one included, are ready for `step`.
+  private func readyCount(of step: Int) -> Int {
+    others.values.count { $0.ready.contains(step) } + (own.ready.contains(step) ? 1 : 0)
   }
 }
 
@@ -146,7 +152,7 @@ struct Resumption {
 
 extension Resumption {
   /// The newest step of which an honest server has a checkpoint, since f_ps + 1 claim it.
-  var newest: Int? { claimed.filter { count(of: $0, in: \.saved) > byzantine }.max() }
+  var newest: Int? { claimed.filter { claimCount(of: $0) > byzantine }.max() }
 
   /// Whether others' checkpoints of `step` could still be of use.
   private func lacks(_ step: Int) -> Bool {
@@ -157,7 +163,7 @@ extension Resumption {
   private var obtainable: [Int] {
     claimed.filter { step in
       let mayBeEnough = forwardsCheckpoints || step > newestOnDisk
-      let claims = count(of: step, in: \.saved)
+      let claims = claimCount(of: step)
       return lacks(step) && claims >= (mayBeEnough ? byzantine + 1 : adoptionQuorum)
     }.sorted(by: >)
   }
@@ -167,7 +173,7 @@ extension Resumption {
   var wanted: Int? {
     let steps = obtainable
     if retries >= Self.requestsForNewest, !steps.isEmpty { return steps[retries % steps.count] }
-    return steps.first { count(of: $0, in: \.saved) >= adoptionQuorum }
+    return steps.first { claimCount(of: $0) >= adoptionQuorum }
   }
 
   /// Whether the run may still move up to a later step than this server's.
@@ -227,7 +233,7 @@ public struct ResumeVote: Hashable, Sendable {
 }
 
 extension Set<Int> {
-  fileprivate var newest: Set<Int> { Set(sorted().suffix(ResumeVote.maxSteps)) }
+  fileprivate var newest: Set<Int> { count <= ResumeVote.maxSteps ? self : Set(sorted().suffix(ResumeVote.maxSteps)) }
 }
 
 /// The payload: little-endian numbers of 8 bytes. The first is 1 if the sender waits, else 0. The others are 2 t for

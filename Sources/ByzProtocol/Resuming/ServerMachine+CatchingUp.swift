@@ -126,7 +126,7 @@ extension ServerMachine {
 
   /// Joins the next gather with the median of the others' models, since they may wait for this server's.
   mutating func adoptGatherModel() -> [Action]? {
-    let momentumCount = momentums.inbox.vectors(of: step).count
+    let momentumCount = momentums.inbox.count(of: step)
     guard case .collecting = phase, momentumCount < configuration.quorums.workers.quorum else { return nil }
     let gatherStep = gatherModels.wanted
     let models = gatherModels.inbox.vectors(of: gatherStep)
@@ -146,7 +146,7 @@ extension ServerMachine {
     guard let awaited else { return false }
     if !configuration.training.mode.isSynchronous { return true }
     let settings = configuration.settings
-    return awaited.inbox.vectors(of: step).count < awaitedQuorum
+    return awaited.inbox.count(of: step) < awaited.quorum(of: step, after: departures)
       && wait.retriedAt - wait.startedAt >= .milliseconds(settings.delay.milliseconds)
       && wait.requestCount > 0
   }

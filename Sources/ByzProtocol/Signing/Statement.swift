@@ -32,13 +32,24 @@ public struct Statement: Hashable, Sendable {
 }
 
 /// A statement with its author's signature.
-public struct SignedStatement: Hashable, Sendable {
+///
+/// It is an immutable class, since every event and action would otherwise need room for one.
+public final class SignedStatement: Hashable, Sendable {
   public let statement: Statement
   public let signature: [UInt8]
 
   public init(_ statement: Statement, signature: [UInt8]) {
     self.statement = statement
     self.signature = signature
+  }
+
+  public static func == (left: SignedStatement, right: SignedStatement) -> Bool {
+    left.statement == right.statement && left.signature == right.signature
+  }
+
+  public func hash(into hasher: inout Hasher) {
+    hasher.combine(statement)
+    hasher.combine(signature)
   }
 }
 
@@ -134,7 +145,7 @@ extension SignedStatement {
   }
 
   /// Reads a statement from a message; nil if no node of the run can make it.
-  public init?(at bytes: UnsafeRawBufferPointer, in quorums: Quorums, steps: Int) {
+  public convenience init?(at bytes: UnsafeRawBufferPointer, in quorums: Quorums, steps: Int) {
     guard bytes.count == Self.length, bytes[0] <= 1, bytes[2] == 0, bytes[3] == 0 else { return nil }
     let index: UInt32 = bytes.number(at: 4)
     let step: UInt32 = bytes.number(at: 8)

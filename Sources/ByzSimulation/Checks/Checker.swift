@@ -22,6 +22,8 @@ struct Checker {
   /// In synchronous runs: the honest servers' models by step, as workers receive them.
   private var fingerprints: [Int: Set<UInt64>] = [:]
   private var front = 0
+  /// For how many steps the values of honest servers are kept: fewer for large models, to save memory.
+  private let window: Int
   /// The steps whose gradients each worker has computed, in any of its processes.
   private var computedSteps: [Int: Set<Int>] = [:]
 
@@ -29,6 +31,7 @@ struct Checker {
     _ configuration: ProtocolConfiguration, isHonest: [Bool], initialParameters: Vector, holdsDelta: Bool = false
   ) {
     self.configuration = configuration
+    window = max(8 * configuration.settings.retainedSteps, 1_000_000 / configuration.dimension)
     self.holdsDelta = holdsDelta
     self.isHonest = isHonest
     roster = Roster(configuration.quorums)
@@ -37,9 +40,6 @@ struct Checker {
     fingerprints[0] = [TraceDigest.of(configuration.encoding.rounded(initialParameters))]
     for number in roster.all { restart(number) }
   }
-
-  /// For how many steps the values of honest servers are kept: fewer for large models, to save memory.
-  private var window: Int { max(8 * configuration.settings.retainedSteps, 1_000_000 / configuration.dimension) }
 
   /// The index of a kind and step in an array over all kinds and steps.
   private func slot(_ kind: VectorKind, _ step: Int) -> Int {
@@ -326,7 +326,7 @@ extension Checker {
       guard isRangeGuaranteed else { return }
       check(vector, within: models[step], "sends a model of step \(step)", by: number)
     case .gatherModel:
-      include(vector, in: &gatherModels, at: step)
+      Self.include(vector, in: &gatherModels, at: step, after: front - window)
       // A server that has sent its model for a Gather round waits for other models, not for momentums.
       for index in nodes[number].waits.indices where nodes[number].waits[index].kind == .gatherModel {
         nodes[number].waits[index].isActive = nodes[number].waits[index].step == step
@@ -366,14 +366,17 @@ extension Checker {
 
   /// Includes `model` in the honest servers' range, and its rounded form, which workers receive.
   private mutating func includeModel(_ model: Vector, at step: Int) {
-    include(model, in: &models, at: step)
+    let forgotten = front - window
+    Self.include(model, in: &models, at: step, after: forgotten)
     if configuration.training.precision != .float32 {
-      include(configuration.encoding.rounded(model), in: &models, at: step)
+      Self.include(configuration.encoding.rounded(model), in: &models, at: step, after: forgotten)
     }
   }
 
-  private func include(_ vector: Vector, in ranges: inout [Int: CoordinateRange], at step: Int) {
-    guard step > front - window else { return ranges[step] = nil }
+  private static func include(
+    _ vector: Vector, in ranges: inout [Int: CoordinateRange], at step: Int, after forgotten: Int
+  ) {
+    guard step > forgotten else { return ranges[step] = nil }
     if ranges[step] == nil { ranges[step] = CoordinateRange(vector) } else { ranges[step]?.include(vector) }
   }
 

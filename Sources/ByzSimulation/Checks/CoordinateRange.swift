@@ -4,33 +4,28 @@ import ByzNumerics
 struct CoordinateRange {
   /// The latest vector. Most vectors to check are this same object.
   private var newest: Vector
-  /// Empty while there is only one vector.
-  private var (low, high): ([Float], [Float]) = ([], [])
+  /// The smallest and the largest value of each coordinate.
+  private var low: Vector
+  private var high: Vector
 
-  init(_ vector: Vector) { newest = vector }
+  init(_ vector: Vector) {
+    newest = vector
+    low = vector
+    high = vector
+  }
 
   mutating func include(_ vector: Vector) {
-    if low.isEmpty {
-      low = newest.elements
-      high = low
-    }
-    newest = vector
-    vector.withUnsafeBufferPointer { elements in
-      for index in elements.indices {
-        low[index] = min(low[index], elements[index])
-        high[index] = max(high[index], elements[index])
-      }
-    }
+    defer { newest = vector }
+    // Honest servers often have equal models.
+    guard vector != newest else { return }
+    low = Vector.elementwise(low, vector) { min($0, $1) }
+    high = Vector.elementwise(high, vector) { max($0, $1) }
   }
 
   func coordinate(outside vector: Vector) -> Int? {
-    if vector === newest { return nil }
-    return newest.withUnsafeBufferPointer { only in
-      low.withUnsafeBufferPointer { low in
-        high.withUnsafeBufferPointer { high in
-          Self.coordinate(of: vector, below: low.isEmpty ? only : low, orAbove: high.isEmpty ? only : high)
-        }
-      }
+    if vector == newest { return nil }
+    return low.withUnsafeBufferPointer { low in
+      high.withUnsafeBufferPointer { high in Self.coordinate(of: vector, below: low, orAbove: high) }
     }
   }
 
@@ -47,5 +42,5 @@ struct CoordinateRange {
     }
   }
 
-  func text(_ index: Int) -> String { low.isEmpty ? "\(newest[index])" : "\(low[index]) to \(high[index])" }
+  func text(_ index: Int) -> String { low === high ? "\(low[index])" : "\(low[index]) to \(high[index])" }
 }

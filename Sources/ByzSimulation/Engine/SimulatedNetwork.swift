@@ -7,7 +7,7 @@ struct SimulatedNetwork {
   private let roster: Roster
   private let slow: [Double]
   private let cuts: [(cut: Schedule.Cut, inside: [Bool])]
-  private var generator: SeededGenerator
+  var generator: SeededGenerator
   /// In milliseconds, for each node.
   private var (sendingUntil, receivingUntil): ([Double], [Double])
 

@@ -4,7 +4,7 @@ import ByzTopology
 
 /// Planned crashes and cuts, and the end of the run.
 extension Simulation {
-  mutating func schedulePlans() {
+  func schedulePlans() {
     for (index, restart) in topology.schedule.restarts.enumerated() {
       queue.insert(.stop(index), at: VirtualTime(milliseconds: restart.at))
     }
@@ -43,7 +43,7 @@ extension Simulation {
       && left.count { isHonest[$0] } < configuration.quorums.workers.departuresToStop
   }
 
-  mutating func advance(_ node: Int, to step: Int) throws {
+  func advance(_ node: Int, to step: Int) throws {
     nodes[node].step = step
     if step == configuration.training.steps { settle(node) }
     guard isHonest[node] else { return }
@@ -54,7 +54,7 @@ extension Simulation {
     try silenceFaultyNodesIfDue()
   }
 
-  private mutating func silenceFaultyNodesIfDue() throws {
+  private func silenceFaultyNodesIfDue() throws {
     guard let silence = topology.schedule.adversary?.silence, !areFaultyNodesSilent else { return }
     switch silence {
     case .catchUps(let number):
@@ -111,8 +111,8 @@ extension Simulation {
   static func quietTime(_ network: SimulatedNetwork, _ configuration: ProtocolConfiguration) -> VirtualTime {
     let settings = configuration.settings
     let vectors = 4 * configuration.settings.retainedSteps * configuration.quorums.nodeIDs.count
-    let round =
-      network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + Double(settings.retryMilliseconds)
+    let retryPause = Double(configuration.maxRetryFactor * settings.retryMilliseconds)
+    let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
     // A synchronous run waits for Delta several times in a step.
     let grace =
       configuration.training.mode.isSynchronous ? 20 * settings.delay.milliseconds : settings.graceMilliseconds
@@ -136,7 +136,7 @@ extension Simulation {
     return VirtualTime(milliseconds: (plans.max() ?? 0) + Double(settings.startGraceMilliseconds))
   }
 
-  mutating func reportStall() {
+  func reportStall() {
     // Without crashes, nodes still have the signed models that those without a checkpoint need.
     let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
     let isTooLate = hasLateCrash && roster.all.contains { isHonest[$0] && nodes[$0].condition == .ended }

@@ -8,7 +8,7 @@ extension Simulation {
   ///
   /// Where servers can agree on generations, any number of nodes may crash if they keep their disks. Otherwise the
   /// crash is postponed while it would exceed the declared number of faults.
-  mutating func stop(_ plan: Int) throws {
+  func stop(_ plan: Int) throws {
     let restart = topology.schedule.restarts[plan]
     let node = roster.number(restart.node)
     let isFree = restart.hasDisk && configuration.quorums.hasServerMajority
@@ -33,7 +33,7 @@ extension Simulation {
 
   /// - Parameter isOrderly: whether the node can save its state; nil for half of the crashes. Some of the others lose
   ///   the checkpoint that they saved last.
-  private mutating func crash(_ node: Int, isOrderly: Bool?) throws {
+  private func crash(_ node: Int, isOrderly: Bool?) throws {
     if isOrderly ?? (network.uniform() < 0.5) {
       save(nodes[node].machine.checkpoints, of: node)
     } else if let step = nodes[node].unsyncedStep, network.uniform() < 0.3 {
@@ -45,7 +45,7 @@ extension Simulation {
     try trace(.stopped, at: node)
   }
 
-  mutating func save(_ checkpoints: [Checkpoint], of node: Int) {
+  func save(_ checkpoints: [Checkpoint], of node: Int) {
     let schedule = topology.schedule
     // In other runs no node reads them, and they would only take memory.
     let mayResume = topology.faults.values.contains { $0.contains("complain") }
@@ -54,7 +54,7 @@ extension Simulation {
   }
 
   /// Stops all nodes, also finished ones, and resumes the run under a new name.
-  mutating func stopAll(_ plan: Int) throws {
+  func stopAll(_ plan: Int) throws {
     let outage = topology.schedule.outages[plan]
     for node in roster.all where isHonest[node] || nodes[node].condition != .ended {
       try crash(node, isOrderly: outage.isOrderly ? true : nil)
@@ -74,7 +74,7 @@ extension Simulation {
     recovery.beginExecution()
   }
 
-  mutating func start(_ node: Int, hasDisk: Bool) throws {
+  func start(_ node: Int, hasDisk: Bool) throws {
     let isRestart = nodes[node].incarnation > 0
     if isRestart {
       guard nodes[node].condition == .down else { return }
@@ -88,7 +88,7 @@ extension Simulation {
     }
   }
 
-  private mutating func reboot(_ node: Int, hasDisk: Bool) throws {
+  private func reboot(_ node: Int, hasDisk: Bool) throws {
     if !hasDisk {
       nodes[node].disk = Disk()
       nodes[node].diskLosses += 1
@@ -118,7 +118,7 @@ extension Simulation {
     return (initial.map { [$0] } ?? []) + saved
   }
 
-  mutating func enter(_ generation: Int, saving retained: [Checkpoint], by node: Int) throws {
+  func enter(_ generation: Int, saving retained: [Checkpoint], by node: Int) throws {
     try trace(.entered(generation: generation), at: node)
     // Links forget the vectors in flight, and nodes the statements that they have not reported.
     if isHonest[node] { reportUnconvicted() }

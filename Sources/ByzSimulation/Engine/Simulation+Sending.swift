@@ -1,10 +1,11 @@
 import ByzAdversary
+import ByzNumerics
 import ByzProtocol
 
 extension Simulation {
   private static let falseClaims = 0.1
 
-  mutating func send(
+  func send(
     _ message: Message, _ signed: SignedStatement? = nil, from sender: Int, to peers: [NodeID]
   ) throws {
     let sent = nodes[sender].session.send(message, signed, to: peers)
@@ -21,7 +22,7 @@ extension Simulation {
     }
   }
 
-  private mutating func note(_ signed: SignedStatement, by node: Int) {
+  private func note(_ signed: SignedStatement, by node: Int) {
     guard case .vector(let kind, let step) = signed.statement.subject, kind != .checkpoint else { return }
     nodes[node].hasSentVector = true
     if isHonest[node], signatures.contradicts(signed) {
@@ -29,18 +30,18 @@ extension Simulation {
     }
   }
 
-  private mutating func send(_ envelope: Envelope, from sender: Int, to receiver: Int) throws {
+  private func send(_ envelope: Envelope, from sender: Int, to receiver: Int) throws {
     let message = envelope.message
     if isHonest[sender], duplicateDetector?.isDuplicate(envelope, from: sender, to: receiver) == true {
       checker.report(.uniqueness, sender, "sent \(roster.id(receiver)) a vector again while it was in flight")
     }
     // These reports do not influence a run without slow workers, so they must not influence later random numbers.
-    let previous: SimulatedNetwork? =
+    let previous: SeededGenerator? =
       switch message {
-      case .counts, .arrival: network
+      case .counts, .arrival: network.generator
       default: nil
       }
-    defer { if let previous { network = previous } }
+    defer { if let previous { network.generator = previous } }
     let claimed = !isHonest[sender] && network.uniform() < Self.falseClaims ? network.drawNode() : sender
     let delivery = Delivery(
       envelope: envelope, sender: sender, claimed: claimed, receiver: receiver,
@@ -60,7 +61,7 @@ extension Simulation {
     if case .delivery(let previous)? = replaced { try lose(previous) }
   }
 
-  mutating func lose(_ delivery: Delivery) throws {
+  func lose(_ delivery: Delivery) throws {
     let receiver = roster.id(delivery.receiver)
     try trace(.lost(delivery.envelope.message, to: receiver), at: delivery.sender)
   }
@@ -72,11 +73,11 @@ extension Simulation {
 
   private func isDelayed(_ node: Int, by adversary: Schedule.NetworkAdversary) -> Bool {
     guard isHonest[node] else { return false }
-    // Not `contains`, whose closure would copy the whole simulation.
-    for peer in roster.peers(of: node) where isHonest[peer] {
-      let lead = nodes[node].step - nodes[peer].step
-      if (adversary.delays == .behind && lead < 0) || (adversary.delays == .ahead && lead > 0) { return true }
+    let step = nodes[node].step
+    return switch adversary.delays {
+    case .behind: roster.peers(of: node).contains { isHonest[$0] && nodes[$0].step > step }
+    case .ahead: roster.peers(of: node).contains { isHonest[$0] && nodes[$0].step < step }
+    case .none: false
     }
-    return false
   }
 }

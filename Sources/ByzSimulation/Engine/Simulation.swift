@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzAggregation
 import ByzNode
 import ByzProtocol
 import ByzRecord
@@ -11,11 +12,13 @@ import ByzWorkload
 /// The topology determines everything: the same topology gives the same run, bit for bit.
 ///
 /// ```swift
-/// var simulation = try Simulation(of: topology) { worker in try topology.gradientSource(of: worker) }
+/// let simulation = try Simulation(of: topology) { worker in try topology.gradientSource(of: worker) }
 /// let result = try simulation.run()
 /// for violation in result.violations { print(violation) }
 /// ```
-public struct Simulation {
+///
+/// It is a class, since the compiler would copy a struct for some calls, once for each message.
+public final class Simulation {
   /// The result of a simulated run.
   public struct Result: Sendable {
     /// The violated invariants.
@@ -55,7 +58,8 @@ public struct Simulation {
     let incarnation: Int
   }
 
-  struct Node {
+  /// A class, so that reading one property copies no others.
+  final class Node {
     enum Condition { case running, down, ended }
 
     var machine: any Machine
@@ -73,6 +77,11 @@ public struct Simulation {
     /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
     var isSettled = false
     var hasLeft = false
+
+    init(machine: any Machine, session: Session) {
+      self.machine = machine
+      self.session = session
+    }
   }
 
   let topology: Topology
@@ -134,11 +143,13 @@ public struct Simulation {
     self.observer = observer
     var configuration = topology.protocolConfiguration
     configuration.hasOwnLoops = topology.simulatesOwnLoops
+    configuration.distanceCache = DistanceCache()
     self.configuration = configuration
     self.hooks = hooks
     let roster = Roster(configuration.quorums)
     self.roster = roster
-    isHonest = roster.all.map { topology.faults[roster.id($0)] == nil }
+    let isHonest = roster.all.map { topology.faults[roster.id($0)] == nil }
+    self.isHonest = isHonest
     let faultPlan = topology.faultPlan(channel: .omniscience)
     self.faultPlan = faultPlan
     informedNodes = roster.all.filter { faultPlan.usesHonestMomentums(roster.id($0)) }
@@ -213,7 +224,7 @@ public struct Simulation {
   /// If a gradient source throws an error, its worker ends and the others continue.
   ///
   /// - Throws: errors of the observer.
-  public mutating func run() throws -> Result {
+  public func run() throws -> Result {
     for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
     schedulePlans()
     while unfinishedNodes > 0, let (time, event) = queue.next() {
@@ -233,7 +244,7 @@ public struct Simulation {
 
   private var isCutShort: Bool { endsAtViolation && violations.contains { $0.invariant != .liveness } }
 
-  private mutating func handle(_ event: SimulationEvent) throws {
+  private func handle(_ event: SimulationEvent) throws {
     switch event {
     case .event(let event, let node, let incarnation):
       guard nodes[node].incarnation == incarnation else { return }
@@ -269,7 +280,7 @@ public struct Simulation {
     }
   }
 
-  private mutating func deliver(_ delivery: Delivery) throws {
+  private func deliver(_ delivery: Delivery) throws {
     links.arrive(from: delivery.sender, at: delivery.receiver)
     // When faulty nodes fall silent, their messages in flight are lost.
     let isWithheld = areFaultyNodesSilent && !isHonest[delivery.sender]
@@ -282,7 +293,7 @@ public struct Simulation {
     let owner = hooks.authenticatesPeers ? sender : claimed
     // If the link drops the false claim, the attacker repeats the message under its own name. So trying costs it
     // nothing.
-    let speaker = nodes[node].session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
+    let speaker = Session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
     guard case .success(let event) = nodes[node].session.receive(envelope, from: speaker) else {
       return try lose(delivery)
     }
@@ -296,7 +307,7 @@ public struct Simulation {
   /// Lets `node` handle `event`, and performs its actions.
   ///
   /// - Parameter author: the author of the event's vector, if it has one.
-  mutating func feed(_ event: Event, to node: Int, author: Int? = nil) throws {
+  func feed(_ event: Event, to node: Int, author: Int? = nil) throws {
     guard nodes[node].condition == .running else { return }
     try trace(.event(event), at: node)
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
@@ -325,7 +336,7 @@ public struct Simulation {
     if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.settle(node, at: now) }
   }
 
-  private mutating func perform(_ action: Action, of node: Int) throws {
+  private func perform(_ action: Action, of node: Int) throws {
     switch action {
     case .send(let message, let receivers):
       if case .vector(let kind, let step, _) = message, kind != .checkpoint {
@@ -394,7 +405,7 @@ public struct Simulation {
     }
   }
 
-  private mutating func handle(_ notice: Notice, of node: Int) throws {
+  private func handle(_ notice: Notice, of node: Int) throws {
     try trace(.notified(notice), at: node)
     switch notice {
     case .finalModel: return try advance(node, to: configuration.training.steps)
@@ -408,17 +419,17 @@ public struct Simulation {
   }
 
   /// Stops waiting for `node`.
-  mutating func settle(_ node: Int) {
+  func settle(_ node: Int) {
     if isHonest[node], !nodes[node].isSettled { unfinishedNodes -= 1 }
     nodes[node].isSettled = true
   }
 
-  mutating func insert(_ event: Event, for node: Int, afterMilliseconds delay: Double) {
+  func insert(_ event: Event, for node: Int, afterMilliseconds delay: Double) {
     queue.insert(
       .event(event, node: node, incarnation: nodes[node].incarnation), at: now + VirtualTime(milliseconds: delay))
   }
 
-  mutating func end(_ node: Int, _ end: TraceEvent.End) throws {
+  func end(_ node: Int, _ end: TraceEvent.End) throws {
     // Messages to this node are lost from now on, so reports of equivocation may not arrive.
     if isHonest[node] { reportUnconvicted() }
     settle(node)
@@ -428,7 +439,7 @@ public struct Simulation {
   }
 
   /// Reports equivocating nodes that were not convicted in time, once.
-  mutating func reportUnconvicted() {
+  func reportUnconvicted() {
     checker.now = now
     for node in equivocations?.unconvicted(at: now) ?? [] {
       checker.report(
@@ -437,7 +448,7 @@ public struct Simulation {
     equivocations = nil
   }
 
-  mutating func trace(_ what: TraceEvent.What, at node: Int) throws {
+  func trace(_ what: TraceEvent.What, at node: Int) throws {
     digest.add(now.microseconds)
     digest.add(node)
     digest.add(what)

@@ -57,7 +57,7 @@ public enum Swarm {
     observe: ((TraceEvent) -> Void)? = nil
   ) -> Simulation.Result {
     do {
-      var simulation = try Simulation(
+      let simulation = try Simulation(
         of: topology, hooks: hooks, observer: observe, gradients: { try topology.gradientSource(of: $0) })
       (simulation.checksInvariants, simulation.endsAtViolation) = (true, endsAtViolation)
       return try simulation.run()

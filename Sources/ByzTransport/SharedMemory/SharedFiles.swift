@@ -60,7 +60,8 @@ extension FileReference {
           done += count
         }
       }
-      return done == byteCount ? copy : nil
+      // The sender gives its storage a new serial number before it writes another vector there.
+      return done == byteCount && VectorFile.serial(of: file, byteCount: byteCount) == serial ? copy : nil
     }
   }
 }

@@ -313,6 +313,8 @@ struct PythonRequest: Encodable {
   var partitionValue: Double?
   /// Where the model and the result are.
   var parameters, result: Location?
+  /// Where the program should keep its initial model, if memory is short.
+  var scratch: String?
 
   enum Location: Encodable {
     /// In the shared memory, in bytes.

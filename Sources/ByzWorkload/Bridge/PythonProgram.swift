@@ -121,6 +121,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let result = try makeVector { _ in }
     var request = request
     (request.parameters, request.result) = (visible.flatMap(location), location(of: result))
+    if let store = VectorStore.current?.settings, store.movesLastingVectors { request.scratch = store.directory }
     return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
   }
 

@@ -25,13 +25,21 @@ enum byz_instructions byz_best_instructions(void);
 enum { byz_distance_block = 128 };
 
 // Sets `squares`, `count` rows of `count` doubles, to the squared Euclidean distances between the vectors. `scratch`
-// has space for `count` blocks of doubles, aligned to 64 bytes.
+// has space for `count` blocks of doubles, aligned to 64 bytes. Only the distances from the first `wanted` rows are
+// needed: those between two other rows may be 0.
 //
 // Differences, squares and sums are doubles. In each block, coordinate i is added to sum i modulo 8 of eight sums. Then
 // ((0 + 4) + (2 + 6)) + ((1 + 5) + (3 + 7)) is added to the distance.
 void byz_squared_distances(
-  enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, double *scratch,
-  double *squares);
+  enum byz_instructions instructions, const float *const *rows, size_t count, size_t wanted, size_t length,
+  double *scratch, double *squares);
+
+// The mean of `count` >= 1 vectors in each coordinate, and their standard deviation with the divisor count - 1, or 0
+// for one vector. `deviations` may be NULL. All operations are floats, and sums are in the order of the rows. The mean
+// is the sum times 1 / count.
+void byz_moments(
+  enum byz_instructions instructions, const float *const *rows, size_t count, size_t length, float *means,
+  float *deviations);
 
 // The mean of `count` >= 1 vectors: summed in the order of the rows and divided as doubles, then rounded once.
 void byz_mean(

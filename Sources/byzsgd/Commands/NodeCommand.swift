@@ -105,7 +105,6 @@ struct NodeCommand: Command {
       throw UsageFailure(description: problem)
     }
     try directory.claim(node)
-    VectorStore.current = placement.store(of: node, in: directory)
     if resume { try directory.checkNoLaterCheckpoints(of: node, in: topology) }
     try require(
       withOthers || !directory.isOver(topology),
@@ -121,8 +120,9 @@ struct NodeCommand: Command {
     }
     let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
     let logger = Logger(label: "byzsgd") { _ in handler }
-    if let store = VectorStore.current {
-      logger.info("keeps its vectors in files without names, in \(store.directory)")
+    if let store = placement.storeSettings(of: node, in: directory) {
+      let budget = byteSize(Double(store.memoryBytes))
+      logger.info("keeps up to \(budget) of vectors in memory, and any others in \(store.directory)")
       if launcher.launchedBy == nil, let warning = placement.warning(for: node, in: store) {
         logger.warning("\(warning)")
       }

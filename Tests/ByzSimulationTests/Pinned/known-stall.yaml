@@ -1,5 +1,5 @@
 name: known-stall
-seed: 4
+seed: 120
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
   mode: asynchronous

@@ -502,7 +502,7 @@ class Bridge:
             return self.node.vectors[location]
         length = 4 * sum(size(shape) for shape in self._shapes.values())
         if isinstance(location, str):
-            # Not cached: the file takes room on the disk as long as it is mapped.
+            # Not cached: the path will name other files, and a file takes room as long as it is mapped.
             with open(location, "r+b") as file:
                 return Vector(mmap.mmap(file.fileno(), length), self._shapes)
         memory = bytearray(length) if location is None else map_memory(self.node.memory, length, location)
@@ -544,8 +544,8 @@ class Bridge:
         self.answer(self.description)
         while True:
             request = self.receive()
-            if isinstance(path := request.get("result"), str):
-                start.move_beside(path)
+            if "scratch" in request:
+                start.move_to(request["scratch"])
             if request["task"] == "start":
                 start.write(self.vector(request["result"]).flat)
                 self.answer({})

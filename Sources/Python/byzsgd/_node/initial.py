@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import os
 import tempfile
 from collections.abc import Mapping
 from typing import IO, TYPE_CHECKING
@@ -16,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class InitialModel:
-    """Arrays by name: in memory, or in a file if the node's own vectors are files."""
+    """Arrays by name: in memory, or in a file if the node is short of memory."""
 
     def __init__(self, arrays: Mapping[str, ArrayLike]) -> None:
         self._arrays = [np.asarray(value) for value in arrays.values()]
@@ -24,14 +23,14 @@ class InitialModel:
         self._file: IO[bytes] | None = None
         self._may_move = True
 
-    def move_beside(self, vector: str) -> None:
-        """Moves the arrays to a file without a name, in the directory of the node's file `/proc/PID/fd/N`."""
+    def move_to(self, directory: str) -> None:
+        """Moves the arrays to a file without a name in `directory`."""
         if not self._may_move:
             return
         self._may_move = False
         # If the disk is full, the arrays stay in memory, and the node reports it with its next vector.
         with contextlib.suppress(OSError), contextlib.ExitStack() as failure:
-            file = failure.enter_context(tempfile.TemporaryFile(dir=os.path.dirname(os.readlink(vector))))
+            file = failure.enter_context(tempfile.TemporaryFile(dir=directory))
             for array in self._arrays:
                 file.write(np.ascontiguousarray(array, np.float32).data)
             file.flush()

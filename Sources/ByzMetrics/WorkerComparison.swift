@@ -1,9 +1,8 @@
-import ByzMetrics
 import ByzNumerics
 import ByzProtocol
 
 /// Compares the workers' momentums with the aggregate and with each other, over a server's samples.
-struct WorkerComparison {
+package struct WorkerComparison {
   private struct Account {
     var samples = 0
     /// The sum of the projected differences from the aggregate.
@@ -22,10 +21,10 @@ struct WorkerComparison {
   private let seed: UInt64
   private var accounts: [NodeID: Account] = [:]
 
-  init(seed: UInt64) { self.seed = seed }
+  package init(seed: UInt64) { self.seed = seed }
 
   /// - Parameter workers: the senders of the sample's inputs, ascending.
-  mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
+  package mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
     let centre = projection(of: sample.aggregate)
     let inputs = sample.inputs
     for (index, worker) in workers.enumerated() {
@@ -48,7 +47,7 @@ struct WorkerComparison {
   }
 
   /// By worker: the norm of its mean difference from the aggregate, divided by the aggregate's mean norm.
-  var deviations: [String: Double] {
+  package var deviations: [String: Double] {
     byName { account in
       let squares = account.difference.reduce(0) { $0 + $1 * $1 } / Double(Self.projections)
       let deviation = squares.squareRoot() / account.norm
@@ -57,7 +56,7 @@ struct WorkerComparison {
   }
 
   /// By worker: the first worker that sent the same vector in most of its samples.
-  var sameAs: [String: String] {
+  package var sameAs: [String: String] {
     byName { account in account.matches.filter { 2 * $0.value > account.samples }.keys.min()?.description }
   }
 

@@ -1,6 +1,5 @@
 import ByzNumerics
 import ByzProtocol
-import ByzWorkload
 
 /// Measures how much of the workers' momentums a rule discards because at most f workers change a coordinate, as in the
 /// rows of a sparse embedding.
@@ -9,7 +8,7 @@ import ByzWorkload
 /// and the aggregate has less than a quarter of what the element adds to an average. A worker's share is that of these
 /// elements in its squared norm. A tensor's share is the (f + 1)-th largest of the workers', so an honest worker has at
 /// least this share: attackers cannot make a run recommend a weaker rule by changing a few coordinates themselves.
-struct SuppressedUpdates {
+package struct SuppressedUpdates {
   /// A larger share of a tensor counts as a loss.
   private static let tolerableShare = 0.1
   /// Of a larger tensor, each sample has about so many evenly spaced coordinates.
@@ -20,9 +19,9 @@ struct SuppressedUpdates {
   /// By tensor: the number and the sum of the shares above `tolerableShare`.
   private var losses: [String: (count: Int, sum: Double)] = [:]
 
-  init(in tensors: [ParameterShape]) { self.tensors = tensors }
+  package init(in tensors: [ParameterShape]) { self.tensors = tensors }
 
-  mutating func add(_ sample: AggregationSample) {
+  package mutating func add(_ sample: AggregationSample) {
     guard sample.tolerated > 0 else { return }
     samples += 1
     var start = 0
@@ -40,20 +39,22 @@ struct SuppressedUpdates {
   }
 
   /// The tensors with a loss in most samples, by name, with the mean share in these samples.
-  var shares: [String: Double] {
+  package var shares: [String: Double] {
     losses.filter { 2 * $0.value.count > samples }.mapValues { min(1, $0.sum / Double($0.count)) }
   }
 
   private static func share(of coordinates: [Int], in sample: AggregationSample) -> Double {
     func magnitudes(_ vector: Vector) -> [Float] { coordinates.map { abs(vector[$0]) } }
-    let (rows, aggregate) = (sample.inputs.map(magnitudes), magnitudes(sample.aggregate))
-    let (n, f) = (rows.count, sample.tolerated)
+    let rows = sample.inputs.map(magnitudes)
+    let aggregate = magnitudes(sample.aggregate)
+    let f = sample.tolerated
     let shares = rows.map { row in
-      var (suppressed, total) = (0.0, 0.0)
+      var suppressed = 0.0
+      var total = 0.0
       for (index, value) in row.enumerated() {
         let square = Double(value) * Double(value)
         total += square
-        if aggregate[index] < value / Float(4 * n), rows.count(where: { $0[index] >= value / 10 }) <= f {
+        if aggregate[index] < value / Float(4 * rows.count), rows.count(where: { $0[index] >= value / 10 }) <= f {
           suppressed += square
         }
       }
