@@ -46,3 +46,22 @@ jobs:
           persist-credentials: false
       - run: git config --system safe.directory '*'
       - run: ${{ matrix.command }}
+
+  speed:
+    name: Tests/Measurements/compare-commit
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: swift:6.1-bookworm
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          # With the releases.
+          fetch-depth: 0
+      - run: git config --system safe.directory '*'
+      - run: scripts/setup python3
+      - run: Tests/Measurements/compare-commit | tee --append "$GITHUB_STEP_SUMMARY"
+        # With pipefail.
+        shell: bash
