@@ -92,7 +92,7 @@ import Testing
     let stall = "\(Repository.root)/Tests/ByzSimulationTests/Pinned/known-stall.yaml"
     let result = try Program.run("simulate", stall, "--run-directory", files.path)
     #expect(result.status == 1)
-    #expect(result.output.contains("stalled before step 11: server-1 at step"))
+    #expect(result.output.contains("stalled before step 11: server-0 at step 9, server-1 at step 5"))
     #expect(try files.summary().outcome == .failed)
   }
 
