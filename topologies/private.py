@@ -17,6 +17,6 @@ if __name__ == "__main__":
     byzsgd.train(
         model,
         nn.functional.cross_entropy,
-        data=lambda worker: worker.share(read(worker.path, "train")),
+        data=lambda worker: read(worker.path, "train", worker),
         test=lambda server: read(server.path, "t10k"),
     )

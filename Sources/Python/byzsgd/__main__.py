@@ -6,7 +6,9 @@ protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
 `python -m byzsgd` is the same as the command `byzsgd`.
 """
 
+import contextlib
 import faulthandler
+import gc
 import importlib.util
 import json
 import os
@@ -26,6 +28,18 @@ def install(module):
         return f"put {module}.py beside the file that imports it, or install its package"
     pip = f"{sys.executable} -m pip install {module}"
     return f"apt-get install {packaged}, or {pip}" if sys.executable == "/usr/bin/python3" else pip
+
+
+@contextlib.contextmanager
+def collector_paused():
+    """Pauses the garbage collector, which would search the objects of a large import again and again, in vain."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 class SeedTorch:
@@ -50,7 +64,8 @@ class SeedTorch:
             execute = spec.loader.exec_module
 
             def execute_and_seed(module):
-                execute(module)
+                with collector_paused():
+                    execute(module)
                 module.manual_seed(self.seed)
 
             spec.loader.exec_module = execute_and_seed
