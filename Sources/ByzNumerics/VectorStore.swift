@@ -23,7 +23,7 @@ package final class VectorStore: Sendable {
   package struct Memory: Sendable {
     /// Opens an empty file in memory; -1 on failure.
     let open: @Sendable () -> Int32
-    /// Whether the host has so little memory left that the budget must not be used.
+    /// Whether the host has so little memory left that vectors should go to the disk.
     let isShort: @Sendable () -> Bool
 
     package init(open: @escaping @Sendable () -> Int32, isShort: @escaping @Sendable () -> Bool) {
@@ -68,6 +68,11 @@ package final class VectorStore: Sendable {
   /// A file with reserved space; nil if the vector is small, or after setting `failure`.
   package func makeFile(byteCount: Int) -> VectorFile? {
     guard byteCount >= Self.minBytes else { return nil }
+    // While memory is short, the budget is used only if the node would otherwise end with a full disk.
+    if memory?.isShort() == true, hasDiskSpace(for: byteCount) {
+      buffers.withLock { $0.removeAll { !$0.isLent } }
+      return makeFileOnDisk(byteCount: byteCount)
+    }
     return borrowMemory(byteCount: byteCount) ?? makeFileOnDisk(byteCount: byteCount)
   }
 
@@ -82,12 +87,7 @@ package final class VectorStore: Sendable {
 
   private func borrowMemory(byteCount: Int) -> VectorFile? {
     guard let memory, byteCount <= settings.memoryBytes else { return nil }
-    let isShort = memory.isShort()
     return buffers.withLock { buffers in
-      guard !isShort else {
-        buffers.removeAll { !$0.isLent }
-        return nil
-      }
       if let idle = buffers.first(where: { $0.bytes.count == byteCount && !$0.isLent }) { return idle.lend() }
       // Idle buffers have the size of the other precision.
       while buffers.reduce(byteCount, { $0 + $1.bytes.count }) > settings.memoryBytes {
@@ -103,6 +103,13 @@ package final class VectorStore: Sendable {
     }
   }
 
+  /// True if it is unknown: making the file then fails with a better reason.
+  private func hasDiskSpace(for byteCount: Int) -> Bool {
+    var space = statvfs()
+    guard statvfs(settings.directory, &space) == 0 else { return true }
+    return space.f_bavail * space.f_frsize >= UInt(byteCount + settings.headroom)
+  }
+
   private func openOnDisk() -> Int32 {
     var path = Array("\(settings.directory)/vector-XXXXXX".utf8CString)
     let descriptor = mkstemp(&path)
@@ -114,13 +121,9 @@ package final class VectorStore: Sendable {
 
   /// These files are not reused: deleting one cancels the writes that the kernel has not done yet.
   private func makeFileOnDisk(byteCount: Int) -> VectorFile? {
+    guard hasDiskSpace(for: byteCount) else { return fail(ENOSPC, byteCount) }
     let descriptor = openOnDisk()
     guard descriptor >= 0 else { return fail(errno, byteCount) }
-    var space = statvfs()
-    if fstatvfs(descriptor, &space) == 0, space.f_bavail * space.f_frsize < UInt(byteCount + settings.headroom) {
-      close(descriptor)
-      return fail(ENOSPC, byteCount)
-    }
     let code = Self.reserve(byteCount, in: descriptor)
     guard code == 0 else { return fail(code, byteCount) }
     return VectorFile(owning: descriptor, byteCount: byteCount) ?? fail(ENOMEM, byteCount)

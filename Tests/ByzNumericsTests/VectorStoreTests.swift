@@ -42,8 +42,9 @@ import Testing
   private let host = Host()
 
   /// A store whose memory is /dev/shm.
-  private func store(forVectors count: Int, movesLastingVectors: Bool = false) -> VectorStore {
+  private func store(forVectors count: Int, movesLastingVectors: Bool = false, headroom: Int = 0) -> VectorStore {
     var settings = VectorStore.Settings(directory: directory)
+    settings.headroom = headroom
     settings.memoryBytes = count * Self.size
     settings.movesLastingVectors = movesLastingVectors
     let memory = VectorStore.Memory(
@@ -100,6 +101,14 @@ import Testing
     }
     // The first buffer was given back to the host.
     #expect(host.openedCount.load(ordering: .relaxed) == 2)
+  }
+
+  @Test func theBudgetIsUsedIfTheDiskIsShortToo() throws {
+    let store = store(forVectors: 1, headroom: 1 << 60)
+    host.isShort.store(true, ordering: .relaxed)
+    for _ in 0..<2 { #expect(try !isOnDisk(store.makeFile(byteCount: Self.size))) }
+    #expect(store.failure == nil)
+    #expect(host.openedCount.load(ordering: .relaxed) == 1)
   }
 
   @Test(arguments: [false, true]) func aLastingVectorLeavesASmallBudget(isSmall: Bool) throws {
