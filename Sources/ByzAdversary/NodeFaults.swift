@@ -140,7 +140,8 @@ struct Scheduled: Fault {
     case .timer(.fault): return fault.intercept(event)
     case .gradient(let step, _, _, _), .overheard(.vector(_, let step, _), _):
       return steps.contains(step) ? fault.intercept(event) : Interception(events: [event])
-    case .start, .restored, .cannotSign, .received, .convicted, .reconnected, .left, .ignoresWork, .timer, .overheard:
+    case .start, .restored, .saved, .cannotSign, .received, .convicted, .reconnected, .left, .ignoresWork, .timer,
+      .overheard:
       return steps.contains(now) ? fault.intercept(event) : Interception(events: [event])
     }
   }

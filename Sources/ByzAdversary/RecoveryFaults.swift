@@ -1,7 +1,7 @@
 import ByzProtocol
 
-/// Claims in every generation that it was restarted. A server also complains, and tells some peers that it is ready
-/// for later generations, or in them.
+/// Claims in every generation that it was restarted. A server also complains, tells some servers that it is ready for
+/// later generations, and some workers that it is in them.
 struct Complainer: Fault {
   let node: NodeID
   let peers: [NodeID]
@@ -15,9 +15,9 @@ struct Complainer: Fault {
   }
 
   mutating func rewrite(_ action: Action) -> [Action] {
-    if case .enter(let entered, _) = action { generation = entered }
-    if case .send(.generation, let receivers) = action { return complain(to: receivers) }
-    return [action]
+    guard case .send(.generation(let vote), let receivers) = action else { return [action] }
+    generation = vote.record.entered
+    return complain(to: receivers)
   }
 
   func intercept(_ event: Event) -> Interception {
@@ -32,7 +32,9 @@ struct Complainer: Fault {
   private func complain(to receivers: [NodeID]) -> [Action] {
     receivers.map { peer in
       let lead = node.role == .server ? (peer.index + generation) % 3 : 0
-      let record = GenerationRecord(entered: generation + lead / 2, ready: generation + 2 * lead)
+      // A server counts a claim only if it is about its own generation.
+      let entered = peer.role == .worker ? generation + lead / 2 : generation
+      let record = GenerationRecord(entered: entered, ready: generation + 2 * lead)
       return .send(.generation(GenerationVote(record, isRestarted: true, isComplaining: true)), to: [peer])
     }
   }
@@ -123,5 +125,10 @@ extension FaultCatalogue {
       "rollback", of: [.server], [],
       summary: "votes for the oldest checkpoints of servers that resume, and forwards these checkpoints"
     ) { setting in Rollback(among: setting.configuration.quorums.serverIDs.filter { $0 != setting.node }) },
+    FaultDescription(
+      "divide", of: [.server], [],
+      summary: "stores signed models, and after an outage replays those of different steps to different servers, so "
+        + "that they cannot agree on a step"
+    ) { Divider(of: $0.node, in: $0.configuration) },
   ]
 }

@@ -8,9 +8,10 @@ extension MetricsLine {
     let seconds, started, continued, loss, value, bound, accuracy, work, best_accuracy, epsilon: Double?
     let omitted, steps, spent: Int?
     let nonfinite_steps, unusable_examples, resets: Int?
+    let generation, at_step, repeated_steps, highest_step: Int?
     let arrived, used: [Int]?
     let step, resumed, rejected, nonfinite, forged, overheard, estimated, counted, evaluated, adapted: Int?
-    let workers, selected, adopted, servers: [String]?
+    let workers, selected, adopted, servers, claimed_by: [String]?
     let source, server, reason: String?
     let ready: Bool?
     let metrics: [String: Double]?
@@ -100,6 +101,12 @@ extension MetricsLine {
     }
     if let steps = fields.nonfinite_steps, let examples = fields.unusable_examples, let resets = fields.resets {
       return .fellBack(Fallbacks(nonfinite: steps, unusableExamples: examples, resets: resets))
+    }
+    if let generation = fields.generation, let step = fields.at_step {
+      return .entered(generation: generation, step: step, claimants: nodes(fields.claimed_by))
+    }
+    if let count = fields.repeated_steps, let step = fields.highest_step {
+      return .repeated(RepeatedSteps(count: count, highestStep: step))
     }
     if let sent = fields.sent { return .sent(sent) }
     if fields.ready == true { return .ready }

@@ -22,6 +22,10 @@ public enum MetricsEvent: Equatable, Sendable {
   case ready
   /// A server resumed from its checkpoint of this step. It may have reached later steps before.
   case resumed(step: Int)
+  /// The node entered a generation at `step`, after `claimants` had claimed a restart.
+  case entered(generation: Int, step: Int, claimants: [NodeID])
+  /// The steps that a server has computed again since the run's start. Written when they have changed.
+  case repeated(RepeatedSteps)
   /// A server completed a step with the momentums of `workers`, of which its rule used `selected`. The distance
   /// between two servers' projections estimates that between their models (`Vector.projection`). `noise`, in some
   /// steps, is the variance to norm of honest momentums, and then that of gradients if it is known.
@@ -90,6 +94,13 @@ extension MetricsLine {
     switch event {
     case .started(let time): add("started", time)
     case .continued(let time): add("continued", time)
+    case .entered(let generation, let step, let claimants):
+      add("generation", generation.description)
+      add("at_step", step.description)
+      add("claimed_by", claimants)
+    case .repeated(let steps):
+      add("repeated_steps", steps.count.description)
+      add("highest_step", steps.highestStep.description)
     case .ready: add("ready", "true")
     case .resumed(let step): add("resumed", step.description)
     case .updated(let step, let workers, let selected, let projection, let noise):

@@ -20,6 +20,14 @@ package struct NodeHistory: Sendable {
     package let metrics: [String: Double]
   }
 
+  /// How a node entered a generation.
+  package struct Entry: Sendable {
+    package let step: Int
+    package let claimants: Set<NodeID>
+  }
+
+  private static let maxGenerations = 100
+
   package private(set) var metrics: MetricsFollower
   package var processes: ProcessHistory { metrics.processes }
   package var step: Int { metrics.step }
@@ -44,6 +52,8 @@ package struct NodeHistory: Sendable {
   package private(set) var needed: Downsampled<[Double?]>
   /// The highest accuracy in a long run, which `evaluations` may lack.
   package private(set) var bestAccuracy: Double?
+  /// The last generations since the run was started or resumed, by number.
+  package private(set) var generations: [Int: Entry] = [:]
 
   // MARK: Of a worker
 
@@ -93,6 +103,10 @@ package struct NodeHistory: Sendable {
     switch event {
     case .started: hasStarted = true
     case .continued where !hasStarted: (hasStarted, joinedAt) = (true, .max)
+    case .continued: generations = [:]
+    case .entered(let generation, let step, let claimants) where Plausible.isCount(generation) && metrics.steps ~= step:
+      generations[generation] = Entry(step: step, claimants: Set(claimants.filter(quorums.contains)))
+      if generations.count > Self.maxGenerations, let oldest = generations.keys.min() { generations[oldest] = nil }
     case .resumed(let step):
       steps.removeSteps(after: step)
       tallies.removeSteps(after: step)

@@ -10,6 +10,7 @@ package struct ProcessHistory: Sendable {
   /// Whether the last process is ready for its first step.
   package private(set) var isReady = false
   package private(set) var fallbacks = Fallbacks()
+  package private(set) var repeated = RepeatedSteps()
   private var lastSent: [String: TrafficCounters.Sent] = [:]
   /// Messages of all earlier processes, by kind; of a killed process, those up to its last evaluation.
   private var previouslySent: [String: TrafficCounters.Sent] = [:]
@@ -38,6 +39,7 @@ package struct ProcessHistory: Sendable {
       if case .continued = event { starts = 1 } else { starts += 1 }
     case .ready: isReady = true
     case .fellBack(let counts) where counts.arePlausible: fallbacks = counts
+    case .repeated(let steps) where Plausible.isCount(steps.count): repeated = steps
     case .sent(let sent):
       if Plausible.areCounts(sent) { lastSent = sent }
     default: break

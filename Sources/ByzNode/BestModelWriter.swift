@@ -19,11 +19,6 @@ final class BestModelWriter: Sendable {
     queueWrite()
   }
 
-  func forget(after step: Int) {
-    models.forget(after: step)
-    queueWrite()
-  }
-
   private func queueWrite() {
     guard !isQueued.exchange(true, ordering: .sequentiallyConsistent) else { return }
     thread.perform { [self] _ in

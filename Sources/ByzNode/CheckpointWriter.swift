@@ -12,10 +12,17 @@ final class CheckpointWriter: Sendable {
   private let node: NodeID
   private let directory: RunDirectory
   private let logger: Logger
+  private let saved: @Sendable (Checkpoint) -> Void
   private let pendingCount = Atomic(0)
   private let isFailing = Atomic(false)
+  private let lastStep = Atomic(-1)
 
-  init(of node: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger) {
+  /// - Parameter saved: gets each checkpoint once it is on the disk, on the writer's thread.
+  init(
+    of node: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger,
+    saved: @escaping @Sendable (Checkpoint) -> Void
+  ) {
+    self.saved = saved
     self.topology = topology
     self.node = node
     self.directory = directory
@@ -56,11 +63,18 @@ final class CheckpointWriter: Sendable {
   private func write(_ checkpoint: Checkpoint) {
     do {
       try directory.write(checkpoint, of: node, in: topology)
+      lastStep.store(checkpoint.step, ordering: .relaxed)
+      saved(checkpoint)
       if isFailing.exchange(false, ordering: .relaxed) { logger.info("checkpoints can be written again") }
     } catch {
       guard !isFailing.exchange(true, ordering: .relaxed) else { return }
       logger.warning("\(RunDirectory.logText(ofCheckpointFailure: "\(error)"))")
     }
+  }
+
+  /// Whether the last write was of `step`, and has succeeded.
+  func hasJustWritten(_ step: Int) -> Bool {
+    !isFailing.load(ordering: .relaxed) && lastStep.load(ordering: .relaxed) == step
   }
 
   /// Waits until the checkpoint that is being written is complete.

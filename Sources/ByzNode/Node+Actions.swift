@@ -45,10 +45,13 @@ extension Node {
       checkpoints.save(checkpoint)
     case .warn(let warning):
       logger.warning("\(warning)")
-    case .promise(let generations):
-      updateRestartRecord { try $0.promise(generations) }
-    case .enter(let generation, let retained):
-      try enter(generation, saving: retained)
+    case .promise(let state):
+      // If the final model could not be written, its file may still have that of a run with other settings.
+      let hasCompleted = state.hasCompleted && checkpoints.hasJustWritten(topology.training.steps)
+      updateRestartRecord { try $0.promise(state.generations, hasCompleted: hasCompleted) }
+      note(departures: state.departures)
+    case .enter(let generation, let retained, let claimants):
+      try enter(generation, saving: retained, claimants: claimants)
     case .reserve(let position):
       updateRestartRecord { try $0.reserve(below: position) }
     case .forward(let message, let signed, let receivers):
@@ -75,11 +78,13 @@ extension Node {
     }
   }
 
-  func enter(_ generation: Int, saving retained: [Checkpoint]) throws {
+  func enter(_ generation: Int, saving retained: [Checkpoint], claimants: [NodeID]) throws {
+    record.note(generation: generation, claimants: claimants)
+    let names = claimants.map(\.description).joined(separator: ", ")
     logger.notice(
       """
       enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \
-      continues from its checkpoints
+      continues from its checkpoints\(names.isEmpty ? "" : "; restarts were claimed by \(names)")
       """)
     (self.generation, departure) = (generation, nil)
     links.enter(generation: generation)
@@ -91,6 +96,13 @@ extension Node {
   /// If the update fails, the node ends: it must not sign or promise what it could forget.
   private func updateRestartRecord(_ write: (RestartRecord) throws -> Void) {
     do { try write(restartRecord) } catch { end(.failed, "\(error)") }
+  }
+
+  /// The node continues if the disk is full. Otherwise a Byzantine worker could end it by leaving.
+  func note(departures: [NodeID: Int]) {
+    do { try restartRecord.note(departures: departures) } catch {
+      logger.warning("\(error); after a restart, this server may not know which peers have left")
+    }
   }
 
   func note(_ evidence: Evidence) {
@@ -183,7 +195,6 @@ extension Node {
       evaluate(parameters, step: step)
     case .resumed(let step, let parameters):
       logger.info("resumed from its checkpoint of step \(step)")
-      evaluations?.best.forget(after: step)
       evaluate(parameters, step: step)
     case .adopted(let step, let parameters, let servers):
       // A server that too few workers reach does nothing else.
@@ -195,7 +206,6 @@ extension Node {
           """
         )
       }
-      evaluations?.best.forget(after: step)
       evaluate(parameters, step: step)
     case .nonFinite(let step):
       let line =

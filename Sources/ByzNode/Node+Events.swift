@@ -47,7 +47,7 @@ extension Node {
       startGrace: .milliseconds(topology.settings.startGraceMilliseconds))
     if isStalled { health.noteStall(at: record.step) }
     logger.notice("\(topology.stallMessage(of: id, at: record.step, for: time, silent: silent, isStalled: isStalled))")
-    guard !topology.quorums.hasServerMajority, restartRecord.previousGenerations != nil else { return }
+    guard !topology.quorums.hasServerMajority, restartRecord.previous != nil else { return }
     logger.notice(
       """
       this node was restarted, and with n_ps <= 3 f_ps the servers cannot agree to start over from their checkpoints. \
@@ -142,6 +142,8 @@ extension Node {
         logger.warning("\(line)")
       }
       try pass(.ignoresWork)
+    case .saved(let checkpoint):
+      if conclusion == nil, id.role == .server { try pass(.saved(checkpoint)) }
     case .programEnded:
       isProgramRunning = false
     case .failed(let reason):

@@ -57,7 +57,7 @@ extension Topology {
     guard settings.areVectorsSigned else { return nil }
     let keys = LinkKeys(secretKey: secretKey, publicKeys: publicKeys)
     return Signing(
-      by: KeySigner(keys, run: digest), in: record.previousGenerations?.entered ?? 0, reserved: record.reserved,
+      by: KeySigner(keys, run: digest), in: record.previous?.generations.entered ?? 0, reserved: record.reserved,
       incarnation: record.incarnation,
       persistedStatements: record.persistedStatements(in: quorums, steps: protocolConfiguration.modelSteps),
       proofs: proofs)

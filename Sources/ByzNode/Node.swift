@@ -103,6 +103,8 @@ public final class Node {
     self.mailbox = mailbox
     let page = MetricsPage(health: Health(), mailbox: mailbox, steps: topology.training.steps)
     (health, metricsPage) = (page.health, try metrics.map(page.open))
+    // The models that an earlier summary describes are archived below.
+    if resumption == .none { unlink(directory.summary(of: id)) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
     let hasProgram = id.role == .worker && !topology.model.sources.isEmpty
@@ -116,7 +118,7 @@ public final class Node {
     let restartRecord =
       try signingRecord ?? RestartRecord(in: directory.generations(of: id), run: topology.digestText, locks: false)
     self.restartRecord = restartRecord
-    generation = restartRecord.previousGenerations?.entered ?? 0
+    generation = restartRecord.previous?.generations.entered ?? 0
     links.enter(generation: generation)
     let found = resumption == .none ? nil : try Self.checkpoints(of: id, in: topology, directory, logger: logger)
     let signing = secretKey.flatMap {
@@ -126,13 +128,18 @@ public final class Node {
     // With fewer elements, starting a second thread takes longer than it saves.
     if configuration.dimension >= 1 << 18 { configuration.threads = Processors.free }
     if id.role == .server, found?.last?.step == topology.training.steps {
-      logger.notice(
-        "has the model of the last step: repeats steps if the other nodes need that, and else ends in a while")
+      let plan =
+        restartRecord.previous?.hasCompleted == true
+        ? ": repeats steps if the other nodes need that, and else ends in a while"
+        : ", but not from a run with this topology digest: waits for the other nodes, and repeats the last steps"
+      logger.notice("has the model of the last step\(plan)")
     }
     machine = try topology.machine(
-      of: id, resuming: found, after: restartRecord.previousGenerations, in: configuration,
+      of: id, resuming: found, after: restartRecord.previous, in: configuration,
       faultPlan: topology.faultPlan, signing: signing)
-    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger)
+    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger) {
+      mailbox.post(.saved($0))
+    }
     // A resumed server may lack the file of the initial model.
     if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
   }
@@ -165,10 +172,13 @@ public final class Node {
     try pass(.start)
     while conclusion == nil { try waitAndHandle() }
     if nextReachCheck != nil, hasCompleted { try logUnconnectedPeers() }
+    // An operator who resumes a stopped run starts those workers again.
+    if conclusion?.outcome == .stopped { note(departures: [:]) }
     checkpoints.end()
     // The checkpoint is saved before the last evaluation, which can take long.
+    let final = machine.checkpoints.suffix(1).filter { !checkpoints.hasJustWritten($0.step) }
     try record.keep(
-      hasCompleted ? machine.checkpoints.suffix(1) : machine.checkpoints, hasCompleted: hasCompleted,
+      hasCompleted ? final : machine.checkpoints, hasCompleted: hasCompleted,
       traffic: links.report(silentFor: .zero).counters)
     if hasEndedOrderly { awaitProgram() }
     while hasEndedOrderly, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }

@@ -2,9 +2,9 @@ import ByzProtocol
 import ByzSystem
 import Foundation
 
-/// A file with what a node must not forget of a run: its generations, and up to which position it may have signed
-/// vectors, so that it never signs two for one step. There is one file for each run. It is beside the secret key if
-/// vectors are signed, and else in the node's directory.
+/// A file with what a node must not forget of a run: its `LastingState.Durable`, and up to which position it may have
+/// signed vectors, so that it never signs two for one step. There is one file for each run. It is beside the secret key
+/// if vectors are signed, and else in the node's directory.
 ///
 /// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted.
 /// - Line 2: the generation that the node has entered, and that for which it is ready.
@@ -12,11 +12,14 @@ import Foundation
 ///   nothing.
 /// - Line 4: the host's boot ID, and how far the node has really signed. It is not synced to the disk, so it is valid
 ///   until the next boot. With it, a process that is restarted continues where the last one ended.
+/// - At byte 496: the word `completed`, once a server has reached the last step.
 /// - From byte 512 on: the first statement of each other node, as in messages. Nodes that have lost their own records
 ///   request it.
 ///
 /// Lines 2 to 4 have their numbers twice, since a host can stop during a write. If line 2 or 3 is damaged, the node
 /// draws a new incarnation, and its peers answer that they know another one.
+///
+/// If peers have left the run, a second file with the suffix `.left` has a line such as `worker-3 120` for each.
 public final class RestartRecord {
   private let path: String
   private let bootID: String?
@@ -26,8 +29,9 @@ public final class RestartRecord {
   private let descriptor: Int32
   /// The node's incarnation: random bits that identify its part in this run.
   public let incarnation: Statement.Hash
-  /// The generations of the node's previous process; nil if it had none, or its record is damaged.
-  public let previousGenerations: GenerationRecord?
+  /// What the node's previous process has promised; nil if it had none, or its record is damaged.
+  public let previous: LastingState.Durable?
+  private var writtenDepartures: [NodeID: Int] = [:]
 
   /// Opens the record of a run, or creates it.
   ///
@@ -63,12 +67,17 @@ public final class RestartRecord {
       let (entered, ready) = Self.pair(in: lines[1], of: Self.promising)
     {
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
-      previousGenerations = GenerationRecord(entered: entered, ready: ready)
+      var state = LastingState.Durable(generations: GenerationRecord(entered: entered, ready: ready))
+      state.hasCompleted = Self.hasCompleted(descriptor)
+      state.departures = Self.departures(at: path + Self.departuresSuffix)
+      writtenDepartures = state.departures
+      previous = state
     } else {
       var generator = SystemRandomNumberGenerator()
       let words = (0..<4).map { _ in generator.next() as UInt64 }
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
-      previousGenerations = nil
+      previous = nil
+      unlink(path + Self.departuresSuffix)
       // The incarnation must be on the disk before the first message contains it, and never beside an old reservation.
       guard ftruncate(descriptor, 0) == 0, fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
       try Self.write(
@@ -87,9 +96,19 @@ public final class RestartRecord {
     return min(reserved, signed)
   }
 
-  /// Records the node's generations. They are on the disk when this returns.
-  public func promise(_ record: GenerationRecord) throws {
-    try write(record.entered, record.ready, of: Self.promising, at: Self.promisingOffset)
+  /// Records which peers have left. Unlike a promise, this needs free space.
+  public func note(departures: [NodeID: Int]) throws {
+    guard departures != writtenDepartures else { return }
+    let lines = departures.map { "\($0.key) \($0.value)\n" }.sorted()
+    try replaceFile(at: path + Self.departuresSuffix, with: Data(lines.joined().utf8))
+    writtenDepartures = departures
+  }
+
+  /// Records the node's generations, and that it has completed the run, which is never withdrawn. Both are on the disk
+  /// when this returns.
+  public func promise(_ generations: GenerationRecord, hasCompleted: Bool) throws {
+    try write(generations.entered, generations.ready, of: Self.promising, at: Self.promisingOffset)
+    if hasCompleted { try Self.write(Self.completed, at: Self.completedOffset, to: descriptor, path) }
     guard fdatasync(descriptor) == 0 else { throw Self.failure(at: path) }
   }
 
@@ -147,6 +166,9 @@ extension RestartRecord {
   private static let opening = "beginning"
   private static let promising = "generation"
   private static let reserving = "reserved"
+  private static let completed = Array("completed\n".utf8)
+  private static let completedOffset = 496
+  private static let departuresSuffix = ".left"
   private static let digits = 20
   private static let memoryOffset = 512
   private static let promisingOffset = line([0, 0, 0, 0], of: opening).count
@@ -164,6 +186,19 @@ extension RestartRecord {
     // Zeros take the place of lines that are not written yet.
     return String(decoding: bytes.prefix(max(count, 0)).prefix { $0 != 0 }, as: UTF8.self)
       .split(separator: "\n", omittingEmptySubsequences: false) + ["", "", ""]
+  }
+
+  private static func hasCompleted(_ descriptor: Int32) -> Bool {
+    var bytes = [UInt8](repeating: 0, count: completed.count)
+    return pread(descriptor, &bytes, bytes.count, off_t(completedOffset)) > 0 && bytes == completed
+  }
+
+  private static func departures(at path: String) -> [NodeID: Int] {
+    guard let data = try? readNamedFile(path, atMost: 1 << 20) else { return [:] }
+    return String(decoding: data, as: UTF8.self).split(separator: "\n").reduce(into: [:]) { steps, line in
+      let words = line.split(separator: " ")
+      if words.count == 2, let peer = NodeID(words[0]) { steps[peer] = Int(words[1]) }
+    }
   }
 
   /// Nil if `line` has another name, or is incomplete.

@@ -21,31 +21,32 @@ extension Topology {
   /// - Parameters:
   ///   - id: the node.
   ///   - checkpoints: its checkpoints of a run that was stopped; nil in a new run.
-  ///   - generations: its generations before a restart; nil if it has no record of this run.
+  ///   - previous: what its previous process has promised; nil if it has no record of this run.
   ///   - configuration: the protocol settings of the run.
   ///   - faultPlan: all faulty nodes, and how they collude.
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   package func machine(
-    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after generations: GenerationRecord? = nil,
+    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
     in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil
   ) throws -> any Machine {
     let workShare = nodes[id]?.workShare ?? 1
-    let resumed: @Sendable ([Checkpoint]) -> any Machine = { checkpoints in
+    let start: GenerationMachine.Start = previous.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown)
+    let resumed: GenerationMachine.Factory = { checkpoints, state in
       guard id.role == .server else {
         return WorkerMachine(id.index, configuration, resuming: checkpoints, workShare: workShare)
       }
       // The server takes its model from a checkpoint, and does not need the file `initialModel`.
       let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: configuration.dimension)
-      return ServerMachine(id.index, configuration, model: unused, resuming: checkpoints)
+      return ServerMachine(id.index, configuration, model: unused, resuming: checkpoints, inheriting: state)
     }
     var honest =
       try id.role == .server && checkpoints == nil
-      ? ServerMachine(id.index, configuration, model: initialParameters()) : resumed(checkpoints ?? [])
+      ? ServerMachine(id.index, configuration, model: initialParameters(), inheriting: start.state)
+      : resumed(checkpoints ?? [], start.state)
     // Fewer servers cannot agree on a generation.
     if configuration.quorums.hasServerMajority {
       honest = GenerationMachine(
-        honest, configuration, start: generations.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown),
-        newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
+        honest, configuration, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
     }
     if let signing { honest = SigningMachine(honest, configuration, signing) }
     guard let fault = faults[id] else { return honest }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzProtocol
 import ByzRecord
 import ByzTransport
 import ByzWorkload
@@ -94,6 +95,8 @@ enum NodeEvent: Sendable {
   case ignoresWork
   /// The worker's program has ended after its training loop.
   case programEnded
+  /// The checkpoint is on the disk.
+  case saved(Checkpoint)
   case evaluated(step: Int, Evaluation)
   /// A worker has measured the model of `step` on its own data.
   case validated(step: Int, Evaluation)

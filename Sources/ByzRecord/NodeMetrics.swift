@@ -98,7 +98,9 @@ final class NodeMetrics {
     case .adopted(let step, _): step == training.steps || isDue("adopted", at: step)
     case .adapted(let step, _): isDue("adapted", at: step)
     case .nonFinite(let step): isDue("nonfinite", at: step)
-    case .fellBack, .spent: true
+    case .fellBack, .repeated, .spent: true
+    // Attackers can cause any number of generations.
+    case .entered(let generation, _, _): Thinning.keeps(generation)
     case .counted(let step, _): isDue("counted", at: step)
     case .started, .continued, .ready, .resumed, .sent, .omitted: true
     }

@@ -37,6 +37,12 @@ package final class NodeRecord {
   private var (workShare, omittedWork) = (1.0, 0.0)
   /// Those of all processes of a worker, and those that its metrics have.
   private var (fallbacks, writtenFallbacks) = (Fallbacks(), Fallbacks())
+  /// Those of all processes of a server, and the number that its metrics have.
+  private var repeated = RepeatedSteps()
+  private var writtenRepeats = 0
+  /// Whether the node's summary is still that of a completed run with another digest. It stays until the node completes
+  /// a step, which shows that a quorum has the new digest: a node that is started by mistake must change no result.
+  private var keepsOtherResult = false
   /// The trained part of the initial model, while a server has had no other.
   private var unmovedModel: Vector?
   package var step: Int { known.step }
@@ -74,13 +80,16 @@ package final class NodeRecord {
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
       rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
-    if id.role == .worker {
-      var earlier = directory.metricsFollower(of: id, in: topology)
-      earlier.update()
-      (fallbacks, writtenFallbacks) = (earlier.processes.fallbacks, earlier.processes.fallbacks)
-    }
+    var earlier = directory.metricsFollower(of: id, in: topology)
+    earlier.update()
+    fallbacks = earlier.processes.fallbacks
+    writtenFallbacks = fallbacks
+    repeated = earlier.processes.repeated
+    repeated.reach(earlier.step, isComputed: false)
+    writtenRepeats = repeated.count
+    keepsOtherResult = directory.hasResultOfOtherTopology(id, than: topology)
     // This summary belongs to an earlier process.
-    unlink(directory.summary(of: id))
+    if !keepsOtherResult { unlink(directory.summary(of: id)) }
     write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
   }
 
@@ -99,7 +108,15 @@ package final class NodeRecord {
   /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
   package func note(epsilon: Double, step: Int) { write(.spent(step: step + 1, epsilon: epsilon)) }
 
-  private func writeFallbacks() {
+  /// Records that the node enters a generation, after `claimants` have claimed a restart.
+  package func note(generation: Int, claimants: [NodeID]) {
+    write(.entered(generation: generation, step: step, claimants: claimants))
+  }
+
+  /// Writes the counts that outlast this process, if they have changed.
+  private func writeCounts() {
+    if repeated.count != writtenRepeats { write(.repeated(repeated)) }
+    writtenRepeats = repeated.count
     if fallbacks != writtenFallbacks { write(.fellBack(fallbacks)) }
     writtenFallbacks = fallbacks
   }
@@ -138,11 +155,18 @@ package final class NodeRecord {
     switch report {
     case .updated(let step, _, let contributors, let selected, let sample):
       known.step = step
+      repeated.reach(step, isComputed: true)
       if let sample { compare(sample, from: contributors) }
       for worker in selected { selections[worker, default: 0] += 1 }
       countArrivals(contributors)
-    case .adopted(let step, _, _), .resumed(let step, _):
+    case .adopted(let step, _, _):
       known.step = step
+      repeated.reach(step, isComputed: false)
+    case .resumed(let step, _):
+      known.step = step
+      repeated.reach(step, isComputed: false)
+      // The next process finds only the last step in the other lines.
+      if step < repeated.highestStep { write(.repeated(repeated)) }
     case .estimated(let step, _, let contributors, let source, _):
       known.step = step + 1
       omittedWork += 1 - workShare
@@ -176,7 +200,7 @@ package final class NodeRecord {
       if metrics.permanent.previousStarts > 0 { milestones = milestones.drop { $0 < step } }
     }
     known.lastStepAt = now
-    if Thinning.keeps(step) { writeFallbacks() }
+    if Thinning.keeps(step) { writeCounts() }
     if let processor { measure(processor) }
     write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
@@ -216,6 +240,8 @@ package final class NodeRecord {
   }
 
   private func countArrivals(_ contributors: [NodeID]) {
+    if keepsOtherResult { unlink(directory.summary(of: id)) }
+    keepsOtherResult = false
     quorumsUsed += 1
     for peer in contributors { arrivals[peer, default: 0] += 1 }
   }
@@ -260,12 +286,13 @@ package final class NodeRecord {
   ) throws -> NodeSummary {
     try keep(checkpoints, hasCompleted: outcome == .completed, traffic: traffic)
     writeValidation()
-    writeFallbacks()
+    writeCounts()
     queue.wait()
     metrics.writeOmitted(at: clock.elapsed())
     // If the run is resumed, the counts of this process are read from here.
     write(.sent(traffic.sent))
     let summary = summary(outcome, reason: reason, traffic)
+    if keepsOtherResult, ![.completed, .left, .stopped].contains(outcome) { return summary }
     // Without a summary, the node counts as lost.
     try directory.makingRoom(for: id, in: topology) { try JSON.write(summary, to: directory.summary(of: id)) }
     return summary

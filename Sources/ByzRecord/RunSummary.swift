@@ -98,6 +98,8 @@ public struct RunSummary: Codable, Sendable {
   public var lost: [String]
   /// The nodes proven to have equivocated; nil if vectors are not signed.
   public var convicted: [Conviction]? = nil
+  /// What restarts have cost the run; nil if it has neither begun a new generation nor repeated a step.
+  public var recovery: Recovery? = nil
   /// When the launcher did not see hosts; nil if it always did, or there was none.
   public var outages: [Outage]? = nil
   /// What all honest nodes have sent, by kind of message.
@@ -254,9 +256,11 @@ struct SummaryBuilder {
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: verdict.lost)
+    let recovery = Recovery(of: history)
     return RunSummary(
       name: topology.name, outcome: verdict.outcome, reasons: verdict.reasons,
-      warnings: topology.warnings + harm.sentences + underused(in: history) + (servers + workers).programWarnings,
+      warnings: topology.warnings + harm.sentences + underused(in: history) + (servers + workers).programWarnings
+        + [recovery?.warning].compactMap(\.self),
       steps: steps, seconds: seconds,
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
@@ -264,7 +268,7 @@ struct SummaryBuilder {
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: directory.modelSpread(of: finished, in: topology),
       servers: serverNodes, workers: workerNodes,
-      lost: verdict.lost.sorted().map(\.description), messagesSent: sent.mapValues(\.messages),
+      lost: verdict.lost.sorted().map(\.description), recovery: recovery, messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
       memory: roles.compactMapValues(largestMemory), memoryOverTime: memoryOverTime(summaries.values),
@@ -368,6 +372,14 @@ extension RunDirectory {
       return seconds / Double(summary.step - first)
     }
     return Int(1000 * min(median(of: times) ?? 0, 3600))
+  }
+
+  /// Whether the summary of `node` says that it has completed a run with another digest.
+  func hasResultOfOtherTopology(_ node: NodeID, than topology: Topology) -> Bool {
+    guard let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology)),
+      let summary = try? JSON.value(NodeSummary.self, in: data)
+    else { return false }
+    return summary.outcome == .completed && summary.topologyDigest != topology.digestText
   }
 
   package func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {

@@ -96,15 +96,18 @@ enum Safetensors {
   }
 
   /// The version in the header of `file`, whatever its tensors are; nil if there is none, or the header is damaged.
-  static func formatVersion(of file: UntrustedFile) -> String? {
+  static func formatVersion(of file: UntrustedFile) -> String? { notes(of: file)?[FileFormat.key] }
+
+  /// The notes in the header of `file`, without a look at its elements; nil if the header is damaged.
+  static func notes(of file: UntrustedFile) -> [String: String]? {
     guard let length = (try? file.part(from: 0, atMost: 8)).map(headerLength), length <= maxHeaderBytes,
       let header = try? file.part(from: 8, atMost: Int(length))
     else { return nil }
-    return formatVersion(inHeader: header)
+    return notes(inHeader: header)
   }
 
-  private static func formatVersion(inHeader header: Data) -> String? {
-    (try? JSONDecoder().decode(VersionedHeader.self, from: header))?.notes[FileFormat.key]
+  private static func notes(inHeader header: Data) -> [String: String]? {
+    (try? JSONDecoder().decode(VersionedHeader.self, from: header))?.notes
   }
 
   private static func headerLength(in data: Data) -> UInt64 {
@@ -153,7 +156,7 @@ enum Safetensors {
       guard length <= maxHeaderBytes else { throw malformed("its header is longer than that of any model") }
       elements = 8 + Int(length)..<size
       let text = try read(8..<elements.lowerBound)
-      try FileFormat.check(formatVersion(inHeader: text), of: path)
+      try FileFormat.check(Safetensors.notes(inHeader: text)?[FileFormat.key], of: path)
       guard let header = try? JSONDecoder().decode([String: Entry].self, from: text) else {
         throw malformed("its header cannot be read")
       }

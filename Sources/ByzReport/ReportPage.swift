@@ -84,6 +84,12 @@ public struct ReportPage {
         "After step \($0.step): \($0.changes.joined(separator: "; "))."
       }
       add("members", "Changes of the members", changes)
+      if let recovery = Recovery(of: runs[0]) {
+        let meaning =
+          "When a run stalls after a restart, all nodes continue from their checkpoints in a new generation."
+        let details = recovery.details.map { text -> Markup in "\(text.prefix(1).uppercased() + text.dropFirst())." }
+        add("restarts", "Restarts", ["<strong>\(recovery.headline).</strong> \(meaning)"] + details)
+      }
       add("outliers", "Nodes that stand out", Outliers(runs[0]).sentences.map { "\($0)" })
     }
     add("unread", "Files that were not read", runs.flatMap(\.problems).map { "\($0)" })

@@ -13,7 +13,7 @@ extension RunSummary {
 
   package func text(directory: RunDirectory) -> String {
     var lines = [headline] + reasons.map { "  \($0)" } + [""]
-    lines += (servers + workers).map(row) + [""] + validationLines + outageLines
+    lines += (servers + workers).map(row) + [""] + validationLines + outageLines + recoveryLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
     lines += fallbackLines
@@ -72,6 +72,11 @@ extension RunSummary {
       return "  \(column(worker))\(column("step \(result.step)"))\(site.isEmpty ? "" : column(site))\(result.text)"
     }
     return rows.isEmpty ? [] : ["the common model on each site's own data:"] + rows + [""]
+  }
+
+  private var recoveryLines: [String] {
+    guard let recovery else { return [] }
+    return ["restarts: \(recovery.headline)"] + recovery.details.map { "  \($0)" } + [""]
   }
 
   private var outageLines: [String] {

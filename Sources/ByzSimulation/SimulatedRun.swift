@@ -222,7 +222,8 @@ extension SimulatedRun {
       if topology.faults[node] == nil { proofs[evidence.author, default: []].append((node, evidence)) }
     case .warned(let warning):
       if topology.faults[node] == nil { display.show("warning: \(node) \(warning)") }
-    case .entered:
+    case .entered(let generation, let claimants):
+      records[node]?.note(generation: generation, claimants: claimants)
       if case .finalModel = notices[node] { break }
       notices[node] = nil
     case .stopped, .event, .lost:
@@ -242,7 +243,6 @@ extension SimulatedRun {
     switch report {
     case .updated(let step, let parameters, _, _, _), .adopted(let step, let parameters, _),
       .resumed(let step, let parameters):
-      best[server]?.forget(after: step)
       guard topology.training.evaluates(after: step) else { return }
       let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)

@@ -99,6 +99,7 @@ extension Topology {
     counts.computed = results + deviations
     // The models of R steps and of their gathers, and one that is being evaluated.
     counts.lasting = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
+    if protocolConfiguration.forwardsCheckpoints { counts.lasting += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + deviations + gathersPerStep * (otherServers + 1 + deviations)
     counts.lastingPerStep = 1 + rounded + gathersPerStep

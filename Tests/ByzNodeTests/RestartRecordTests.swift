@@ -19,14 +19,21 @@ import Testing
     }
   }
 
-  @Test func generationsPersist() throws {
+  @Test func promisesPersist() throws {
     func open() throws -> RestartRecord { try RestartRecord(in: directory, run: "ab12", uptime: "monday") }
     let record = try open()
-    #expect(try record.previousGenerations == nil && open().previousGenerations == GenerationRecord())
+    #expect(record.previous == nil)
+    #expect(try open().previous == LastingState.Durable())
     try record.reserve(below: SigningPosition(step: 500))
     try record.note(signing: SigningPosition(step: 499))
-    try record.promise(GenerationRecord(entered: 1, ready: 2))
-    #expect(try open().previousGenerations == GenerationRecord(entered: 1, ready: 2))
+    var state = LastingState.Durable(generations: GenerationRecord(entered: 1, ready: 2))
+    for departures in [[NodeID.worker(3): 120, .server(1): 7], [:]] {
+      state.departures = departures
+      try record.note(departures: departures)
+      try record.promise(state.generations, hasCompleted: state.hasCompleted)
+      #expect(try open().previous == state)
+      state.hasCompleted = true
+    }
     try record.reserve(below: SigningPosition(generation: 1, step: 408))
     try record.note(signing: SigningPosition(generation: 1, step: 400))
     #expect(try open().reserved == SigningPosition(generation: 1, step: 401))

@@ -108,8 +108,9 @@ extension Transcript {
     var stub: any Machine = StubMachine(id: id)
     if let numbers = settings["generations"]?.split(separator: "/").compactMap({ Int($0) }) {
       let start: GenerationMachine.Start =
-        numbers.isEmpty ? .first : .restart(GenerationRecord(entered: numbers[0], ready: numbers[1]))
-      stub = GenerationMachine(stub, configuration, start: start) { _ in StubMachine(id: id) }
+        numbers.isEmpty
+        ? .first : .restart(.init(generations: GenerationRecord(entered: numbers[0], ready: numbers[1])))
+      stub = GenerationMachine(stub, configuration, start: start) { _, _ in StubMachine(id: id) }
       if settings["beginning"] == nil { return stub }
     }
     if let beginning = settings["beginning"].flatMap({ UInt64($0) }) {
@@ -189,6 +190,7 @@ extension Transcript {
     case "digest":
       let message = Message.digest(step: try words.next { Int($0) }, try words.next(digest))
       return .received(message, from: try words.sender())
+    case "saved": return .saved(Checkpoint(step: try words.next { Int($0) }, model: try words.next(vector)))
     case "restored": return .restored([])
     case "generation":
       let record = GenerationRecord(entered: try words.next { Int($0) }, ready: try words.next { Int($0) })
@@ -289,8 +291,9 @@ extension Transcript {
     case .reserve(let position):
       "reserve below \(position.step)" + (position.generation > 0 ? " in generation \(position.generation)" : "")
     case .warn(let warning): "warn \("\(warning)".prefix { $0 != "," && $0 != ":" })"
-    case .promise(let record): "promise \(record.entered) \(record.ready)"
-    case .enter(let generation, _): "enter \(generation)"
+    case .promise(let state): "promise \(state.generations.entered) \(state.generations.ready)"
+    case .enter(let generation, _, let claimants):
+      "enter \(generation)" + (claimants.isEmpty ? "" : ", claimed by \(list(claimants))")
     case .forward(let message, _, let receivers): "forward \(describe(message)) to \(list(receivers))"
     case .persist(let signed): "persist \(signed.text)"
     case .convict(let evidence): "convict \(evidence.author)"

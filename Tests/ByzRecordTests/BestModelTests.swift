@@ -37,7 +37,6 @@ import Testing
     func model(_ step: Int) -> Vector { Vector([lie ?? Float(step)]) }
     if let start {
       record.note(.resumed(step: start, parameters: model(start)))
-      best.forget(after: start)
     }
     for (step, loss) in zip(((start ?? 0) + 1)..., losses) {
       record.note(.updated(step: step, parameters: model(step), contributors: [], selected: [], sample: nil))
@@ -70,21 +69,28 @@ import Testing
     #expect(found.warnings.first?.hasPrefix("step 2 was better, with loss 1, but fewer than 3 servers") == true)
   }
 
-  @Test func aResumedServerKeepsEarlierStepsAndForgetsLaterOnes() throws {
+  @Test func aServerThatGoesBackKeepsItsBestModels() throws {
     let topology = try topology()
-    try run(0, [5, 2, 3, 1], in: topology)
-    try run(0, [], in: topology, from: 2)
-    #expect(kept(in: topology) == [2] && directory.costs(of: .server(0), in: topology) == [1: 5, 2: 2])
-    try run(0, [4, nil, 3, 9], in: topology, from: 2)
-    #expect(kept(in: topology) == [2, 5])
+    for index in 0..<5 {
+      try run(index, [5, 2, 3, 1], in: topology)
+      try run(index, [], in: topology, from: 0)
+    }
+    #expect(kept(in: topology) == [2, 4])
+    #expect(try directory.bestModel(in: topology).model.parameters.elements == [4])
+    // The repeated step 4 is worse, and has a checkpoint.
+    for index in 0..<5 { try run(index, [4, 8], in: topology, from: 2, lying: -1) }
+    let found = try directory.bestModel(in: topology)
+    #expect(found.ranked == RankedStep(step: 4, metric: "loss", value: 1))
+    #expect(found.model.parameters.elements == [4])
   }
 
-  @Test func aNewStartForgetsEverything() throws {
+  @Test func aNewStartKeepsNoEarlierModel() throws {
     let topology = try topology()
     try run(0, [5, 2, 3, 1], in: topology)
     #expect(directory.archiveCheckpoints(of: .server(0)) != nil)
     try run(0, [nil, nil, 7], in: topology)
-    #expect(kept(in: topology) == [3] && directory.costs(of: .server(0), in: topology) == [3: 7])
+    #expect(kept(in: topology) == [3])
+    #expect(directory.costs(of: .server(0), in: topology).filter { $0.key <= 3 } == [3: 7])
   }
 
   /// Checkpoints and best models are written by different threads.

@@ -26,10 +26,22 @@ import Testing
   func fixedBugsDoNotReturn(name: String, backsOff: Bool) throws {
     let (topology, result) = try Self.run(name, backsOff: backsOff)
     #expect(result.violations.isEmpty, "\(result.violations)")
-    #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
+    for (node, step) in result.steps where topology.faults[node] == nil && topology.schedule.leaves[node] == nil {
+      #expect(step == topology.training.steps, "\(node)")
+    }
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 13) }
+  @Test func allArePinned() { #expect(Self.names.count == 17) }
+
+  @Test(arguments: [
+    ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
+    ("one-server-survives-an-outage", .frozenClaims, .rollback),
+    ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
+  ])
+  func aScenarioStillShowsItsBug(name: String, bug: PlantedBug, invariant: Violation.Invariant) throws {
+    let result = Swarm.run(try Topology(file: "\(Self.directory)/\(name).yaml"), hooks: bug.hooks)
+    #expect(result.violations.first?.invariant == invariant)
+  }
 
   /// q_ps = 6 is below 3 f_ps + 1 = 7. Two faulty servers take part until two honest ones have fallen behind, and
   /// then fall silent. Four honest servers are left, but catching up needs five models. All models stay correct.
@@ -48,6 +60,12 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
     #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
     #expect(!topology.warnings.contains { $0.contains("q_ps") })
+  }
+
+  /// A signing server waited for n - f workers in a new generation, too.
+  @Test func aSignedRunWithASmallQuorumHeals() throws {
+    let (_, result) = try Self.run("two-outages-with-a-small-quorum", set: ["quorum.signatures=true"])
+    #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
   /// Rounded models are still in the range of honest ones.

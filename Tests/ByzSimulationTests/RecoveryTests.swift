@@ -25,7 +25,7 @@ import Testing
   }
 
   private func generations(in events: [TraceEvent]) -> Int {
-    events.map { if case .entered(let generation) = $0.what { generation } else { 0 } }.max() ?? 0
+    events.map { if case .entered(let generation, _) = $0.what { generation } else { 0 } }.max() ?? 0
   }
 
   private func resumedSteps(of node: NodeID, in events: [TraceEvent]) -> [Int] {
@@ -88,6 +88,14 @@ import Testing
       signatures: "true", faults: [.server(4): ["complain"], .worker(3): ["complain"]], gradient: 2000)
     let (result, events) = watch(run.with { $0.training.steps = 8 })
     #expect(result.violations.isEmpty && (1...4).contains(generations(in: events)), "\(generations(in: events))")
+  }
+
+  @Test func allServersSeeTheClaimOfAServerThatComplains() {
+    let run = topology(signatures: nil, faults: [.server(4): ["complain"]], gradient: 2000)
+    let entries = watch(run.with { $0.training.steps = 2 }).occurrences.filter {
+      if case .entered(1, [.server(4)]) = $0.what { $0.node.role == .server } else { false }
+    }
+    #expect(entries.count == 4)
   }
 
   @Test func aConvictionOutlastsARestartOfAllNodes() {

@@ -40,7 +40,7 @@ import Testing
     try start(names)
   }
 
-  @Test(arguments: [false, true]) func aRunContinuesWhicheverNodesRestart(isSigned: Bool) throws {
+  private func writeTopology(isSigned: Bool) throws {
     // Over TCP, the links are in processes of their own.
     let addresses =
       try isSigned ? freePorts(5).map { "tcp://127.0.0.1:\($0)" } : (0..<5).map { "ipc://\(directory.path)/\($0)" }
@@ -55,6 +55,10 @@ import Testing
       checkpoint: {every: 50}
       """, to: "topology.yaml")
     if isSigned { try #require(try Program.run("keys", topology).status == 0) }
+  }
+
+  @Test(arguments: [false, true]) func aRunContinuesWhicheverNodesRestart(isSigned: Bool) throws {
+    try writeTopology(isSigned: isSigned)
     try start(nodes)
     try reboot(nodes, after: 200)
     try reboot(nodes.filter { $0.hasPrefix("server") }, after: 400)
@@ -67,6 +71,19 @@ import Testing
     let log = files.log(of: "server-2")
     let resumed = log.matches(of: /resumed from its checkpoint of step (\d+)/).compactMap { Int($0.1) }
     #expect(resumed.count { $0 == 0 } <= 1 && resumed.last ?? 0 >= 350, "\(log)")
+  }
+
+  /// The others' votes have the checkpoints that they have saved while running, so no server goes back to step 0.
+  @Test func serversThatRestartInTurnKeepTheirProgress() throws {
+    try writeTopology(isSigned: false)
+    try start(nodes)
+    try reboot(["server-0"], after: 100)
+    try reboot(["server-1"], after: 300)
+    try reboot(["server-3"], after: 500)
+    for node in nodes { try #require(try running[node]?.wait().status == 0, "\(files.log(of: node))") }
+    for server in nodes.prefix(4) {
+      #expect(files.log(of: server).ranges(of: "resumed from its checkpoint of step 0").count <= 1)
+    }
   }
 
   /// The server lingers for the absent worker, and the others have ended.

@@ -11,11 +11,32 @@ import ByzAggregation
 /// 2. A node stops only if more peers of a role have left than may be Byzantine, so that an honest one is among them.
 struct Departures {
   private let quorums: Quorums
-  private var steps: [NodeID: Int] = [:]
+  private(set) var steps: [NodeID: Int]
+  /// Those that left in an earlier generation or process, and have not said so again.
+  private var inherited: Set<NodeID>
+  /// The workers that have sent nothing since a new generation began. They may have left while this node was down, or
+  /// at a later step than the run has gone back to. No quorum needs them, but no node stops because of them.
+  private(set) var unheard: Set<NodeID>
 
-  init(_ quorums: Quorums) { self.quorums = quorums }
+  init(_ quorums: Quorums, inheriting state: LastingState.Durable = LastingState.Durable()) {
+    self.quorums = quorums
+    steps = state.departures
+    inherited = Set(state.departures.keys)
+    unheard = state.generations.entered > 0 ? Set(quorums.workerIDs) : []
+  }
 
-  mutating func note(_ peer: NodeID, leftAt step: Int) { steps[peer] = step }
+  mutating func note(_ peer: NodeID, leftAt step: Int) {
+    steps[peer] = step
+    inherited.remove(peer)
+  }
+
+  /// Records a message of `peer`. Returns whether it shows that the peer has begun again since it left, as it does if
+  /// it still runs when a new generation begins.
+  mutating func hear(_ message: Message, from peer: NodeID) -> Bool {
+    if !message.isFarewell { unheard.remove(peer) }
+    guard case .request = message else { return false }
+    return inherited.remove(peer) != nil
+  }
 
   /// Forgets that `peer` has left, because it has sent a vector of `step` or, with nil, may have been restarted. A peer
   /// that is still leaving says so again. Returns whether there was something to forget.
@@ -59,6 +80,9 @@ extension Quorums {
 
   /// How many workers may leave, or be silent after others have left, while the run continues.
   public var spareWorkers: Int { workers.count - momentumQuorum(besides: 0, left: workers.count) }
+
+  /// How many workers must enter a new generation: those that a step needs, and at most n_w - f_w.
+  var workersForGeneration: Int { workers.count - max(spareWorkers, workers.byzantine) }
 
   /// Why `rule` cannot aggregate the momentums that remain after workers have left; nil if it can.
   public func violationAfterLeaving(under rule: some AggregationRule) -> String? {

@@ -30,6 +30,12 @@ public protocol Machine: Sendable {
   /// The vectors of other nodes that the machine keeps for servers that fall behind, as it would forward them.
   var keptVectors: [Message] { get }
 
+  /// What the aggregation rule of a server remembers.
+  var ruleMemory: RuleMemory { get }
+
+  /// The step at which `peer` has left the run; nil if it has not, or if this is no server.
+  func departure(of peer: NodeID) -> Int?
+
   /// A violated invariant; nil if all hold. The simulator checks this after every event.
   func checkInvariants() -> String?
 }
@@ -44,6 +50,12 @@ extension Machine {
   /// None by default.
   public var keptVectors: [Message] { [] }
 
+  /// Empty by default.
+  public var ruleMemory: RuleMemory { RuleMemory() }
+
+  /// Nil by default.
+  public func departure(of peer: NodeID) -> Int? { nil }
+
   /// Nil by default.
   public func checkInvariants() -> String? { nil }
 }
@@ -57,6 +69,8 @@ public enum Event: Sendable {
   case received(Message, from: NodeID, signed: SignedStatement? = nil)
   /// The reply to `Action.enter`: all checkpoints of the node.
   case restored([Checkpoint])
+  /// This checkpoint of a server is now on its disk. A slow or full disk does not get all that `Action.save` asks for.
+  indirect case saved(Checkpoint)
   /// The node has lost its records, and may not sign all vectors of its generation.
   case cannotSign
   /// The given node is proven to have equivocated.
@@ -123,11 +137,11 @@ public enum Action: Sendable {
   indirect case save(Checkpoint)
   /// Tell the operator.
   indirect case warn(ResumeWarning)
-  /// Persist the node's generations.
-  case promise(GenerationRecord)
+  /// Persist what the node's next process must know.
+  indirect case promise(LastingState.Durable)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
-  /// The next event must be `restored`.
-  case enter(generation: Int, saving: [Checkpoint])
+  /// The next event must be `restored`. `claimants` have claimed a restart in the generation that ends.
+  case enter(generation: Int, saving: [Checkpoint], claimants: [NodeID])
   /// Persist that this node may have signed vectors of all positions below the given one.
   case reserve(below: SigningPosition)
   /// Persist the first signed statement that this node knows of the statement's author.

@@ -122,7 +122,7 @@ public struct ProtocolConfiguration: Sendable {
 
   /// Whether servers need signed vectors that others forward in order to resume: the honest ones of a quorum are too
   /// few for a median, and all honest ones are enough.
-  var forwardsCheckpoints: Bool {
+  package var forwardsCheckpoints: Bool {
     let servers = quorums.servers
     return areVectorsSigned && servers.quorum > adoptionQuorum && servers.quorum - servers.byzantine < adoptionQuorum
   }

@@ -33,7 +33,8 @@ struct QuorumCollector {
   /// How many vectors of `step` are needed, once some workers have left.
   func quorum(of step: Int, after departures: Departures) -> Int {
     guard kind == .momentum, mayWorkersLeave else { return quorum(of: step) }
-    return quorums.momentumQuorum(besides: missingConvicted(at: step), left: absent(at: step, after: departures).count)
+    let left = departures.unheard.subtracting(convicted).union(absent(at: step, after: departures))
+    return quorums.momentumQuorum(besides: missingConvicted(at: step), left: left.count)
   }
 
   /// The workers that have left, and whose vector of `step` will therefore not arrive.

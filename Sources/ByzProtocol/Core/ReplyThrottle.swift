@@ -45,5 +45,8 @@ struct ReplyThrottle {
     }.map { .send($0, to: [peer]) }
   }
 
-  mutating func forget(before step: Int) { granted = granted.filter { $0.key.step >= step } }
+  /// - Parameter served: older steps whose checkpoints peers can still request.
+  mutating func forget(before step: Int, except served: Set<Int> = []) {
+    granted = granted.filter { $0.key.step >= step || served.contains($0.key.step) }
+  }
 }

@@ -20,6 +20,9 @@ public struct RuleMemory: Sendable {
   /// The memory of a server that starts, or resumes from a checkpoint with this `aggregate`.
   public init(aggregate: Vector? = nil) { self.aggregate = aggregate }
 
+  /// Continues from a checkpoint with this `aggregate`. The deviations stay, like those of a server that catches up.
+  mutating func resume(with aggregate: Vector?) { self.aggregate = aggregate }
+
   /// Whether nothing else refers to the deviations of `senders`, such as a copy of this memory.
   mutating func ownsDeviations(of senders: [NodeID]) -> Bool {
     senders.allSatisfy { deviations[$0] == nil || isKnownUniquelyReferenced(&deviations[$0]) }

@@ -3,6 +3,8 @@ extension ServerMachine {
   /// How often a late server requests what it lacks before it blames those that left. It may only have fallen behind.
   private static let requestsBeforeStall = 4
 
+  public func departure(of peer: NodeID) -> Int? { departures.steps[peer] }
+
   mutating func noteReturn(of peer: NodeID, at step: Int? = nil) {
     if departures.forget(peer, seenAt: step) { lingering.expect(peer) }
   }

@@ -55,7 +55,7 @@ public struct ServerMachine: Machine {
   var ledger: MomentumLedger
   /// The workers that have sent anything, until they are a quorum.
   private var heardWorkers: Set<NodeID> = []
-  private var memory = RuleMemory()
+  public private(set) var ruleMemory: RuleMemory
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
   private var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
@@ -75,8 +75,10 @@ public struct ServerMachine: Machine {
   ///   - configuration: the run.
   ///   - model: theta_0, which is equal on all honest nodes. A server with `checkpoints` does not use it.
   ///   - checkpoints: the saved checkpoints of a restarted server; nil at the start of a run, or if it lost them.
+  ///   - state: what it knows from earlier generations and processes.
   public init(
-    _ index: Int, _ configuration: ProtocolConfiguration, model: Vector, resuming checkpoints: [Checkpoint]? = nil
+    _ index: Int, _ configuration: ProtocolConfiguration, model: Vector, resuming checkpoints: [Checkpoint]? = nil,
+    inheriting state: LastingState = LastingState()
   ) {
     precondition(model.count == configuration.dimension, "theta_0 must have d elements")
     id = .server(index)
@@ -98,7 +100,9 @@ public struct ServerMachine: Machine {
     peerGatherModels = PeerHistory(steps: configuration.settings.retainedSteps)
     recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
-    departures = Departures(configuration.quorums)
+    for peer in state.durable.departures.keys { _ = lingering.release(peer) }
+    departures = Departures(configuration.quorums, inheriting: state.durable)
+    ruleMemory = state.ruleMemory
     replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
     peerCheckpoints = PeerHistory(steps: ResumeVote.maxSteps, commonTo: configuration.quorumOfForwarded)
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
@@ -113,7 +117,7 @@ public struct ServerMachine: Machine {
     }
   }
 
-  public var keptVectors: [Message] { keptQuorum.forwarded }
+  public var keptVectors: [Message] { (fetchedQuorum ?? keptQuorum).forwarded }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     if keptQuorum.holds(kind, step, from: author) { return true }
@@ -160,7 +164,10 @@ public struct ServerMachine: Machine {
         return [.reject(from: sender, rejection)]
       }
       if sender.role == .worker, isCutOffFromWorkers { heardWorkers.insert(sender) }
+      if configuration.hasOwnLoops, departures.hear(message, from: sender) { noteReturn(of: sender) }
       return receive(message, from: sender)
+    case (_, .saved(let checkpoint)):
+      return claim(checkpoint)
     case (.collecting, .timer(wait.retryTimer)), (.gathering, .timer(wait.retryTimer)):
       return retry()
     case (.resuming, .timer(.resume)), (.collecting, .timer(.resume)), (.gathering, .timer(.resume)):
@@ -301,7 +308,7 @@ extension ServerMachine {
     sentGatherModels.advance(to: step)
     peerModels.forget(before: oldestKept)
     peerGatherModels.forget(before: oldestKept)
-    replies.forget(before: oldestKept)
+    replies.forget(before: oldestKept, except: resumption.alwaysServed)
   }
 
   private var isCutOffFromWorkers: Bool { heardWorkers.count < momentums.quorum(of: step) }
@@ -350,11 +357,11 @@ extension ServerMachine {
     let statistics = configuration.statistics
     let vectors = inputs.map { $0.vector.dropLast(statistics) }
     let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: momentums.missingConvicted(at: step))
-    let ownsDeviations = memory.ownsDeviations(of: contributors)
-    var round = configuration.round(at: step, of: contributors, after: memory)
+    let ownsDeviations = ruleMemory.ownsDeviations(of: contributors)
+    var round = configuration.round(at: step, of: contributors, after: ruleMemory)
     round.ownsDeviations = ownsDeviations
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: round)
-    memory.record(aggregate, of: configuration.rule, from: contributors)
+    ruleMemory.record(aggregate, of: configuration.rule, from: contributors)
     let sample =
       Report.includesNoise(of: step + 1)
       ? AggregationSample(of: vectors, tolerating: tolerated, aggregate: aggregate.vector) : nil
@@ -372,7 +379,7 @@ extension ServerMachine {
       phase = .diverged
       return [.diverge(step: step)]
     }
-    return sendArrivals()
+    return resumption.takeWarning(atUpdateOf: step) + sendArrivals()
       + (configuration.gathers(after: step) ? gather(updated) : [report(updated)] + move(to: step + 1, with: updated))
   }
 
@@ -396,7 +403,7 @@ extension ServerMachine {
     self.step = step
     self.model = model
     aggregated?.sample = nil
-    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: memory.aggregate)
+    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.aggregate)
     recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
     peerCheckpoints.forget(before: step + 1)
@@ -429,9 +436,10 @@ extension ServerMachine {
 
   mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
     recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
-    memory = RuleMemory(aggregate: checkpoint.aggregate)
+    ruleMemory.resume(with: checkpoint.aggregate)
     aggregated = nil
-    let warning = resumption.warning(whenResumingFrom: checkpoint.step).map { [Action.warn($0)] } ?? []
+    if let signed = signedCheckpoints(of: checkpoint.step) { keptQuorum = signed }
+    let warning = resumption.noteResuming(from: checkpoint.step)
     return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning
       + move(to: checkpoint.step, with: model)
   }
@@ -460,7 +468,7 @@ extension ServerMachine {
     // With momentum at the server, an aggregate does not move the model by the rate.
     if configuration.training.momentum?.location != .server {
       let (statistics, rate) = (configuration.statistics, configuration.training.rate(at: step))
-      memory.recordGather(from: own.dropLast(statistics), to: median.dropLast(statistics), rate: rate)
+      ruleMemory.recordGather(from: own.dropLast(statistics), to: median.dropLast(statistics), rate: rate)
     }
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
   }

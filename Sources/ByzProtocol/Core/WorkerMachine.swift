@@ -51,7 +51,7 @@ public struct WorkerMachine: Machine {
   var absentees: Set<NodeID> = []
   private var estimator: MomentumEstimator
   private var divergence: DivergenceDetector
-  /// The saved checkpoints, until the step of the run is known.
+  /// The saved checkpoints that the worker has not passed. The servers may still move up to their steps.
   private var saved: [Checkpoint]
   private var nextStep = 0
   private var momentums: Retention
@@ -170,7 +170,7 @@ public struct WorkerMachine: Machine {
       return peer.role == .server ? exclude(peer) : []
     // Gradients and timers that are no longer needed, and events for servers or faulty nodes.
     case (_, .gradient), (_, .left), (_, .timer), (_, .reconnected), (_, .start), (_, .overheard), (_, .restored),
-      (_, .cannotSign):
+      (_, .cannotSign), (_, .saved):
       return []
     }
   }
@@ -386,13 +386,7 @@ extension WorkerMachine {
 extension WorkerMachine {
   mutating func finish(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
     let step = candidate.step
-    if let checkpoint = saved.nearest(to: step) {
-      estimator = MomentumEstimator(
-        configuration.training, statistics: configuration.statistics, after: checkpoint.momentum)
-      saved = []
-    } else if nextStep == 0 {
-      estimator.join(at: step)
-    }
+    restoreMomentum(for: step)
     workPolicy.endStep(at: now)
     let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
     divergence.record(isFinite: isFinite)
@@ -416,6 +410,19 @@ extension WorkerMachine {
       [Action.send(.vector(.momentum, step: step, momentum), to: servers)] + nonFinite + [.report(report)]
       + (configuration.saves(at: nextStep) ? checkpoints.map { .save($0) } : [])
     return sent + (nextStep < configuration.modelSteps ? awaitModels(of: nextStep) : linger())
+  }
+
+  /// Continues with the momentum that is nearest to `step`, also if it is of a later one: a new generation often repeats
+  /// the step that the worker has just finished.
+  private mutating func restoreMomentum(for step: Int) {
+    let isFirst = nextStep == 0
+    if let checkpoint = saved.nearest(to: step), isFirst || abs(checkpoint.step - step) < step - nextStep {
+      estimator = MomentumEstimator(
+        configuration.training, statistics: configuration.statistics, after: checkpoint.momentum)
+    } else if isFirst {
+      estimator.join(at: step)
+    }
+    saved.removeAll { $0.step <= step + 1 }
   }
 
   /// The vector to send for `gradient`, and whether all of it is finite.

@@ -20,7 +20,8 @@ public struct Checkpoint: Sendable {
 }
 
 extension Checkpoint {
-  private static let kept = 4
+  /// How many of its periodic checkpoints a node keeps, and how many of its newest ones.
+  package static let kept = 4
 
   /// How many checkpoints a node keeps at most.
   public static let maxCount = 4 * kept
@@ -45,9 +46,8 @@ extension [Checkpoint] {
     (filter { old in !newer.contains { $0.step == old.step } } + newer).sorted { $0.step < $1.step }
   }
 
-  /// The newest checkpoint of `step` or an earlier step, or else the oldest.
+  /// The checkpoint whose step is nearest to `step`; of two, the earlier one.
   func nearest(to step: Int) -> Checkpoint? {
-    let ordered = sorted { $0.step < $1.step }
-    return ordered.last { $0.step <= step } ?? ordered.first
+    self.min { (abs($0.step - step), $0.step) < (abs($1.step - step), $1.step) }
   }
 }

@@ -1,37 +1,78 @@
-/// Keeps a node that has completed the run from ending while the run may still need it.
+/// Decides when a node that has completed the run may end.
 ///
 /// A node that has ended is not started again. If it ended while too many servers were down, these could never
 /// complete. So it waits until q_ps servers have completed the run, in any generation, and repeats steps with them if
 /// necessary. It gives up when nothing has happened for 100 times as long as it lingers otherwise.
 struct Completion {
-  private let configuration: ProtocolConfiguration
-  /// The nodes that have completed the run or left it.
-  private var finished: Set<NodeID> = []
-  private var waits = 0
-  /// The node's last checkpoint when it completed the run; nil until then.
-  var checkpoints: [Checkpoint]?
-
-  private static let maxWaits = 100
-
-  init(_ configuration: ProtocolConfiguration) { self.configuration = configuration }
-
-  mutating func note(_ node: NodeID) { finished.insert(node) }
-
-  mutating func noteProgress() { waits = 0 }
-
-  var timer: Action { .schedule(.linger, afterMilliseconds: configuration.settings.lingerMilliseconds) }
-
-  var hasServers: Bool { finished.count { $0.role == .server } >= configuration.quorums.servers.quorum }
-
-  /// Whether the training loop of an honest worker still waits for the final model. Only servers know that.
-  var hasWaitingLoop: Bool {
-    let workers = configuration.quorums.workers
-    return configuration.hasOwnLoops && workers.count - finished.count { $0.role == .worker } > workers.byzantine
+  /// What the machine of this generation does.
+  enum Stage {
+    /// It takes steps. If the node has a result already, it repeats them for other nodes.
+    case training
+    /// It has said that it is done or leaves, and only serves its peers.
+    case lingering
   }
 
-  /// Counts a wait in which nothing happened, and returns whether it was the last.
-  mutating func givesUp() -> Bool {
-    waits += 1
-    return waits >= Self.maxWaits
+  private let id: NodeID
+  private let configuration: ProtocolConfiguration
+  private(set) var stage = Stage.training
+  /// How often in a row the timer has ended without any progress.
+  private var idleWaits = 0
+
+  private static let maxIdleWaits = 100
+
+  init(of id: NodeID, in configuration: ProtocolConfiguration) {
+    self.id = id
+    self.configuration = configuration
+  }
+
+  private var timer: Action { .schedule(.linger, afterMilliseconds: configuration.settings.lingerMilliseconds) }
+
+  /// Follows a new machine.
+  mutating func begin(with state: LastingState) -> [Action] {
+    stage = .training
+    return state.result == nil ? [] : [timer]
+  }
+
+  mutating func noteProgress() { idleWaits = 0 }
+
+  /// Records that `machine` says in `actions` that it takes no further step, and returns what must precede them. Others
+  /// end when a server says that it is done, so its model must be on its disk by then.
+  mutating func noteFarewell(of machine: any Machine, in actions: [Action], _ state: inout LastingState) -> [Action] {
+    stage = .lingering
+    let last = Array(machine.checkpoints.suffix(1))
+    let hasReachedLastStep =
+      id.role == .worker && configuration.hasOwnLoops
+      ? actions.contains { if case .notify(.finalModel) = $0 { true } else { false } }
+      : last.first?.step == configuration.training.steps
+    guard hasReachedLastStep else { return [] }
+    state.result = last
+    state.finished.insert(id)
+    guard id.role == .server else { return [] }
+    state.durable.hasCompleted = true
+    return last.map { .save($0) } + [.promise(state.durable)]
+  }
+
+  /// Whether the training loop of an honest worker waits for the final model, which restarted servers may be unable to
+  /// sign. Only servers know that.
+  func mayLackFinalModels(_ state: LastingState, knowsOfRestart: Bool) -> Bool {
+    guard id.role == .server, configuration.hasOwnLoops, state.result != nil else { return false }
+    let workers = configuration.quorums.workers
+    let waiting = workers.count - state.finished.count { $0.role == .worker }
+    return waiting > workers.byzantine && (stage == .training || knowsOfRestart)
+  }
+
+  /// What a node with a result does when its timer has ended; nil if its machine shall end the node.
+  ///
+  /// - Parameter isStalled: whether the run has made no step for long. Steps that are repeated may be slow.
+  mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool) -> [Action]? {
+    let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
+    if lacksServers || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
+      if stage == .lingering || isStalled { idleWaits += 1 }
+      if idleWaits < Self.maxIdleWaits { return [timer] }
+    }
+    if stage == .lingering { return nil }
+    // The result is of an earlier generation or process.
+    guard let last = state.result?.last, let model = last.model else { return [.finish] }
+    return [.report(.resumed(step: last.step, parameters: model)), .finish]
   }
 }

@@ -14,8 +14,8 @@
 struct GenerationAgreement {
   private struct Peer {
     var record = GenerationRecord()
-    /// Whether the peer was restarted in `record.entered`.
-    var isRestarted = false
+    /// The last generation in which the peer has claimed a restart; -1 if it never has.
+    var restartedIn = -1
     /// When its complaint about `record.entered` last arrived; nil if it was withdrawn.
     var complainedAt: Duration?
   }
@@ -44,9 +44,8 @@ struct GenerationAgreement {
   /// - Precondition: `sender` is a peer of this node.
   mutating func note(_ vote: GenerationVote, from sender: NodeID, at time: Duration) {
     var peer = self[sender]
-    if vote.record.entered > peer.record.entered { peer.isRestarted = false }
     if vote.record.entered >= peer.record.entered {
-      peer.isRestarted = peer.isRestarted || vote.isRestarted
+      if vote.isRestarted { peer.restartedIn = vote.record.entered }
       peer.complainedAt = vote.isComplaining ? time : nil
     }
     peer.record = GenerationRecord(
@@ -57,13 +56,19 @@ struct GenerationAgreement {
   /// Whether a peer has said that it was restarted in this generation.
   var hasRestartedPeer: Bool {
     let entered = record.entered
-    return [servers, workers].joined().contains { $0.isRestarted && $0.record.entered == entered }
+    return [servers, workers].joined().contains { $0.restartedIn == entered }
   }
 
-  /// Whether n_w - f_w workers have reached this generation. Without them, another generation would not help.
+  /// The peers that have claimed a restart in `generation` or a later one.
+  func claimants(since generation: Int) -> [NodeID] {
+    let peers = servers.indices.map { NodeID.server($0) } + workers.indices.map { NodeID.worker($0) }
+    return peers.filter { self[$0].restartedIn >= generation }
+  }
+
+  /// Whether enough workers for a step have reached this generation. Without them, another one would not help.
   var hasWorkers: Bool {
     let present = workers.count { $0.record.entered >= record.entered }
-    return record.entered == 0 || present >= quorums.workers.count - quorums.workers.byzantine
+    return record.entered == 0 || present >= quorums.workersForGeneration
   }
 
   /// Whether `peer` may not know yet what this node knows.

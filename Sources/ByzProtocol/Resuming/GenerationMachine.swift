@@ -4,7 +4,8 @@
 /// A restart can leave a run without a quorum for good: a node signs nothing for steps that it may have signed before,
 /// and servers that lost steps cannot serve the workers that are past them. The servers then agree on a new
 /// *generation* (`GenerationAgreement`), in which every node starts over with a new machine and resumes from its
-/// checkpoints (`Resumption`). Links drop the messages of other generations (`Session`).
+/// checkpoints (`Resumption`) and its `LastingState`.
+/// Links drop the messages of other generations (`Session`).
 ///
 /// A server complains if it has completed no step for a while (`Patience`), and any node has said that it was restarted
 /// in this generation. A node says so until the generation ends: it cannot know whether the run will still miss what it
@@ -19,37 +20,63 @@ public struct GenerationMachine: Machine {
     /// The node has no record of this run, but may have lost it.
     case unknown
     /// The node has taken part before.
-    case restart(GenerationRecord)
+    case restart(LastingState.Durable)
 
-    /// The generations with which the node starts.
-    public var record: GenerationRecord { if case .restart(let record) = self { record } else { GenerationRecord() } }
+    /// The state with which the node starts.
+    public var state: LastingState {
+      if case .restart(let found) = self { LastingState(found) } else { LastingState() }
+    }
   }
+
+  /// Makes the machine of a new generation, which resumes from the given checkpoints.
+  public typealias Factory = @Sendable ([Checkpoint], LastingState) -> any Machine
+
+  /// Whether the node has lost something that this generation may need.
+  private enum Standing: Equatable {
+    case intact
+    /// The node has no record, and has sent no vector yet. If the run is under way, it may have lost both. The
+    /// `witnesses` have sent it vectors of later steps than 0.
+    case uncertain(witnesses: Set<NodeID>)
+    /// The node was restarted, may not sign, or cannot resume. It claims a restart until the generation ends.
+    case restarted
+  }
+
+  /// The node's part in the vote on leaving this generation.
+  private enum Voting {
+    /// The node has neither sent nor received a vote, and has no timer for it.
+    case dormant
+    /// A timer repeats the node's vote.
+    case watching
+    /// As `watching`, and the server wants to leave the generation.
+    case complaining
+  }
+
+  /// How often in a generation a peer's leaving and returning is written to the disk at once. The node waits for each
+  /// write, and a Byzantine peer could do both without end.
+  private static let maxWritesForPeer = 8
 
   public let id: NodeID
   private let configuration: ProtocolConfiguration
   private let peers: [NodeID]
-  private let makeMachine: @Sendable ([Checkpoint]) -> any Machine
-  private var machine: any Machine
+  private let makeMachine: Factory
+  private var lasting: LastingState
   private var agreement: GenerationAgreement
   private var patience: Patience
   private var completion: Completion
-  private var convicted: [NodeID] = []
-  private var (isRestarted, isComplaining) = (false, false)
-  /// Whether the node has no record, and has sent no vector yet. If the run is under way, it may have lost both.
-  private var mayBeRestarted = false
-  /// Whether the wrapped machine takes no further step.
-  private var isLingering = false
-  private var isTicking = false
   private var now = Duration.zero
 
-  /// Wraps `machine`, which has not started.
+  // These begin anew in each generation.
+  private var machine: any Machine
+  private var standing: Standing
+  private var voting = Voting.dormant
+  private var writesForPeer: [NodeID: Int] = [:]
+
+  /// Wraps `machine`, which has not started, and was made with `start.state`.
   ///
-  /// - Parameters:
-  ///   - newest: the node's newest checkpoint. A server with that of the last step has completed the run before.
-  ///   - makeMachine: makes the machine of a new generation, which resumes from the given checkpoints.
+  /// - Parameter newest: the node's newest checkpoint.
   public init(
     _ machine: some Machine, _ configuration: ProtocolConfiguration, start: Start, newest: Checkpoint? = nil,
-    makeMachine: @escaping @Sendable ([Checkpoint]) -> any Machine
+    makeMachine: @escaping Factory
   ) {
     let id = machine.id
     self.id = id
@@ -57,19 +84,23 @@ public struct GenerationMachine: Machine {
     self.configuration = configuration
     self.makeMachine = makeMachine
     peers = configuration.quorums.peers(of: id)
-    agreement = GenerationAgreement(of: id.role, from: start.record, in: configuration)
+    lasting = start.state
+    agreement = GenerationAgreement(of: id.role, from: lasting.durable.generations, in: configuration)
     patience = Patience(configuration, highestStep: newest?.step ?? 0)
-    completion = Completion(configuration)
-    if let newest, newest.step == configuration.training.steps, id.role == .server { completion.checkpoints = [newest] }
-    switch start {
-    case .first: break
-    case .unknown: mayBeRestarted = true
-    case .restart: isRestarted = true
+    completion = Completion(of: id, in: configuration)
+    standing =
+      switch start {
+      case .first: .intact
+      case .unknown: .uncertain(witnesses: [])
+      case .restart: .restarted
+      }
+    if lasting.durable.hasCompleted, let newest, newest.step == configuration.training.steps {
+      lasting.result = [newest]
     }
   }
 
   public var checkpoints: [Checkpoint] {
-    isLingering ? machine.checkpoints : completion.checkpoints ?? machine.checkpoints
+    completion.stage == .lingering ? machine.checkpoints : lasting.result ?? machine.checkpoints
   }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
@@ -85,30 +116,28 @@ public struct GenerationMachine: Machine {
     switch event {
     case .start:
       patience.restart(at: time)
-      let timer = completion.checkpoints == nil ? [] : [completion.timer]
-      return (isRestarted ? announce() : []) + timer + process(event)
+      return (standing == .restarted ? announce() : []) + completion.begin(with: lasting) + process(event)
     case .restored(let checkpoints):
       return resume(from: checkpoints)
     case .cannotSign:
-      return noteRestart()
+      return claimRestart()
     case .received(.generation(let vote), let sender, _):
       return receive(vote, from: sender)
     case .received(let message, let sender, _):
-      if message.isFarewell, peers.contains(sender) { completion.note(sender) }
-      let isUnderWay = mayBeRestarted && message.vector != nil && message.step != 0
-      return (isUnderWay ? noteRestart() : []) + process(event)
+      if message.isFarewell, peers.contains(sender) { lasting.finished.insert(sender) }
+      return showsLostRecord(message, from: sender)
+        ? claimRestart() + process(event, of: sender) : process(event, of: sender)
     case .timer(.generation):
       return tick()
-    case .timer(.linger) where completion.checkpoints != nil:
-      // Steps that are repeated may be slow.
-      if isNeeded, !(isLingering || patience.isOver(at: time)) || !completion.givesUp() { return [completion.timer] }
-      return isLingering ? process(event) : finishWithEarlierResult()
+    case .timer(.linger) where lasting.result != nil:
+      let isStalled = patience.isOver(at: time)
+      return completion.endWait(lasting, knowsOfRestart: knowsOfRestart, isStalled: isStalled) ?? process(event)
     case .reconnected(let peer):
-      return (isTicking ? sendVote(to: [peer], isWaiting: true) : []) + process(event)
+      return (voting == .dormant ? [] : sendVote(to: [peer], isWaiting: true)) + process(event, of: peer)
     case .convicted(let peer):
-      convicted.append(peer)
+      lasting.convicted.append(peer)
       return process(event)
-    case .gradient, .left, .ignoresWork, .timer, .overheard:
+    case .saved, .gradient, .left, .ignoresWork, .timer, .overheard:
       return process(event)
     }
   }
@@ -116,7 +145,8 @@ public struct GenerationMachine: Machine {
   /// Passes `event` to the machine, and follows its progress.
   private mutating func process(_ event: Event) -> [Action] {
     let actions = machine.handle(event, at: now)
-    var (hasProgressed, preceding) = (false, [Action]())
+    var hasProgressed = false
+    var preceding: [Action] = []
     for action in actions {
       switch action {
       case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
@@ -126,53 +156,53 @@ public struct GenerationMachine: Machine {
       case .report(.resumed):
         patience.restart(at: now)
         hasProgressed = true
+      case .warn(.waits):
+        // Without a claim no server would complain, and this generation would never end.
+        preceding += claimRestart()
       case .send(.vector(let kind, _, _), _) where kind != .checkpoint:
-        mayBeRestarted = false
-      case .send(let message, _) where message.isFarewell && !isLingering:
-        isLingering = true
-        if hasReachedLastStep(in: actions) { preceding = complete() }
+        if case .uncertain = standing { standing = .intact }
+      case .send(let message, _) where message.isFarewell && completion.stage == .training:
+        preceding += completion.noteFarewell(of: machine, in: actions, &lasting)
       default: break
       }
     }
     if hasProgressed { completion.noteProgress() }
-    if hasProgressed, isComplaining {
-      isComplaining = false
+    if hasProgressed, voting == .complaining {
+      voting = .watching
       preceding += sendVote(to: peers)
     }
     return preceding.isEmpty ? actions : preceding + actions
   }
-}
 
-// MARK: - The end of the run
-
-extension GenerationMachine {
-  /// Others end when a server says that it is done, so its model must be on its disk by then.
-  private mutating func complete() -> [Action] {
-    let last = Array(machine.checkpoints.suffix(1))
-    completion.checkpoints = last
-    completion.note(id)
-    return id.role == .server ? last.map { .save($0) } : []
-  }
-
-  /// Whether others may still need this node, which has completed the run.
-  private var isNeeded: Bool { !completion.hasServers || mayLackFinalModels }
-
-  /// Whether restarted servers may be unable to sign the final model, which workers need.
-  private var mayLackFinalModels: Bool {
-    id.role == .server && completion.checkpoints != nil && completion.hasWaitingLoop && (!isLingering || knowsOfRestart)
-  }
-
-  private func hasReachedLastStep(in actions: [Action]) -> Bool {
-    if id.role == .worker, configuration.hasOwnLoops {
-      return actions.contains { if case .notify(.finalModel) = $0 { true } else { false } }
+  /// Passes an event to the machine by which `peer` may have left or returned.
+  private mutating func process(_ event: Event, of peer: NodeID) -> [Action] {
+    var actions = process(event)
+    guard configuration.hasOwnLoops, case let step = machine.departure(of: peer),
+      step != lasting.durable.departures[peer]
+    else { return actions }
+    lasting.durable.departures[peer] = step
+    writesForPeer[peer, default: 0] += 1
+    guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }
+    let promise = Action.promise(lasting.durable)
+    // The event may have completed the run. That promise lacks the change, and must stay behind the checkpoint.
+    guard let index = actions.firstIndex(where: { if case .promise = $0 { true } else { false } }) else {
+      return [promise] + actions
     }
-    return machine.checkpoints.last?.step == configuration.training.steps
+    actions[index] = promise
+    return actions
   }
 
-  /// Ends a node that completed the run in an earlier generation or process.
-  private func finishWithEarlierResult() -> [Action] {
-    guard let last = completion.checkpoints?.last, let model = last.model else { return [.finish] }
-    return [.report(.resumed(step: last.step, parameters: model)), .finish]
+  private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
+    var inherited = lasting
+    inherited.ruleMemory = machine.ruleMemory
+    machine = makeMachine(checkpoints, inherited)
+    if standing == .restarted { standing = .intact }
+    voting = .dormant
+    writesForPeer = [:]
+    patience.restart(at: now)
+    var actions = announce() + completion.begin(with: lasting) + process(.start)
+    for peer in lasting.convicted { actions += process(.convicted(peer)) }
+    return actions
   }
 }
 
@@ -181,23 +211,36 @@ extension GenerationMachine {
 extension GenerationMachine {
   private var tickMilliseconds: Int { 2 * configuration.settings.retryMilliseconds }
 
+  private var timer: Action { .schedule(.generation, afterMilliseconds: tickMilliseconds) }
+
   private func sendVote(to receivers: [NodeID], isWaiting: Bool = false) -> [Action] {
     let vote = GenerationVote(
-      agreement.record, isRestarted: isRestarted, isComplaining: isComplaining, isWaiting: isWaiting)
+      agreement.record, isRestarted: standing == .restarted, isComplaining: voting == .complaining,
+      isWaiting: isWaiting)
     return receivers.isEmpty ? [] : [.send(.generation(vote), to: receivers)]
   }
 
-  private mutating func startTicking() -> [Action] {
-    defer { isTicking = true }
-    return isTicking ? [] : [.schedule(.generation, afterMilliseconds: tickMilliseconds)]
+  private mutating func startWatching() -> [Action] {
+    guard voting == .dormant else { return [] }
+    voting = .watching
+    return [timer]
   }
 
-  private mutating func announce() -> [Action] { sendVote(to: peers, isWaiting: true) + startTicking() }
+  private mutating func announce() -> [Action] { sendVote(to: peers, isWaiting: true) + startWatching() }
 
-  private mutating func noteRestart() -> [Action] {
-    defer { mayBeRestarted = false }
-    guard !isRestarted else { return [] }
-    isRestarted = true
+  /// Whether a node without a record now knows from an honest peer that the run is under way. A Byzantine one alone
+  /// could otherwise make it claim a restart, and so take the blame for a generation.
+  private mutating func showsLostRecord(_ message: Message, from sender: NodeID) -> Bool {
+    guard case .uncertain(var witnesses) = standing, message.vector != nil, message.step != 0 else { return false }
+    witnesses.insert(sender)
+    standing = .uncertain(witnesses: witnesses)
+    let group = sender.role == .server ? configuration.quorums.servers : configuration.quorums.workers
+    return witnesses.count { $0.role == sender.role } > group.byzantine
+  }
+
+  private mutating func claimRestart() -> [Action] {
+    guard standing != .restarted else { return [] }
+    standing = .restarted
     return announce()
   }
 
@@ -206,42 +249,43 @@ extension GenerationMachine {
     let hadWorkers = agreement.hasWorkers
     agreement.note(vote, from: sender, at: now)
     if !hadWorkers, agreement.hasWorkers { patience.restart(at: now) }
-    return (vote.isWaiting ? sendVote(to: [sender]) : []) + startTicking() + decide()
+    return (vote.isWaiting ? sendVote(to: [sender]) : []) + startWatching() + decide()
   }
 
   /// Repeats the vote, since messages to a peer that is not connected are lost.
   private mutating func tick() -> [Action] {
-    isTicking = false
     let isStalled = now - patience.since >= .milliseconds(tickMilliseconds)
-    let receivers = isStalled && (isRestarted || isComplaining) ? peers : peers.filter(agreement.isBehind)
-    return sendVote(to: receivers, isWaiting: true) + startTicking() + decide()
+    let concernsAll = isStalled && (standing == .restarted || voting == .complaining)
+    return sendVote(to: concernsAll ? peers : peers.filter(agreement.isBehind), isWaiting: true) + [timer] + decide()
   }
 
-  private var knowsOfRestart: Bool { isRestarted || agreement.hasRestartedPeer }
+  private var knowsOfRestart: Bool { standing == .restarted || agreement.hasRestartedPeer }
 
   private var wantsToLeave: Bool {
     guard id.role == .server else { return false }
-    // A server that takes no further step leaves only for the sake of an honest node.
-    if isLingering, agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return true }
-    return (!isLingering || mayLackFinalModels) && knowsOfRestart && agreement.hasWorkers && patience.isOver(at: now)
+    if completion.stage == .lingering {
+      // A server that takes no further step leaves only for the sake of an honest node.
+      if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return true }
+      guard completion.mayLackFinalModels(lasting, knowsOfRestart: knowsOfRestart) else { return false }
+    }
+    return patience.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
   }
 
+  /// - Precondition: `voting` is not `dormant`.
   private mutating func decide() -> [Action] {
-    let (previous, wasComplaining) = (agreement.record, isComplaining)
-    isComplaining = wantsToLeave
-    agreement.update(isComplaining: isComplaining, at: now)
+    let previous = agreement.record
+    let previousVoting = voting
+    voting = wantsToLeave ? .complaining : .watching
+    agreement.update(isComplaining: voting == .complaining, at: now)
     let record = agreement.record
-    if record == previous { return isComplaining == wasComplaining ? [] : sendVote(to: peers) }
-    guard record.entered > previous.entered else { return [.promise(record)] + sendVote(to: peers) }
-    return [.promise(record), .enter(generation: record.entered, saving: machine.checkpoints)]
-  }
-
-  private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
-    machine = makeMachine(checkpoints)
-    (isRestarted, isComplaining, isLingering, isTicking) = (false, false, false, false)
+    if record == previous { return voting == previousVoting ? [] : sendVote(to: peers) }
+    lasting.durable.generations = record
+    guard record.entered > previous.entered else { return [.promise(lasting.durable)] + sendVote(to: peers) }
     patience.enterGeneration(at: now)
-    var actions = announce() + (completion.checkpoints == nil ? [] : [completion.timer]) + process(.start)
-    for peer in convicted { actions += process(.convicted(peer)) }
-    return actions
+    let claimants = agreement.claimants(since: previous.entered) + (standing == .restarted ? [id] : [])
+    return [
+      .promise(lasting.durable),
+      .enter(generation: record.entered, saving: machine.checkpoints, claimants: claimants.sorted()),
+    ]
   }
 }

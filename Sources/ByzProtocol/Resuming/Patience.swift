@@ -13,6 +13,8 @@ struct Patience {
   private var highestStep: Int
   /// When the server reached `highestStep`; nil if an earlier process did.
   private var highestStepAt: Duration?
+  /// When the server last began to enter a generation.
+  private var enteredAt = Duration.zero
   /// When the present wait began.
   private(set) var since = Duration.zero
 
@@ -36,19 +38,27 @@ struct Patience {
   mutating func reach(_ step: Int, at time: Duration) {
     since = time
     guard step > highestStep else { return }
-    // A step counts with all generations that it took. Otherwise attackers could interrupt each step equally often.
-    // But an outage must not count in full.
     if let highestStepAt {
-      stepTimes.record(min((time - highestStepAt) / (step - highestStep), limit * 2))
+      stepTimes.record(min((time - highestStepAt) / (step - highestStep), maxStepTime(at: time)))
       doublings = 0
       updateLimit()
     }
-    (highestStep, highestStepAt) = (step, time)
+    highestStep = step
+    highestStepAt = time
   }
+
+  /// How much of a step that ends at `time` counts at most.
+  ///
+  /// A step counts with all generations that it took, so that attackers cannot interrupt each slow step equally often.
+  /// But if a node crashes in every step, each takes T, and T would grow without end. So the step counts for at most
+  /// four times its part in the last generation. That part is all that another interruption could waste, and T can
+  /// still grow to 16 times as much. An outage does not count in full, either.
+  private func maxStepTime(at time: Duration) -> Duration { min(limit * 2, max(minimum, (time - enteredAt) * 4)) }
 
   mutating func enterGeneration(at time: Duration) {
     doublings = min(doublings + 1, Self.maxDoublings)
     updateLimit()
+    enteredAt = time
     restart(at: time)
   }
 

@@ -36,12 +36,19 @@
 /// servers fetch that checkpoint meanwhile.
 ///
 /// Byzantine servers can make the vote on an old step complete first. But they cannot prevent the vote on the newest
-/// step that all honest servers have, and a server that has resumed moves up to each later step that is agreed.
+/// step that all honest servers have, and a server that has resumed moves up to each later step that is agreed. Servers
+/// that were not restarted take part in that vote, with the checkpoints that are on their disks now.
 ///
 /// If q_ps < 3 f_ps + 1, the honest servers with the agreed step may be too few for the others to catch up from. With
-/// signed vectors, a server then also needs 2 f_ps + 1 others' checkpoints of t in rule 2, which it can forward.
+/// signed vectors, a server then also needs 2 f_ps + 1 others' checkpoints of t in rule 2, which it can forward. It
+/// collects them for each step separately, so that attackers cannot take a step out of the vote by offering later ones.
 struct Resumption {
+  /// The checkpoints that this server can resume from, or serve to others.
   private var checkpoints: [Checkpoint]
+  /// The steps of the checkpoints on its disk.
+  private var onDisk: Set<Int>
+  private let checkpointEvery: Int
+  private let lastStep: Int
   private let quorum: Int
   private let byzantine: Int
   private let adoptionQuorum: Int
@@ -50,8 +57,10 @@ struct Resumption {
   private var requested: Set<Int> = []
   /// Whether this server needs others' signed checkpoints of a step in order to be the first that is ready for it.
   let forwardsCheckpoints: Bool
-  /// The step of the signed checkpoints that this server can forward.
-  private var forwardedStep = -1
+  /// The steps after this server's own of which it has enough signed checkpoints to forward.
+  private(set) var forwardable: Set<Int> = []
+  /// The step from which this server has last resumed, until its next update.
+  private var resumedStep: Int?
   /// The step at which this server is; -1 until it has resumed.
   private var step = -1
   /// How often the checkpoints of the newest step are requested before those of an older one.
@@ -74,7 +83,10 @@ struct Resumption {
     byzantine = configuration.quorums.servers.byzantine
     adoptionQuorum = configuration.adoptionQuorum
     forwardsCheckpoints = configuration.forwardsCheckpoints
-    own = ResumeVote(saved: Set(self.checkpoints.map(\.step)))
+    checkpointEvery = configuration.settings.checkpointEvery
+    lastStep = configuration.training.steps
+    onDisk = Set(self.checkpoints.map(\.step))
+    own = ResumeVote(saved: onDisk)
     newestOnDisk = own.saved.max() ?? 0
     let settings = configuration.settings
     let transfers = 32 * configuration.dimension * configuration.quorums.servers.count / Self.slowestBitsPerMillisecond
@@ -89,10 +101,26 @@ struct Resumption {
     own.saved = own.saved.union([checkpoint.step]).newest
   }
 
-  /// Records that this server is at `step`, and needs no earlier checkpoints.
+  /// Records that `checkpoint` was written to the disk, which has deleted old ones.
+  mutating func noteSaved(_ checkpoint: Checkpoint) {
+    guard checkpoint.step < lastStep else { return }
+    let all = onDisk.union([checkpoint.step])
+    onDisk = Checkpoint.kept(of: all, savedEvery: checkpointEvery, at: checkpoint.step)
+    if self[checkpoint.step] == nil { add(Checkpoint(step: checkpoint.step, model: checkpoint.model)) }
+    own.saved.subtract(all.subtracting(onDisk).filter { $0 <= step })
+    discard(upTo: step)
+  }
+
+  /// The steps whose checkpoints this server serves even after it has passed them. Where servers forward checkpoints,
+  /// others may need this server's in order to propose a step.
+  var alwaysServed: Set<Int> { forwardsCheckpoints ? onDisk : [] }
+
+  /// Records that this server is at `step`, and needs no earlier checkpoints itself.
   mutating func discard(upTo step: Int) {
     self.step = step
-    checkpoints.removeAll { $0.step <= step }
+    let served = alwaysServed
+    checkpoints.removeAll { $0.step <= step && !served.contains($0.step) }
+    forwardable = forwardable.filter { $0 > step }
   }
 
   /// Whether this server is ready to continue from any step.
@@ -122,7 +150,7 @@ struct Resumption {
 
   private func mayPropose(_ step: Int) -> Bool {
     claimCount(of: step) >= quorum && (step > 0 || !delaysStart)
-      && (!forwardsCheckpoints || step == forwardedStep)
+      && (!forwardsCheckpoints || forwardable.contains(step))
   }
 
   /// Whether the run may still continue from a later step than 0. With 3 f_ps + 1 claims it will: 2 f_ps + 1 honest
@@ -156,7 +184,8 @@ extension Resumption {
 
   /// Whether others' checkpoints of `step` could still be of use.
   private func lacks(_ step: Int) -> Bool {
-    step > self.step && step >= agreedStep ?? 0 && (self[step] == nil || (forwardsCheckpoints && step > forwardedStep))
+    guard step > self.step, step >= agreedStep ?? 0 else { return false }
+    return self[step] == nil || (forwardsCheckpoints && !forwardable.contains(step))
   }
 
   /// The steps whose checkpoints this server lacks, and of which there may be enough for a median; newest first.
@@ -173,7 +202,8 @@ extension Resumption {
   var wanted: Int? {
     let steps = obtainable
     if retries >= Self.requestsForNewest, !steps.isEmpty { return steps[retries % steps.count] }
-    return steps.first { claimCount(of: $0) >= adoptionQuorum }
+    // The vote on a step for which this server is ready usually completes, and older ones are then not needed.
+    return steps.first { claimCount(of: $0) >= adoptionQuorum && (self[$0] == nil || $0 >= own.ready.max() ?? 0) }
   }
 
   /// Whether the run may still move up to a later step than this server's.
@@ -188,7 +218,7 @@ extension Resumption {
   mutating func noteRequest(for step: Int) { requested.insert(step) }
 
   /// Records that this server has 2 f_ps + 1 others' signed checkpoints of `step`.
-  mutating func noteSignedCheckpoints(of step: Int) { forwardedStep = max(forwardedStep, step) }
+  mutating func noteSignedCheckpoints(of step: Int) { forwardable.insert(step) }
 
   mutating func noteRetry() {
     if others.count + 1 >= quorum { retries += 1 }
@@ -207,13 +237,22 @@ extension Resumption {
     return .waits(step: step, servers: servers(with: step), needed: adoptionQuorum)
   }
 
-  func warning(whenResumingFrom step: Int) -> ResumeWarning? {
-    if step == 0, let newest, newest > 0 { return .startsOver(step: newest) }
-    return step < newestOnDisk ? .repeatsSteps(from: step, newest: newestOnDisk) : nil
+  /// Records that this server resumes from `step`, and warns if the run starts over.
+  mutating func noteResuming(from step: Int) -> [Action] {
+    if step == 0, let newest, newest > 0 { return [.warn(.startsOver(step: newest))] }
+    resumedStep = step
+    return []
+  }
+
+  /// Warns if this server begins to repeat steps. That is not known when it resumes: if the others have kept running,
+  /// it catches up a moment later.
+  mutating func takeWarning(atUpdateOf step: Int) -> [Action] {
+    defer { resumedStep = nil }
+    return step == resumedStep && step < newestOnDisk ? [.warn(.repeatsSteps(from: step, newest: newestOnDisk))] : []
   }
 }
 
-/// A restarted server's message about the steps from which it can continue.
+/// A server's message about the steps from which it can continue.
 public struct ResumeVote: Hashable, Sendable {
   /// How many steps `saved` and `ready` each have at most.
   public static let maxSteps = 24

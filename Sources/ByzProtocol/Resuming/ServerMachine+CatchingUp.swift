@@ -45,7 +45,9 @@ extension ServerMachine {
       return answer(server, with: .model, kept.step, model)
     }
     let gathered = sentGatherModels.vectors(from: first - 1)
-    let others = keptQuorum.messages(for: server, from: first, configuration.adoptionQuorum, by: id)
+    let others = [fetchedQuorum, keptQuorum].flatMap {
+      $0?.messages(for: server, from: first, configuration.adoptionQuorum, by: id) ?? []
+    }
     return models + replies.send(others, to: server, at: now)
       + gathered.flatMap { answer(server, with: .gatherModel, $0.step, $0.vector) } + lingering.resendDone(to: server)
   }

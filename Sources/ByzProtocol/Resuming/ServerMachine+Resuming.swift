@@ -49,7 +49,7 @@ extension ServerMachine {
   mutating func negotiateResumption(with peer: NodeID? = nil) -> [Action] {
     let peers = peer.map { [$0] } ?? others
     guard !peers.isEmpty else { return [] }
-    var actions = sendVote(to: peers)
+    var actions = [Action.send(.resumption(resumption.vote(isWaiting: true)), to: peers)]
     // Replies to a request for models include the checkpoints that a server can forward.
     if isResuming || (resumption.forwardsCheckpoints && resumption.wanted != nil) {
       let first = isResuming ? 0 : step + 1
@@ -69,10 +69,17 @@ extension ServerMachine {
 
   mutating func receive(_ vote: ResumeVote, from server: NodeID) -> [Action] {
     let isReadyForMore = resumption.note(vote, from: server)
-    // Only servers that wait get a reply, and only from those that do not. So no reply causes another one.
+    // Only servers that wait get a reply, and only from those that have resumed. So no reply causes another one.
     let reply = isReadyForMore ? sendVote(to: others) : vote.isWaiting && !isResuming ? sendVote(to: [server]) : []
     let resumed = resumeFromAgreedStep()
     return reply + resumed + (!resumption.isRetrying && awaited != nil ? retryResuming() : [])
+  }
+
+  /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers could
+  /// need a Byzantine server, which would then choose an older one.
+  mutating func claim(_ checkpoint: Checkpoint) -> [Action] {
+    resumption.noteSaved(checkpoint)
+    return resumption.updateReady() && !others.isEmpty ? sendVote(to: others) : []
   }
 
   func sendVote(to servers: [NodeID]) -> [Action] {
@@ -83,6 +90,8 @@ extension ServerMachine {
     guard !lingering.hasBegun, let newest = resumption.agreedStep,
       isResuming || newest > step, let checkpoint = resumption[newest], let model = checkpoint.model
     else { return [] }
+    // A server that has kept running is still ready for step 0, and with f_ps attackers it makes all others ready.
+    guard newest > 0 || !resumption.delaysStart else { return [] }
     return resume(from: checkpoint, model)
   }
 
@@ -98,13 +107,23 @@ extension ServerMachine {
     }
     let models = peerCheckpoints.vectors(of: step)
     guard models.count >= configuration.adoptionQuorum else { return [] }
-    let model = resumption[step]?.model ?? coordinatewiseMedian(of: models.map(\.vector))
-    if resumption[step] == nil { resumption.add(Checkpoint(step: step, model: model)) }
-    if resumption.forwardsCheckpoints {
-      keptQuorum.keep([(sender: id, vector: model)] + models, of: step, as: .checkpoint)
-      resumption.noteSignedCheckpoints(of: step)
+    if resumption[step] == nil {
+      resumption.add(Checkpoint(step: step, model: coordinatewiseMedian(of: models.map(\.vector))))
     }
+    if resumption.forwardsCheckpoints { resumption.noteSignedCheckpoints(of: step) }
     _ = resumption.updateReady()
     return sendVote(to: others) + resumeFromAgreedStep()
   }
+
+  /// This server's checkpoint of `step` with the signed ones of 2 f_ps + 1 others; nil if it has not fetched them.
+  func signedCheckpoints(of step: Int) -> KeptQuorum? {
+    guard resumption.forwardable.contains(step), let own = resumption[step]?.model else { return nil }
+    var quorum = KeptQuorum()
+    quorum.keep([(sender: id, vector: own)] + peerCheckpoints.vectors(of: step), of: step, as: .checkpoint)
+    return quorum
+  }
+
+  /// The newest signed checkpoints of a step that this server has not reached. They do not replace `keptQuorum`, since
+  /// the servers may never agree on that step.
+  var fetchedQuorum: KeptQuorum? { resumption.forwardable.max().flatMap(signedCheckpoints) }
 }

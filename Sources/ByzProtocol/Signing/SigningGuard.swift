@@ -114,8 +114,12 @@ struct SigningGuard {
   private var isSigning: Bool { if case .signing = state { true } else { false } }
 
   /// Whether this is a server that has not signed in its generation, which too few workers have entered (rule 5).
+  ///
+  /// Those for a step are enough: they are at least 2 f + 1, and so have f + 1 in common with any n - f. The others may
+  /// have left the run.
   private var awaitsWorkers: Bool {
-    id.role == .server && reserved.generation < generation && generations.values.count { $0 >= generation } < needed
+    guard id.role == .server, reserved.generation < generation else { return false }
+    return generations.values.count { $0 >= generation } < configuration.quorums.workersForGeneration
   }
 
   private mutating func reserve(_ position: SigningPosition, at time: Duration) -> [Action] {

@@ -80,7 +80,7 @@ public struct SigningMachine: Machine {
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
       return process(event, at: time, after: introduce(to: [peer]) + messages)
-    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign:
+    case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign, .saved:
       return process(event, at: time)
     }
   }
@@ -121,7 +121,7 @@ public struct SigningMachine: Machine {
         inherited.forget(before: reached)
         proofs += recordEarly()
       }
-      if case .enter(let generation, _) = action { enter(generation) }
+      if case .enter(let generation, _, _) = action { enter(generation) }
       if action.isFarewell || step >= reportedAt + configuration.reportInterval { actions += report() }
       if case .send(let message, let receivers) = action, case .forwarded = message {
         if let (original, signed) = withSignature(message) { actions.append(.forward(original, signed, to: receivers)) }

@@ -7,7 +7,8 @@ import Foundation
 import Synchronization
 
 /// A server's `checkpoint.keep_best` best models, by its own evaluations. The last step's model is never among them,
-/// since its checkpoint has it.
+/// since its checkpoint has it. A model stays when the run goes back behind its step. If the step is repeated, the
+/// better model stays, so that attackers cannot destroy it by a short rollback.
 ///
 /// Only `write` touches the disk, and it may run on another thread. A model that is displaced before is never written.
 package final class BestModels: Sendable {
@@ -42,13 +43,11 @@ package final class BestModels: Sendable {
       let cost = training.bestBy.cost(accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)
     else { return }
     entries.withLock { entries in
+      guard !entries.contains(where: { $0.step == step && $0.cost < cost }) else { return }
       let all = entries.filter { $0.step != step } + [Entry(step: step, cost: cost, model: model)]
       entries = Array(all.sorted { ($0.cost, $1.step) < ($1.cost, $0.step) }.prefix(maxCount))
     }
   }
-
-  /// Drops the models of later steps, which the server will compute again.
-  package func forget(after step: Int) { entries.withLock { $0.removeAll { $0.step > step } } }
 
   /// Deletes the files of displaced models, and then writes new ones, each atomically.
   ///
@@ -59,9 +58,11 @@ package final class BestModels: Sendable {
       directory.removeFiles(of: .best, server, in: topology, keeping: Set(wanted.map(\.step)))
       for entry in wanted {
         guard let model = entry.model else { continue }
+        var notes = directory.notes(of: server, step: entry.step, in: topology)
+        notes[topology.training.bestBy.noteKey] = "\(entry.cost)"
         try Safetensors.write(
           [Safetensors.TensorGroup(vector: model, tensors: topology.model.tensors)],
-          notes: directory.notes(of: server, step: entry.step, in: topology),
+          notes: notes,
           to: directory.path(of: .best, server, step: entry.step))
         entries.withLock { entries in
           if let index = entries.firstIndex(where: { $0.id == entry.id }) { entries[index].model = nil }

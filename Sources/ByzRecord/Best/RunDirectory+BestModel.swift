@@ -20,7 +20,8 @@ extension RunDirectory {
   /// - Throws: as `medianModel`.
   public func bestModel(in topology: Topology) throws -> BestModel {
     let (ranked, needed) = (ranking(in: topology).steps, topology.modelsNeeded)
-    let files = modelFiles([.checkpoint, .best], in: topology)
+    // If a step was repeated, its checkpoint may not be the model that was ranked.
+    let files = modelFiles([.best, .checkpoint], in: topology)
     var (warnings, problems) = ([topology.skippedEvaluations(among: ranked)].compactMap(\.self), [String]())
     for candidate in ranked {
       guard let model = medianModel(of: candidate.step, files, in: topology, problems: &problems) else { continue }

@@ -49,6 +49,9 @@ struct StepRanking {
 }
 
 extension BestMetric {
+  /// The key under which the file of a best model has its `cost`.
+  var noteKey: String { "cost by \(self)" }
+
   /// This metric of an evaluation, negated if higher is better; nil if it is missing or not finite.
   func cost(accuracy: Double?, loss: Double?, metrics: [String: Double]) -> Double? {
     let value = name == Self.loss.name ? loss : name == Self.accuracy.name ? accuracy : metrics[name]
@@ -63,26 +66,33 @@ extension RunDirectory {
       needed: topology.modelsNeeded)
   }
 
-  /// `BestMetric.cost` of each evaluation in the metrics of `server`, without those of steps that it has undone since.
+  /// `BestMetric.cost` of each step in the metrics of `server`. If a step was repeated, it is that of the best model
+  /// that the server has kept of it, or else that of its last evaluation.
   func costs(of server: NodeID, in topology: Topology) -> [Int: Double] {
-    var found: [(step: Int, cost: Double)] = []
-    func forget(after step: Int) { while let last = found.last, last.step > step { found.removeLast() } }
+    var found: [Int: Double] = [:]
     var metrics = metricsFollower(of: server, in: topology)
+    var lastEvaluated = -1
     metrics.update { step, topic in
-      // The line of a step precedes its evaluation.
-      if topic == .step { forget(after: step - 1) }
+      // The line of a step precedes its evaluation, and stands for those before it that have no line. An earlier
+      // evaluation of these steps was of another model.
+      if topic == .step, case let first = step - Thinning.stride(at: step) + 1, first <= lastEvaluated {
+        let every = topology.training.evaluateEvery
+        found[step] = nil
+        for repeated in stride(from: step - step % every, through: first, by: -every) { found[repeated] = nil }
+      }
       return topic == .evaluated
     } _: { event, _ in
-      switch event {
-      case .resumed(let step):
-        forget(after: step)
-      case .evaluated(let step, let accuracy, let loss, let others) where 0...topology.training.steps ~= step:
-        forget(after: step - 1)
-        let cost = topology.training.bestBy.cost(accuracy: accuracy, loss: loss, metrics: others)
-        if let cost { found.append((step, cost)) }
-      default: break
+      guard case .evaluated(let step, let accuracy, let loss, let others) = event, 0...topology.training.steps ~= step
+      else { return }
+      lastEvaluated = max(lastEvaluated, step)
+      found[step] = topology.training.bestBy.cost(accuracy: accuracy, loss: loss, metrics: others)
+    }
+    for step in steps(of: .best, server, in: topology) {
+      let notes = (try? open(path(of: .best, server, step: step))).flatMap(Safetensors.notes)
+      if let cost = notes?[topology.training.bestBy.noteKey].flatMap(Double.init), Plausible.isMetric(cost) {
+        found[step] = cost
       }
     }
-    return Dictionary(uniqueKeysWithValues: found)
+    return found
   }
 }

@@ -314,7 +314,8 @@ extension Checker {
     _ kind: VectorKind, _ step: Int, _ vector: Vector, _ fingerprint: UInt64, by number: Int
   ) {
     let slot = slot(kind, step)
-    if let known = nodes[number].sent[slot] {
+    // A server may replace a checkpoint that it has fetched by its own.
+    if let known = nodes[number].sent[slot], kind != .checkpoint {
       if known != fingerprint {
         report(.consistency, number, "sent two different vectors of kind \(kind), step \(step)")
       }

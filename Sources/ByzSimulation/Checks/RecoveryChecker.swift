@@ -5,12 +5,13 @@ struct RecoveryChecker {
   /// What an honest server has had and heard since it started, or entered its generation.
   private struct Server {
     let generation: Int
-    let since: VirtualTime
-    /// The steps with which it began.
-    let held: Set<Int>
+    /// The steps of the checkpoints on its disk, each with the time since which it has had it.
+    var heldSince: [Int: VirtualTime] = [:]
     var votes: [NodeID: ResumeVote] = [:]
     var isReadyForStart = false
     var hasReportedWait = false
+
+    var held: Set<Int> { Set(heldSince.keys) }
   }
 
   private let quorums: Quorums
@@ -53,8 +54,16 @@ struct RecoveryChecker {
   /// Records that `node` starts in `generation`, or enters it, with checkpoints of the steps `saved`.
   mutating func begin(_ generation: Int, with saved: [Int], by node: Int, at time: VirtualTime) {
     guard isHonest[node], roster.isServer(node) else { return }
-    let held = Set(saved.filter { $0 < steps }.sorted().suffix(ResumeVote.maxSteps))
-    servers[node] = Server(generation: generation, since: time, held: held)
+    // A server that waits causes further generations.
+    servers[node] = Server(generation: generation, hasReportedWait: servers[node]?.hasReportedWait ?? false)
+    follow(disk: saved, of: node, at: time)
+  }
+
+  /// Records that the disk of `node` now has checkpoints of the steps `saved`.
+  mutating func follow(disk saved: [Int], of node: Int, at time: VirtualTime) {
+    guard let previous = servers[node]?.heldSince else { return }
+    let usable = saved.filter { $0 < steps }.sorted().suffix(ResumeVote.maxSteps)
+    servers[node]?.heldSince = Dictionary(uniqueKeysWithValues: usable.map { ($0, previous[$0] ?? time) })
   }
 
   mutating func received(_ vote: ResumeVote, from server: NodeID, by node: Int) {
@@ -71,7 +80,7 @@ struct RecoveryChecker {
     switch action {
     case .send(.generation(let vote), _) where vote.isComplaining:
       complainers[vote.record.entered, default: []].insert(node)
-    case .enter(let generation, _):
+    case .enter(let generation, _, _):
       return checkEntry(into: generation, by: node, at: time).map { (.generations, $0) }
     case .send(.resumption(let vote), _):
       return checkVote(vote, of: node).map { (.rollback, $0) }
@@ -80,6 +89,11 @@ struct RecoveryChecker {
       return checkUpdate(to: step, at: time).map { (.rollback, $0) }
     case .warn(.waits):
       servers[node]?.hasReportedWait = true
+    case .report(.resumed(step: 0, _)):
+      servers[node]?.hasReportedWait = false
+      return servers[node].flatMap(laterStep).map {
+        (.rollback, "starts over from step 0, although 3 f_ps + 1 servers claim step \($0)")
+      }
     case .report(.resumed), .report(.adopted):
       servers[node]?.hasReportedWait = false
     default: break
@@ -106,19 +120,28 @@ struct RecoveryChecker {
     servers[node]?.isReadyForStart = true
     let byzantine = quorums.servers.byzantine
     guard server.votes.values.count(where: { $0.ready.contains(0) }) <= byzantine else { return nil }
+    return laterStep(knownTo: server).map {
+      "is ready to start over from step 0, although 3 f_ps + 1 servers claim step \($0)"
+    }
+  }
+
+  /// The newest step after 0 of which `server` has 3 f_ps + 1 claims.
+  private func laterStep(knownTo server: Server) -> Int? {
     let claims = server.votes.values.map(\.saved) + [server.held]
-    let later = claims.joined().filter { step in step > 0 && claims.count { $0.contains(step) } > 3 * byzantine }.max()
-    return later.map { "is ready to start over from step 0, although 3 f_ps + 1 servers claim step \($0)" }
+    let needed = 3 * quorums.servers.byzantine + 1
+    return claims.joined().filter { step in step > 0 && claims.count { $0.contains(step) } >= needed }.max()
   }
 
   /// No run continues for good below the newest step that all honest servers have.
   private func checkUpdate(to step: Int, at time: VirtualTime) -> String? {
     let all = servers.values
     guard quorums.hasServerMajority, all.count == honestServers, let first = all.first,
-      all.allSatisfy({ $0.generation == first.generation && time > max($0.since, planEnd) + settlingTime }),
-      let common = all.reduce(first.held, { $0.intersection($1.held) }).max(), step <= common
+      all.allSatisfy({ $0.generation == first.generation })
     else { return nil }
-    return "repeats step \(step), although all honest servers had a checkpoint of step \(common)"
+    let common = first.heldSince.keys.filter { saved in
+      saved >= step && all.allSatisfy { $0.heldSince[saved].map { time > max($0, planEnd) + settlingTime } ?? false }
+    }
+    return common.max().map { "repeats step \(step), although all honest servers had a checkpoint of step \($0)" }
   }
 
   /// Whether the run waits as no protocol can avoid, and has said so: no step is held by all honest servers, or by

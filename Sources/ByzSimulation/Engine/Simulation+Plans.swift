@@ -52,6 +52,22 @@ extension Simulation {
     if let target = nodes[node].honestAgainAt, step >= target, isSending { nodes[node].honestAgainAt = nil }
     equivocations?.advanced({ [nodes] in nodes[$0].step }, at: now)
     try silenceFaultyNodesIfDue()
+    if roster.isServer(node) { try endWorkersThatLeft(knownTo: node) }
+  }
+
+  /// Ends every second worker that has left as soon as no server needs it. Hostile schedules need a very long
+  /// `linger_ms`, and a worker that still lingers can tell a restarted server again that it has left.
+  private func endWorkersThatLeft(knownTo server: Int) throws {
+    guard let departures = nodes[server].disk.promised?.departures, !departures.isEmpty else { return }
+    for (worker, step) in departures.sorted(by: { $0.key < $1.key }) where worker.index.isMultiple(of: 2) {
+      let number = roster.number(worker)
+      guard nodes[number].hasLeft, nodes[number].condition == .running else { continue }
+      let generation = nodes[number].session.generation
+      let isNeeded = (0..<roster.servers).filter { isHonest[$0] }.map { nodes[$0] }.contains {
+        $0.step <= step || $0.disk.promised?.departures[worker] != step || $0.session.generation != generation
+      }
+      if !isNeeded { try feed(.timer(.linger), to: number) }
+    }
   }
 
   private func silenceFaultyNodesIfDue() throws {
@@ -139,7 +155,8 @@ extension Simulation {
   func reportStall() {
     // Without crashes, nodes still have the signed models that those without a checkpoint need.
     let hasCrashes = !topology.schedule.restarts.isEmpty || !topology.schedule.outages.isEmpty
-    let isTooLate = hasLateCrash && roster.all.contains { isHonest[$0] && nodes[$0].condition == .ended }
+    let isTooLate =
+      hasLateCrash && roster.all.contains { isHonest[$0] && nodes[$0].condition == .ended && !nodes[$0].hasLeft }
     if mayStall || isTooLate || (hasCrashes && recovery.hasReportedUnavoidableWait) { return }
     let stragglers = roster.all.filter {
       isHonest[$0] && nodes[$0].step < configuration.training.steps && !nodes[$0].hasLeft

@@ -45,12 +45,21 @@ extension Simulation {
     try trace(.stopped, at: node)
   }
 
-  func save(_ checkpoints: [Checkpoint], of node: Int) {
-    let schedule = topology.schedule
-    // In other runs no node reads them, and they would only take memory.
-    let mayResume = topology.faults.values.contains { $0.contains("complain") }
-    guard !schedule.outages.isEmpty || !schedule.restarts.isEmpty || mayResume else { return }
-    nodes[node].disk.save(checkpoints, savedEvery: configuration.settings.checkpointEvery)
+  /// Whether a node may ever read its checkpoints. In other runs they would only take memory.
+  private var mayResume: Bool {
+    !topology.schedule.outages.isEmpty || !topology.schedule.restarts.isEmpty
+      || topology.faults.values.contains { $0.contains("complain") }
+  }
+
+  private func save(_ checkpoints: [Checkpoint], of node: Int) {
+    if mayResume { nodes[node].disk.save(checkpoints, savedEvery: configuration.settings.checkpointEvery) }
+  }
+
+  /// Saves the checkpoints of a machine that continues, and tells a server when they are on its disk.
+  func saveInBackground(_ checkpoints: [Checkpoint], of node: Int) {
+    save(checkpoints, of: node)
+    guard mayResume, roster.isServer(node) else { return }
+    for checkpoint in checkpoints { insert(.saved(checkpoint), for: node, afterMilliseconds: 0) }
   }
 
   /// Stops all nodes, also finished ones, and resumes the run under a new name.
@@ -79,8 +88,10 @@ extension Simulation {
     if isRestart {
       guard nodes[node].condition == .down else { return }
       try reboot(node, hasDisk: hasDisk)
+    } else {
+      recovery.begin(0, with: [0], by: node, at: now)
     }
-    nodes[node].disk.generations = nodes[node].disk.generations ?? GenerationRecord()
+    nodes[node].disk.promised = nodes[node].disk.promised ?? LastingState.Durable()
     try feed(.start, to: node)
     for peer in roster.all where isRestart && peer != node && roster.areLinked(peer, node) {
       let delay = topology.schedule.delay.upperBound
@@ -102,7 +113,7 @@ extension Simulation {
     // A supervisor always passes --resume; a person may forget it.
     let isResuming = hasDisk || nodes[node].diskLosses % 2 == 0
     let checkpoints = try isResuming ? savedCheckpoints(of: node) : nil
-    let generation = nodes[node].disk.generations?.entered ?? 0
+    let generation = nodes[node].disk.promised?.generations.entered ?? 0
     nodes[node].machine = try newMachine(of: node, resuming: checkpoints, after: nodes[node])
     nodes[node].session = newSession(of: node, in: generation)
     nodes[node].condition = .running
@@ -119,13 +130,13 @@ extension Simulation {
   }
 
   func enter(_ generation: Int, saving retained: [Checkpoint], by node: Int) throws {
-    try trace(.entered(generation: generation), at: node)
     // Links forget the vectors in flight, and nodes the statements that they have not reported.
     if isHonest[node] { reportUnconvicted() }
     duplicateDetector = nil
     save(retained, of: node)
     nodes[node].session.enter(generation: generation)
-    (nodes[node].hasSentVector, nodes[node].unsyncedStep) = (false, nil)
+    nodes[node].hasSentVector = false
+    nodes[node].unsyncedStep = nil
     checker.enterGeneration(node)
     let checkpoints = try savedCheckpoints(of: node).updated(with: retained)
     recovery.begin(generation, with: checkpoints.map(\.step), by: node, at: now)

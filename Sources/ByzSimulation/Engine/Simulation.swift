@@ -183,7 +183,7 @@ public final class Simulation {
     var machineConfiguration = configuration
     hooks.configure(&machineConfiguration)
     let machine = try topology.machine(
-      of: roster.id(node), resuming: checkpoints, after: previous?.disk.generations, in: machineConfiguration,
+      of: roster.id(node), resuming: checkpoints, after: previous?.disk.promised, in: machineConfiguration,
       faultPlan: faultPlan,
       signing: signing(node, after: previous))
     return hooks.machine(machine, configuration.quorums, signatures.signer)
@@ -204,7 +204,7 @@ public final class Simulation {
     let disk = previous?.disk ?? Disk()
     // Steps of such small runs take a few milliseconds.
     return Signing(
-      by: hooks.signer(signatures.signer), in: disk.generations?.entered ?? 0, reserved: disk.reserved,
+      by: hooks.signer(signatures.signer), in: disk.promised?.generations.entered ?? 0, reserved: disk.reserved,
       incarnation: incarnation, persistedStatements: disk.statements, proofs: disk.proofs,
       reservingEvery: .milliseconds(50))
   }
@@ -267,6 +267,7 @@ public final class Simulation {
     case .delivery(let delivery):
       try deliver(delivery)
     case .reconnection(let peer, let node):
+      guard !(nodes[peer].hasLeft && nodes[peer].condition == .ended) else { return }
       nodes[node].session.reconnect(roster.id(peer))
       try feed(.reconnected(roster.id(peer)), to: node)
     case .newLinks(let node):
@@ -313,6 +314,7 @@ public final class Simulation {
     let actions = nodes[node].machine.handle(event, at: now.sinceStart)
     if case .gradient(let step, draw: 0, _, _) = event { checker.computed(step, by: node) }
     if case .received(.resumption(let vote), let sender, _) = event { recovery.received(vote, from: sender, by: node) }
+    if case .saved = event { recovery.follow(disk: nodes[node].disk.checkpoints.map(\.step), of: node, at: now) }
     let isRejected = actions.contains { if case .reject = $0 { true } else { false } }
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
@@ -375,13 +377,14 @@ public final class Simulation {
     case .notify(let notice):
       try handle(notice, of: node)
     case .save(let checkpoint):
-      save([checkpoint], of: node)
+      saveInBackground([checkpoint], of: node)
       nodes[node].unsyncedStep = checkpoint.step < configuration.training.steps ? checkpoint.step : nil
     case .warn(let warning):
       try trace(.warned(warning), at: node)
-    case .promise(let generations):
-      nodes[node].disk.generations = generations
-    case .enter(let generation, let retained):
+    case .promise(let state):
+      nodes[node].disk.promised = state
+    case .enter(let generation, let retained, let claimants):
+      try trace(.entered(generation: generation, claimants: claimants), at: node)
       try enter(generation, saving: retained, by: node)
     case .reserve(let position):
       nodes[node].disk.reserved = position
@@ -409,7 +412,7 @@ public final class Simulation {
     try trace(.notified(notice), at: node)
     switch notice {
     case .finalModel: return try advance(node, to: configuration.training.steps)
-    case .stalled: return save(nodes[node].machine.checkpoints, of: node)
+    case .stalled: return saveInBackground(nodes[node].machine.checkpoints, of: node)
     case .left: nodes[node].hasLeft = true
     case .stopped: break
     }

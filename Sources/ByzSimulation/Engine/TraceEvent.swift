@@ -18,7 +18,7 @@ public struct TraceEvent: Sendable {
     case reported(Report)
     case notified(Notice)
     case warned(ResumeWarning)
-    case entered(generation: Int)
+    case entered(generation: Int, claimants: [NodeID])
     case rejected(from: NodeID, Rejection)
     /// The node can prove that another one equivocated.
     case convicted(Evidence)

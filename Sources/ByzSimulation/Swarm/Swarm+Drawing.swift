@@ -38,10 +38,13 @@ extension Swarm {
     sites.addMembers(to: &schedule, quorums)
     draw.addReboots(to: &schedule, &settings, &faults, quorums, steps: steps)
     if isSigned { draw.setEquivocations(&faults, &schedule, steps: steps) }
-    return Topology(
+    var topology = Topology(
       name: "scenario-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
       training: training, quorums: quorums, settings: settings, faults: faults,
       schedule: schedule, rule: draw.pick(rules))
+    var stories = draw.stream(.stories)
+    stories.tellStory(in: &topology)
+    return topology
   }
 }
 
@@ -79,9 +82,10 @@ struct Draw {
     return Double(max(value, 1))
   }
 
+  mutating func shuffled(_ nodes: [NodeID]) -> [NodeID] { generator.permutation(of: nodes.count).map { nodes[$0] } }
+
   mutating func some(of nodes: [NodeID]) -> [NodeID] {
-    let order = generator.permutation(of: nodes.count)
-    return order.prefix(integer(1...max(1, nodes.count / 2))).map { nodes[$0] }
+    Array(shuffled(nodes).prefix(integer(1...max(1, nodes.count / 2))))
   }
 }
 
@@ -91,7 +95,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, leaves, sites, reboots
+    case outages, equivocations, leaves, sites, reboots, stories
   }
 
   /// Starts the draws of `stream`.
@@ -342,5 +346,5 @@ extension Draw {
     ]
   }
 
-  fileprivate mutating func time(within duration: Double) -> Double { Double(integer(0...max(1, Int(duration)))) }
+  mutating func time(within duration: Double) -> Double { Double(integer(0...max(1, Int(duration)))) }
 }

@@ -22,6 +22,10 @@ struct BuggyMachine: Machine {
   private var dimension = 0
   private var hasResumed = false
   private var skippedSteps: Set<Int> = []
+  /// The authors of the checkpoints that were accepted in this generation, by step.
+  private var checkpointAuthors: [Int: Set<NodeID>] = [:]
+  private let adoptionQuorum: Int
+  private var hasReportedWait = false
 
   private static let earlyDistance = 32
 
@@ -29,6 +33,7 @@ struct BuggyMachine: Machine {
     self.machine = machine
     self.bug = bug
     self.signer = signer
+    adoptionQuorum = quorums.adoptionQuorum
     peers = quorums.nodeIDs.filter { $0 != machine.id }
   }
 
@@ -44,7 +49,23 @@ struct BuggyMachine: Machine {
       step = max(step, report.step)
     }
     for case .computeGradient(_, _, _, _, let parameters) in actions { dimension = parameters.count }
+    for case .warn(.waits) in actions { hasReportedWait = true }
+    if let (step, author) = Self.checkpoint(in: event),
+      !actions.contains(where: { if case .reject = $0 { true } else { false } })
+    {
+      checkpointAuthors[step, default: []].insert(author)
+    }
     return actions.compactMap(alteredAction)
+  }
+
+  /// The step and the author of a received vector that may count as a checkpoint.
+  private static func checkpoint(in event: Event) -> (step: Int, author: NodeID)? {
+    switch event {
+    case .received(.vector(.checkpoint, let step, _), let author, _),
+      .received(.forwarded(_, let step, _, let author), _, _):
+      (step, author)
+    default: nil
+    }
   }
 
   private mutating func alteredEvents(_ event: Event) -> [Event] {
@@ -59,6 +80,17 @@ struct BuggyMachine: Machine {
       hasResumed = false
     case (.firstAgreedStep, .received(.resumption, _, _)) where hasResumed:
       return []
+    case (.forgottenDepartures, .start) where id.role == .server,
+      (.forgottenDepartures, .restored) where id.role == .server:
+      // A request shows that a worker takes part.
+      return [event] + peers.filter { $0.role == .worker }.map { .received(.request(.model, step: 0), from: $0) }
+    case (.frozenClaims, .saved):
+      return []
+    case (.newestCheckpointsOnly, .restored):
+      checkpointAuthors = [:]
+    case (.newestCheckpointsOnly, .received):
+      guard let (step, _) = Self.checkpoint(in: event) else { break }
+      if checkpointAuthors.contains(where: { $0.key > step && $0.value.count >= adoptionQuorum }) { return [] }
     case (.zerosAfterLoop, .left(let step)):
       return [.gradient(step: step, draw: 0, Vector(repeating: 0, count: dimension), loss: 0)]
     case (.steplessSignatures, .received(.statements(let topic, let statements), let sender, _)):
@@ -92,6 +124,9 @@ struct BuggyMachine: Machine {
     case (.unservedCatchUp, .send(.vector(.gatherModel, let step, _), _))
     where skippedSteps.contains(step) || step > self.step:
       nil
+    case (.newestCheckpointsOnly, .send(.generation(let vote), let receivers))
+    where hasReportedWait && vote.record.entered > 0:
+      .send(.generation(GenerationVote(vote.record, isWaiting: vote.isWaiting)), to: receivers)
     default: action
     }
   }

@@ -51,6 +51,12 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case hastyGeneration = "hasty-generation"
   /// A server that has resumed ignores further votes.
   case firstAgreedStep = "first-agreed-step"
+  /// In a new generation or process, a server waits for workers that have left.
+  case forgottenDepartures = "forgotten-departures"
+  /// A server claims only the checkpoints with which it started.
+  case frozenClaims = "frozen-claims"
+  /// A server with enough signed checkpoints of a step takes none of earlier steps, and waits without a complaint.
+  case newestCheckpointsOnly = "newest-checkpoints-only"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
   /// A worker whose training loop has ended sends zeros instead of leaving.
@@ -74,10 +80,11 @@ extension PlantedBug {
       }
     case .uncheckedSignatures: hooks.signer = { UncheckedSigner(signer: $0) }
     case .earlySigning: hooks.disk = { $0.reserved = SigningPosition() }
+    case .forgottenDepartures: hooks.disk = { $0.promised?.departures = [:] }
     case .unsignedGeneration: hooks.signsGenerations = false
     case .forgottenGeneration:
       hooks.disk = { disk in
-        disk.generations = disk.generations.map { _ in GenerationRecord() }
+        disk.promised?.generations = GenerationRecord()
         disk.reserved?.generation = 0
       }
     case .hastyGeneration: hooks.configure = { $0.generationQuorum = $0.quorums.servers.byzantine }

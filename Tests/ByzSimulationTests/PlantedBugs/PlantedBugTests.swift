@@ -23,8 +23,8 @@ import Testing
 
   private static let cases = [
     Case(.oneRetainedStep, .liveness, seed: 20_066, steps: 40, .asynchronous),
-    Case(.sentTwice, .uniqueness, seed: 5_006, steps: 40, .asynchronous),
-    Case(.lateCatchUp, .liveness, seed: 5_297, steps: 40, .asynchronous),
+    Case(.sentTwice, .uniqueness, seed: 5_008, steps: 40, .asynchronous),
+    Case(.lateCatchUp, .liveness, seed: 5_911, steps: 40, .asynchronous),
     Case(.unservedCatchUp, .liveness, seed: 31_967, steps: 60, .asynchronous),
     Case(.minorityCatchUp, .quorum, seed: 20_011, steps: 30, .asynchronous),
     Case(.countedTwice, .quorum, seed: 5_000, steps: 100, .asynchronous),
@@ -40,7 +40,10 @@ import Testing
     Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .signed),
     Case(.unsignedGeneration, .accountability, seed: 5_021, steps: 20, .signed),
     Case(.forgottenGeneration, .consistency, seed: 5_036, steps: 20, .signed),
-    Case(.hastyGeneration, .generations, seed: 5_000, steps: 20, .asynchronous),
+    Case(.hastyGeneration, .generations, seed: 5_001, steps: 20, .asynchronous),
+    Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .asynchronous),
+    Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .asynchronous),
+    Case(.newestCheckpointsOnly, .liveness, seed: 5_000, steps: 40, .signed),
     Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
   ]
 
@@ -52,6 +55,7 @@ import Testing
     }
     // The first seed alone, since with the bug some other scenarios take minutes.
     let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
+    print("FOUND", planted.bug, planted.seed, finding?.seed ?? 0, ContinuousClock.now)
     let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
     #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
     // The scenario as it is printed passes without the bug.

@@ -1,0 +1,42 @@
+/// What a node knows of its run beyond one generation.
+///
+/// Each generation has a new machine, which begins with the node's checkpoints and with this state. Everything else
+/// that the previous machine knew is gone. `GenerationMachine` owns the state.
+public struct LastingState: Sendable {
+  /// The part that also outlives the process, since `Action.promise` writes it to the disk. It belongs to one digest of
+  /// the topology, and `byzsgd resume` begins without it.
+  public struct Durable: Hashable, Sendable {
+    /// Lives as long as the run.
+    public var generations: GenerationRecord
+    /// The peers that have told a server that they left, each with the first step in which it takes no part. They may
+    /// have ended, and cannot say so again. An entry lives until its peer takes part again, or the server ends
+    /// because too many have left.
+    public var departures: [NodeID: Int] = [:]
+    /// Whether a server has reached the last step. Its checkpoint of that step does not show this, since it may be from
+    /// a run with other settings. Lives as long as the run.
+    public var hasCompleted = false
+
+    public init(generations: GenerationRecord = GenerationRecord()) { self.generations = generations }
+  }
+
+  var durable: Durable
+  /// The peers proven to have equivocated. Lives as long as the run: `SigningMachine` tells each new process of the
+  /// proofs on the disk.
+  var convicted: [NodeID] = []
+  /// The nodes that have completed the run or left it. Lives as long as the process. The next one learns it from
+  /// `departures`, and from the peers that still linger.
+  var finished: Set<NodeID>
+  /// The node's last checkpoint, if it has one, from when it completed the run; nil until then. Lives as long as the
+  /// run at a server, and as long as the process at a worker.
+  var result: [Checkpoint]?
+  /// What a server's rule has learned about the workers, which attackers could otherwise erase by causing generations.
+  /// Lives as long as the process, since it has a vector for each worker. During a generation the machine has the only
+  /// copy, so that it can change these vectors in place.
+  var ruleMemory = RuleMemory()
+
+  /// The state of a new process, which has found `durable` on its disk.
+  public init(_ durable: Durable = Durable()) {
+    self.durable = durable
+    finished = Set(durable.departures.keys)
+  }
+}
