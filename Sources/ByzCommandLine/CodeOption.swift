@@ -2,6 +2,7 @@ import ArgumentParser
 import ByzLaunch
 import ByzProtocol
 import ByzRecord
+import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -85,10 +86,20 @@ extension CodeConsent {
     let served = nodes.isEmpty ? topology.quorums.nodeIDs : nodes
     let running = try checkingUsage { try topology.running(by: self, for: served, from: path) }
     announceArguments(of: [running]) { _ in served }
-    let missing = (running.missingData(for: nodes) + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
-    try require(missing.isEmpty, missing.joined(separator: "\n"))
+    let missingData = running.missingData(for: nodes)
+    let problems = (missingData + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
+    guard problems.isEmpty else {
+      let nodeStatus = missingData.isEmpty ? ExitStatus.failed : ExitStatus.temporary
+      throw UsageFailure(description: problems.joined(separator: "\n"), nodeStatus: nodeStatus)
+    }
     // A single node uses one process for everything.
     let model = running.model(of: nodes.count == 1 ? nodes[0] : nil)
-    return try checkingUsage { try running.described(by: model.described(seed: running.seed)) }
+    let described: any Workload
+    do {
+      described = try model.described(seed: running.seed)
+    } catch {
+      throw UsageFailure(description: error.inWords, nodeStatus: ExitStatus.ofNode(after: error))
+    }
+    return try checkingUsage { try running.described(by: described) }
   }
 }

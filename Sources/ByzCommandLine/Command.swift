@@ -9,9 +9,17 @@ import Foundation
 package protocol Command: ParsableCommand {
   /// Returns the exit status.
   func perform() throws -> Int32
+
+  /// The exit status if `perform` throws `error`.
+  func exitStatus(after error: any Error) -> Int32
 }
 
 extension Command {
+  package func exitStatus(after error: any Error) -> Int32 {
+    let isWrongUsage = error is UsageFailure || error is RunDirectoryFailure || error is KeyFailure
+    return isWrongUsage ? ExitStatus.usage : ExitStatus.failed
+  }
+
   /// Performs the command, prints errors on standard error, and exits.
   package func run() throws {
     let status: Int32
@@ -26,8 +34,7 @@ extension Command {
         String($0).harmless(atMost: 4_000)
       }
       note("byzsgd: \(lines.joined(separator: "\n"))")
-      let isWrongUsage = error is UsageFailure || error is RunDirectoryFailure || error is KeyFailure
-      status = isWrongUsage ? ExitStatus.usage : ExitStatus.failed
+      status = exitStatus(after: error)
     }
     throw ExitCode(status)
   }
@@ -52,10 +59,15 @@ extension Error {
 }
 
 /// Wrong usage or an invalid topology. The exit status is 64.
-package struct UsageFailure: Error, CustomStringConvertible {
+package struct UsageFailure: NodeError, CustomStringConvertible {
   package let description: String
+  /// A node may have another status. For example, data that are missing may only not be mounted yet.
+  package let nodeStatus: Int32
 
-  package init(description: String) { self.description = description }
+  package init(description: String, nodeStatus: Int32 = ExitStatus.usage) {
+    self.description = description
+    self.nodeStatus = nodeStatus
+  }
 }
 
 /// Throws a `UsageFailure` unless `isRight`.

@@ -29,8 +29,8 @@ public struct StartPolicy: Codable, Sendable {
 
 /// Nodes as child processes. Their exits are written to the run directory.
 ///
-/// A killed node is restarted with exponential backoff, but not a node that exits by itself: it would exit again.
-/// After a restart of the host it may not, since data may appear later than the SSH server.
+/// A node is restarted with exponential backoff if `RestartEffect` says that this helps. Where that is unknown, it is
+/// tried only soon after another restart, or after one of the host, whose data may appear later than its SSH server.
 /// Nodes that users start by hand are watched, too.
 final class NodeProcesses {
   private let directory: RunDirectory
@@ -65,7 +65,6 @@ final class NodeProcesses {
     private var bootEnd: MonotonicTime?
     private var earlyEnds = 0
     private(set) var nextStart: MonotonicTime?
-    private(set) var signal: Int32?
 
     /// - Parameter reboot: when the node was found dead with its host; nil for its first start.
     init(after reboot: MonotonicTime? = nil) {
@@ -76,9 +75,11 @@ final class NodeProcesses {
 
     /// Schedules the next start after 0.5 s, 1 s, 2 s, ... and at most 30 s.
     ///
-    /// - Parameter signal: what killed the process; nil if it exited by itself.
     /// - Returns: false if the node is not restarted.
-    mutating func plan(after signal: Int32?, hasCompletedStep: Bool, at now: MonotonicTime = .now) -> Bool {
+    mutating func plan(after exit: ExitReason, hasCompletedStep: Bool, at now: MonotonicTime = .now) -> Bool {
+      let effect = RestartEffect(after: exit)
+      // Whoever has interrupted a node decides whether it runs again.
+      guard effect != .useless, exit != .exited(ExitStatus.interrupted) else { return false }
       let life = now.milliseconds - startedAt.milliseconds
       let isEarly = life < Self.stableLife || !hasCompletedStep && life < Self.stableStart
       if !isEarly { bootEnd = nil }
@@ -88,9 +89,11 @@ final class NodeProcesses {
         postpone(at: now)
         return true
       }
-      // After a kill, a restart may fail for a temporary reason, such as a full disk or a used address.
-      guard signal != nil || isEarly && earlyEnds > 0, !isEarly || earlyEnds < Self.maxEarlyEnds else { return false }
-      self.signal = signal ?? self.signal
+      let wasRestarted = earlyEnds > 0
+      // The user learns at once of what a host lacks from the beginning, such as a free port.
+      if exit == .exited(ExitStatus.temporary), !wasRestarted, !hasCompletedStep { return false }
+      guard effect == .helpful || isEarly && wasRestarted else { return false }
+      guard !isEarly || earlyEnds < Self.maxEarlyEnds else { return false }
       earlyEnds = isEarly ? earlyEnds + 1 : 1
       postpone(at: now)
       return true
@@ -171,14 +174,12 @@ final class NodeProcesses {
 
   private func nodeExit(of node: NodeID, after exitReason: ExitReason) -> NodeExit {
     guard !isStopping else { return exitReason == .exited(0) ? .ended(exitReason) : .stopped }
-    let killer: Int32? = if case .signalled(let signal) = exitReason { signal } else { nil }
-    let orderly = [ExitStatus.completed, ExitStatus.stopped, ExitStatus.interrupted].map(ExitReason.exited)
-    guard policy.restarts, !orderly.contains(exitReason) else { return .ended(exitReason) }
+    guard policy.restarts else { return .ended(exitReason) }
     let hasCompletedStep = directory.hasCompletedStep(node, sinceBytes: earlierBytes[node] ?? 0)
-    guard restarts[node]?.plan(after: killer, hasCompletedStep: hasCompletedStep) == true else {
+    guard restarts[node]?.plan(after: exitReason, hasCompletedStep: hasCompletedStep) == true else {
       return .ended(exitReason)
     }
-    return .returning(restarts[node]?.signal ?? SIGKILL)
+    return .returning(exitReason)
   }
 
   /// Tries again later on failure.

@@ -21,7 +21,8 @@ extension Node {
   }
 
   func end(ofStore failure: String) {
-    end(.failed, "\(failure); free some space or set \(VectorPlacement.directoryVariable), and resume the node")
+    let advice = "free some space or set \(VectorPlacement.directoryVariable), and resume the node"
+    end(.failed, "\(failure); \(advice)", status: ExitStatus.temporary)
   }
 
   func perform(_ action: Action) throws {
@@ -63,7 +64,7 @@ extension Node {
     case .reject(let sender, let reason):
       links.countDropped(from: sender, reason.rawValue)
     case .diverge(let step):
-      end(.diverged, Outcome.divergence(of: id.role, at: step))
+      end(.diverged, Outcome.divergence(of: id.role, at: step), status: ExitStatus.unrecoverable)
     case .finish:
       // The node may have completed the run in an earlier generation.
       if departure == nil { record.noteFinalModel() }
@@ -95,7 +96,7 @@ extension Node {
 
   /// If the update fails, the node ends: it must not sign or promise what it could forget.
   private func updateRestartRecord(_ write: (RestartRecord) throws -> Void) {
-    do { try write(restartRecord) } catch { end(.failed, "\(error)") }
+    do { try write(restartRecord) } catch { end(.failed, "\(error)", status: ExitStatus.temporary) }
   }
 
   /// The node continues if the disk is full. Otherwise a Byzantine worker could end it by leaving.
@@ -147,7 +148,8 @@ extension Node {
         if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
         mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
       } catch {
-        mailbox.post(.failed("cannot compute the gradient of step \(step): \(error)"))
+        let reason = "cannot compute the gradient of step \(step): \(error)"
+        mailbox.post(.failed(reason, status: ExitStatus.ofNode(after: error)))
       }
     }
   }
@@ -229,10 +231,10 @@ extension Node {
     if topology.training.evaluates(after: step) { evaluations?.request(step: step, parameters) }
   }
 
-  func end(_ outcome: Outcome, _ reason: String?) {
+  func end(_ outcome: Outcome, _ reason: String?, status: Int32? = nil) {
     // A run that has completed all steps can still fail in the last evaluation, and a program after its loop.
     if conclusion == nil || (hasEndedOrderly && outcome == .failed) {
-      conclusion = Conclusion(outcome: outcome, reason: reason)
+      conclusion = Conclusion(outcome: outcome, reason: reason, status: status)
     }
   }
 }

@@ -146,8 +146,9 @@ extension Node {
       if conclusion == nil, id.role == .server { try pass(.saved(checkpoint)) }
     case .programEnded:
       isProgramRunning = false
-    case .failed(let reason):
-      end(.failed, reason)
+    case .failed(let reason, let status):
+      // A program fails, too, if there is no room for its vectors.
+      end(.failed, reason, status: VectorStore.current?.failure == nil ? status : ExitStatus.temporary)
     case .ready:
       record.noteReadiness()
     case .fellBack(let sample):

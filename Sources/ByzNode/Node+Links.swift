@@ -160,3 +160,8 @@ public func hostLinks() {
   // Exits without waiting for libzmq, so that peers see immediately that the links are closed.
   if !hasEndedNormally { exitAsCrashed() }
 }
+
+/// The port may still be in use, or the host may not have its address yet.
+extension LinkFailure: NodeError {
+  package var nodeStatus: Int32 { ExitStatus.temporary }
+}

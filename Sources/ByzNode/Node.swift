@@ -73,7 +73,12 @@ public final class Node {
   struct Conclusion {
     let outcome: Outcome
     let reason: String?
+    /// The exit status, if it says more than that of the outcome.
+    var status: Int32?
   }
+
+  /// The status with which the process exits after `run`. It tells a supervisor whether a restart can help.
+  public var exitStatus: Int32 { conclusion.map { $0.status ?? $0.outcome.exitStatus } ?? ExitStatus.failed }
 
   /// Prepares a node and opens its links.
   ///
@@ -208,7 +213,9 @@ public final class Node {
   var hasEndedOrderly: Bool { [.completed, .left, .stopped].contains(conclusion?.outcome) }
 
   private func startWork() {
-    let failed: @Sendable (any Error) -> Void = { [mailbox] in mailbox.post(.failed("\($0)")) }
+    let failed: @Sendable (any Error) -> Void = { [mailbox] in
+      mailbox.post(.failed("\($0)", status: ExitStatus.ofNode(after: $0)))
+    }
     switch id.role {
     case .worker:
       gradients = WorkThread(

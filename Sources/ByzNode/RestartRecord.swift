@@ -56,7 +56,8 @@ public final class RestartRecord {
       throw Failure(
         description:
           "\(path) is in use by \(process). Stop it first: if two processes sign with one key, the other nodes reject "
-          + "both"
+          + "both",
+        nodeStatus: ExitStatus.temporary
       )
     }
     descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)

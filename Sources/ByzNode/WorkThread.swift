@@ -100,7 +100,7 @@ enum NodeEvent: Sendable {
   case evaluated(step: Int, Evaluation)
   /// A worker has measured the model of `step` on its own data.
   case validated(step: Int, Evaluation)
-  case failed(String)
+  case failed(String, status: Int32? = nil)
   /// The worker's program runs, or its examples are loaded.
   case ready
   /// The process received a signal to stop.

@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzSystem
 import ByzText
 import Foundation
 
@@ -8,9 +9,11 @@ import Foundation
 /// safetensors file, whose metadata have the version under `key`. A program state of another version than 1 has it in a
 /// file of that name. Files without a version have version 1.
 enum FileFormat {
-  struct Unusable: Error, CustomStringConvertible {
+  struct Unusable: NodeError, CustomStringConvertible {
     let path: String
     let theirs: String
+
+    var nodeStatus: Int32 { ExitStatus.usage }
 
     var description: String {
       "\(path) has format version \(String(theirs.unicodeScalars.prefix(20)).harmless), and this byzsgd reads only "

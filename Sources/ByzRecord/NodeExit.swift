@@ -3,8 +3,8 @@ import ByzSystem
 /// How a node's process ended, according to the process that watches it.
 package enum NodeExit: Hashable {
   case ended(ExitReason)
-  /// A signal ended it, and it will be restarted.
-  case returning(Int32)
+  /// It has ended, and will be restarted.
+  case returning(ExitReason)
   /// It was asked to stop: the run was over, or the user interrupted it.
   case stopped
   /// It was given up, since others had completed the run long before.
@@ -27,7 +27,7 @@ extension NodeExit: CustomStringConvertible {
   package var description: String {
     switch self {
     case .ended(let reason): reason.description
-    case .returning(let signal): "\(ExitReason.signalled(signal)), and is started again"
+    case .returning(let reason): "\(reason), and is started again"
     case .stopped: "was stopped"
     case .late: "counts as lost: others had completed the run long before"
     case .restarted: "was started again"
@@ -46,7 +46,8 @@ extension NodeExit {
     switch self {
     case .ended(.exited(let status)): "exit \(status)\n"
     case .ended(.signalled(let number)): "signal \(number)\n"
-    case .returning(let signal): "returns \(signal)\n"
+    case .returning(.exited(let status)): "retries \(status)\n"
+    case .returning(.signalled(let number)): "returns \(number)\n"
     case .stopped: "stopped\n"
     case .late: "late\n"
     case .restarted: "again\n"
@@ -58,7 +59,8 @@ extension NodeExit {
   package init?(_ text: String) {
     let number = text.dropLast().split(separator: " ").last.flatMap { Int32($0) } ?? 0
     let exits: [NodeExit] = [
-      .ended(.exited(number)), .ended(.signalled(number)), .returning(number), .stopped, .late, .restarted, .unseen,
+      .ended(.exited(number)), .ended(.signalled(number)), .returning(.exited(number)), .returning(.signalled(number)),
+      .stopped, .late, .restarted, .unseen,
     ]
     guard 0...255 ~= number, let nodeExit = exits.first(where: { $0.text == text }) else { return nil }
     self = nodeExit

@@ -134,8 +134,9 @@ public struct RunDirectory: Sendable {
 }
 
 /// Why a run directory cannot be read or written.
-public struct RunDirectoryFailure: Error, CustomStringConvertible {
+public struct RunDirectoryFailure: Error, NodeError, CustomStringConvertible {
   public let description: String
+  package var nodeStatus: Int32 { ExitStatus.temporary }
 
   package init(description: String) { self.description = description }
 }

@@ -76,7 +76,8 @@ package final class WebServer: Sendable {
     guard isOpen else {
       let reason = String(cString: strerror(errno))
       close(listener)
-      throw Failure(description: "cannot listen at \(webAddress): \(reason); choose another port")
+      throw Failure(
+        description: "cannot listen at \(webAddress): \(reason); choose another port", nodeStatus: ExitStatus.temporary)
     }
     (self.listener, port, isLocal) = (listener, UInt16(bigEndian: address.sin_port), webAddress.isLocal)
     self.answer = answer

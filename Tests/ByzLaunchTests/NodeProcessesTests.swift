@@ -10,14 +10,18 @@ import Testing
 
 /// Which nodes a launcher restarts.
 @Suite struct NodeProcessesTests {
+  private let killed = ExitReason.signalled(SIGKILL)
+  private let failed = ExitReason.exited(ExitStatus.failed)
+
   /// How often in a row a node is restarted, at most a hundred times, if each process lives for `life` milliseconds.
-  private func restarts(afterMilliseconds life: Int, hasCompletedStep: Bool, signal: Int32? = SIGKILL) -> Int {
+  private func restarts(afterMilliseconds life: Int, hasCompletedStep: Bool, then later: ExitReason? = nil) -> Int {
     var restarts = NodeProcesses.Restarts()
     var now = MonotonicTime.now
     for count in 0..<100 {
       restarts.begin(at: now)
       now = MonotonicTime(milliseconds: now.milliseconds + life)
-      guard restarts.plan(after: count == 0 ? SIGKILL : signal, hasCompletedStep: hasCompletedStep, at: now) else {
+      let exit = count == 0 ? killed : later ?? killed
+      guard restarts.plan(after: exit, hasCompletedStep: hasCompletedStep, at: now) else {
         return count
       }
     }
@@ -33,8 +37,22 @@ import Testing
 
   /// The cause may be temporary, such as an address that is still in use.
   @Test func failedRestartsAreRetried() {
-    #expect(restarts(afterMilliseconds: 60_000, hasCompletedStep: false, signal: nil) == 8)
-    #expect(restarts(afterMilliseconds: 60_000, hasCompletedStep: true, signal: nil) == 1)
+    #expect(restarts(afterMilliseconds: 60_000, hasCompletedStep: false, then: failed) == 8)
+    #expect(restarts(afterMilliseconds: 60_000, hasCompletedStep: true, then: failed) == 1)
+  }
+
+  @Test(arguments: [ExitStatus.unrecoverable, ExitStatus.usage, ExitStatus.crashed])
+  func noRestartIsMadeThatCannotHelp(status: Int32) {
+    #expect(restarts(afterMilliseconds: 1_000, hasCompletedStep: false, then: .exited(status)) == 1)
+    var afterReboot = NodeProcesses.Restarts(after: .now)
+    let isRestarted = afterReboot.plan(after: .exited(status), hasCompletedStep: false)
+    #expect(!isRestarted)
+  }
+
+  @Test(arguments: [true, false]) func aTemporaryFailureIsRetriedOnceTheNodeHasRun(hasCompletedStep: Bool) {
+    var restarts = NodeProcesses.Restarts()
+    let isRestarted = restarts.plan(after: .exited(ExitStatus.temporary), hasCompletedStep: hasCompletedStep)
+    #expect(isRestarted == hasCompletedStep)
   }
 
   /// Data may appear minutes after the SSH server.
@@ -42,7 +60,7 @@ import Testing
     var now = MonotonicTime(milliseconds: 0)
     var restarts = NodeProcesses.Restarts(after: now)
     restarts.begin(at: now)
-    while restarts.plan(after: nil, hasCompletedStep: false, at: now) && now.milliseconds < 3_600_000 {
+    while restarts.plan(after: failed, hasCompletedStep: false, at: now) && now.milliseconds < 3_600_000 {
       let next = try #require(restarts.nextStart)
       #expect(now.milliseconds >= 600_000 || next.milliseconds - now.milliseconds <= 4_000)
       now = next

@@ -200,7 +200,7 @@ import Testing
     let messages = watch.note(exits, at: 3, finished: finished, now: later(longWait))
     #expect(messages == ["server-4 counts as lost: others completed the run 10 s ago"] && watch.verdict == nil)
     // After a restart it would find no other node.
-    _ = watch.note(exits.merging([.server(2): .returning(9)]) { $1 }, at: 3, finished: finished)
+    _ = watch.note(exits.merging([.server(2): .returning(.signalled(9))]) { $1 }, at: 3, finished: finished)
     _ = watch.note(exits, at: 3, finished: finished, now: later(longWait))
     #expect(watch.verdict?.outcome == .failed)
   }

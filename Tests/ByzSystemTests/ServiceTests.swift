@@ -9,6 +9,18 @@ import Testing
   @Test func aNodeThatIsStoppedHasNotFailed() throws {
     let unit = try Repository.text(of: "scripts/packaging/byzsgd@.service")
     #expect(unit.contains("\nSuccessExitStatus=\(ExitStatus.interrupted) \(ExitStatus.stopped)\n"))
-    #expect(unit.contains("\nRestartPreventExitStatus=\(ExitStatus.usage)\n"))
+  }
+
+  @Test func theUnitMakesNoUselessRestart() throws {
+    let unit = try Repository.text(of: "scripts/packaging/byzsgd@.service")
+    let statuses = RestartEffect.useless.failureStatuses.map(\.description).joined(separator: " ")
+    #expect(unit.contains("\nRestartPreventExitStatus=\(statuses)\n"))
+  }
+
+  @Test func theReferenceHasTheSameTable() throws {
+    let page = try Repository.text(of: "Documentation/reference/output.md")
+    for (effect, word) in [(RestartEffect.useless, "no"), (.unknown, "perhaps"), (.helpful, "yes")] {
+      for status in effect.failureStatuses { #expect(page.contains("\n| \(status) | \(word) |")) }
+    }
   }
 }

@@ -250,6 +250,17 @@ import Testing
     #expect(error.map { "\($0)" } == "\(directory)/program.py: ValueError: two is too much (line 8)")
   }
 
+  @Test(arguments: ["BudgetError", "ProgramError"]) func onlyASpentBudgetIsFinal(kind: String) throws {
+    let refusing = """
+      import byzsgd, numpy as np
+      for task in byzsgd.tasks({"w": np.zeros(3)}):
+          raise byzsgd._errors.\(kind)("no more")
+      """
+    let source = try model(refusing).described(seed: 5).gradientSource(of: 0, in: run)
+    let error = #expect(throws: PythonError.self) { try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0) }
+    #expect(error?.nodeStatus == (kind == "BudgetError" ? 4 : 1))
+  }
+
   /// The end of a program is noticed although its child, such as one that loads data, keeps the socket open.
   @Test func aProgramThatDiesBeforeItsChild() throws {
     let dying = """

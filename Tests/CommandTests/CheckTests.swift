@@ -177,7 +177,9 @@ import Testing
       ["node", "worker-0", topology, "--run-directory", "\(directory.path)/run"], ["launch", topology],
     ] {
       let result = try Running(arguments).wait()
-      #expect(result.status == 64 && result.errors.contains("/nowhere/"), "\(result.errors)")
+      // A node's data may not be mounted yet.
+      #expect(result.status == (arguments[0] == "node" ? 75 : 64))
+      #expect(result.errors.contains("/nowhere/"), "\(result.errors)")
     }
   }
 }

@@ -68,8 +68,11 @@ import Testing
     #expect(summary.workers[6].forged?.overheard ?? 0 > 0)
   }
 
-  @Test func aNodeThatLosesItsDirectoryEndsWithTheReasonAndItsCheckpoint() throws {
-    let (files, vectors) = (RunFiles(path: "\(directory.path)/run"), "\(directory.path)/vectors")
+  private var files: RunFiles { RunFiles(path: "\(directory.path)/run") }
+  private var vectors: String { "\(directory.path)/vectors" }
+
+  /// Launches a run, and removes the directory of its vectors once it makes steps.
+  private func launchAndRemoveVectors(_ options: String...) throws -> Running {
     try #require(mkdir(vectors, 0o700) == 0)
     let topology = try directory.write(
       """
@@ -80,12 +83,28 @@ import Testing
       """, to: "topology.yaml")
     let launch = try Running(
       ["BYZSGD_VECTOR_DIRECTORY=\(vectors)", "BYZSGD_VECTOR_MEMORY=0"]
-        + [Program.path, "launch", topology, "--run-directory", files.path],
+        + [Program.path, "launch", topology, "--run-directory", files.path] + options,
       program: "/usr/bin/env")
     try #require(launch.waitsForSteps())
     // A file has its name for a moment.
     while rmdir(vectors) != 0 && errno == ENOTEMPTY {}
-    let result = try launch.wait()
+    return launch
+  }
+
+  @Test func aNodeThatLosesItsDirectoryIsRestarted() throws {
+    let launch = try launchAndRemoveVectors()
+    try #require(launch.waits(for: "exited with status 75, and is started again"), "\(launch.seen)")
+    mkdir(vectors, 0o700)
+    let hasContinued = eventually(in: files.nodeDirectory(of: "server-0")) {
+      ["server-0", "worker-0"].contains { files.log(of: $0).ranges(of: ", its first").count > 1 }
+    }
+    #expect(hasContinued)
+    launch.process.interrupt()
+    _ = try launch.wait()
+  }
+
+  @Test func aNodeThatLosesItsDirectoryEndsWithTheReasonAndItsCheckpoint() throws {
+    let result = try launchAndRemoveVectors("--no-restart").wait()
     #expect(result.status == 1 && "\(result)".contains("cannot keep another vector of 1200000 bytes"), "\(result)")
     #expect(try Program.run("export", files.path, "\(directory.path)/model.safetensors").status == 0)
   }

@@ -105,6 +105,6 @@ import Testing
     #expect(printed.errors.contains("create secret generic byzsgd-mnist-keys") && printed.output.contains("ClusterIP"))
     let node = ["BYZSGD_SECRET=mine", Program.path, "node", "worker-0", path, "--keys", "\(directory.path)/none"]
     let result = try Running(node, program: "/usr/bin/env").wait()
-    #expect(result.status == 1 && result.errors.contains("kubectl create secret generic mine"), "\(result.errors)")
+    #expect(result.status == 75 && result.errors.contains("kubectl create secret generic mine"), "\(result.errors)")
   }
 }

@@ -152,7 +152,7 @@ import Testing
     let process = try #require(files.process(of: "server-2"))
     let second = try Program.run("node", "server-2", "\(files.path)/topology.yaml", "--run-directory", files.path)
     #expect(
-      second.status == 64 && second.errors.contains("server-2 already runs in \(files.path) as process \(process): "),
+      second.status == 75 && second.errors.contains("server-2 already runs in \(files.path) as process \(process): "),
       "\(second.errors)")
     run.process.interrupt()
     #expect(try run.wait().status == 130)

@@ -20,6 +20,7 @@ import torch
 from torch import nn
 
 import byzsgd
+from byzsgd._errors import BudgetError
 from byzsgd._node import accounting
 from byzsgd._node.ledger import Account, Ledger
 from byzsgd._torch import privacy
@@ -309,7 +310,7 @@ def test_runs_add_up_to_the_limit(tmp_path):
     limited(tmp_path, 1.5)
     assert spend(tmp_path, "first") == spend(tmp_path, "second") == pytest.approx(1, abs=0.01)
     for settings in {}, {"noise": 0.1}, {"epsilon": 1, "delta": 0.1}:
-        with pytest.raises(byzsgd.ProgramError, match="refuses the run.* limit of the ledger .*, epsilon 1.5: 1.39"):
+        with pytest.raises(BudgetError, match="refuses the run.* limit of the ledger .*, epsilon 1.5: 1.39"):
             spend(tmp_path, "third", **settings)
     assert charged(tmp_path) == 400
 

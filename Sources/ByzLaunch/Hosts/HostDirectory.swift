@@ -197,7 +197,7 @@ extension NodeExit {
   /// Whether the node is not started again after a restart of its host. A host that shuts down signals all processes
   /// at once, and takes away what they need. So it may cause any other exit.
   var outlastsReboot: Bool {
-    [ExitStatus.completed, ExitStatus.stopped, ExitStatus.crashed].contains { self == .ended(.exited($0)) }
+    if case .ended(let reason) = self { RestartEffect(after: reason) == .useless } else { false }
   }
 }
 

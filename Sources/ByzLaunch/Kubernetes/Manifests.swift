@@ -144,17 +144,25 @@ extension Manifests {
       """
   }
 
+  /// How often a pod is replaced after failures of an unknown cause. Kubernetes spreads them over about 90 minutes.
+  private static let maxUnknownFailures = 20
+
+  /// Other ends of a pod do not count towards the limit, since hostile peers may be able to repeat them.
   private func job(of node: NodeID) -> String {
     let grace = ChildProcess.saveTimeout / 1_000 + 10
     return """
       \(head("Job", "batch/v1", names.name(of: node), of: node))
       spec:
-        backoffLimit: 1000
+        backoffLimit: \(Self.maxUnknownFailures)
         podReplacementPolicy: Failed
         podFailurePolicy:
           rules:
             - action: FailJob
-              onExitCodes: {operator: In, values: [\(ExitStatus.stopped), \(ExitStatus.usage)]}
+              onExitCodes: {operator: In, values: \(RestartEffect.useless.failureStatuses)}
+            - action: Ignore
+              onPodConditions: [{type: DisruptionTarget, status: "True"}]
+            - action: Ignore
+              onExitCodes: {operator: NotIn, values: \(RestartEffect.unknown.failureStatuses)}
         template:
           metadata:
             labels: \(labels(of: node))

@@ -12,7 +12,8 @@ package func makeDirectories(_ path: String) -> String? {
   return nil
 }
 
-package struct WriteFailure: Error, CustomStringConvertible {
+package struct WriteFailure: NodeError, CustomStringConvertible {
+  package var nodeStatus: Int32 { ExitStatus.temporary }
   package let path: String
   package let reason: String
   /// Whether the disk or the quota of the user is full.

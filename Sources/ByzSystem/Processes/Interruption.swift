@@ -68,17 +68,3 @@ package final class Interruption: @unchecked Sendable {  // Safe: dispatch sourc
 
 /// Ends the process like a crash, without saving or sending anything.
 package func exitAsCrashed() -> Never { _exit(ExitStatus.crashed) }
-
-/// The exit statuses of the commands.
-public enum ExitStatus {
-  public static let completed: Int32 = 0
-  /// The run failed, or its model diverged.
-  public static let failed: Int32 = 1
-  /// The run stopped before its last step, because workers left.
-  public static let stopped: Int32 = 3
-  /// Wrong usage, or a topology that cannot be run.
-  public static let usage: Int32 = 64
-  /// A node whose fault is `crash`.
-  public static let crashed: Int32 = 70
-  public static let interrupted: Int32 = 130
-}

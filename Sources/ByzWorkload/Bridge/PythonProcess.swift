@@ -21,7 +21,10 @@ final class PythonProcess {
     let seed: UInt64
   }
 
-  private struct ErrorReply: Decodable { let error: String }
+  private struct ErrorReply: Decodable {
+    let error: String
+    let final: Bool?
+  }
 
   private struct Introduction: Decodable {
     let trained: PythonDescription
@@ -143,7 +146,7 @@ final class PythonProcess {
 
   static func answer<Answer: Decodable>(in line: Data, of program: String) throws(PythonError) -> Answer {
     if let failure = try? JSONDecoder().decode(ErrorReply.self, from: line) {
-      throw PythonError(program: program, problem: failure.error)
+      throw PythonError(program: program, problem: failure.error, isFinal: failure.final ?? false)
     }
     if let answer = try? JSONDecoder().decode(Answer.self, from: line) { return answer }
     let text = String(decoding: line.prefix(200), as: UTF8.self).harmless

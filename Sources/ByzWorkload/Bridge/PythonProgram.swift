@@ -1,5 +1,6 @@
 import ByzFields
 import ByzNumerics
+import ByzSystem
 import ByzText
 import Foundation
 
@@ -232,7 +233,7 @@ extension ParameterShape: Decodable {
 }
 
 /// The reason why a program returned no result.
-struct PythonError: Error, CustomStringConvertible {
+struct PythonError: NodeError, CustomStringConvertible {
   let program: String
   /// An explanation, or Python's text of an exception.
   let problem: String
@@ -241,6 +242,10 @@ struct PythonError: Error, CustomStringConvertible {
   var wasKilled = false
   /// Whether the process has ended because of another worker of the host, with which it was shared.
   var hasLostSharedProcess = false
+  /// Whether the program says that a new process would fail in the same way.
+  var isFinal = false
+
+  var nodeStatus: Int32 { isFinal ? ExitStatus.unrecoverable : wasKilled ? ExitStatus.temporary : ExitStatus.failed }
 
   var description: String { "\(program): \(problem)" }
 }

@@ -96,12 +96,12 @@ def print_ledgers(directories):
     sys.exit()
 
 
-def fail(message):
+def fail(message, is_final=False):
     """Reports an error to the node, and ends this process."""
     # Importing the module fails without NumPy, for example.
     _bridge = sys.modules.get("byzsgd._node.bridge")
     if _bridge and _bridge.Bridge.opened():
-        _bridge.Bridge.opened().fail(message)
+        _bridge.Bridge.opened().fail(message, is_final)
     else:
         os.write(node, json.dumps({"error": message}).encode() + b"\n")
     sys.exit(1)
@@ -170,7 +170,7 @@ if __name__ == "__main__":
     except _bridge.NodeGone:
         pass
     except _errors.ProgramError as error:
-        fail(str(error))
+        fail(str(error), is_final=isinstance(error, _errors.BudgetError))
     except ModuleNotFoundError as error:
         fail(
             f"{sys.executable} lacks the module {error.name}: {install(error.name)}, "

@@ -11,6 +11,10 @@ class ProgramError(Exception):
     """An error in a user's program, explained for its author."""
 
 
+class BudgetError(ProgramError):
+    """The privacy budget permits no further gradients, so a restart of the node cannot help."""
+
+
 def warn(message: str) -> None:
     """Tells the user once that something is not as the program says, although the run can continue."""
     if message not in warnings and len(warnings) < MAX_WARNINGS:

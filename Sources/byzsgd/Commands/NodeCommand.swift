@@ -20,7 +20,8 @@ struct NodeCommand: Command {
     discussion: """
       The topology must have an address for every server. The one that launch writes to its run directory has. Nodes \
       can start in any order. With --resume, any number of them can be restarted at any time. If the topology has \
-      public keys, the secret key of the node is read from the directory --keys.
+      public keys, the secret key of the node is read from the directory --keys. The exit status says whether a \
+      restart can help: it can after 75 and 130, it may after 1, and it cannot after 0, 3, 4, 64 and 70.
       """)
 
   @Argument(help: "The node, such as server-0 or worker-3.")
@@ -100,12 +101,14 @@ struct NodeCommand: Command {
         + "example to second-run"
     )
     let placement = VectorPlacement(topology)
+    // Without nodes, only the environment variables can be wrong.
+    if let problem = placement.problem(running: [], in: directory.path) { throw UsageFailure(description: problem) }
     // A launcher has checked for all nodes of the host, which may have begun to fill the disk.
     if launcher.launchedBy == nil, let problem = placement.problem(running: [node], in: directory.path) {
-      throw UsageFailure(description: problem)
+      throw Failure(description: problem, nodeStatus: ExitStatus.temporary)
     }
     try directory.claim(node)
-    if resume { try directory.checkNoLaterCheckpoints(of: node, in: topology) }
+    if resume { try checkingUsage { try directory.checkNoLaterCheckpoints(of: node, in: topology) } }
     try require(
       withOthers || !directory.isOver(topology),
       "the other nodes have already completed the run; to train for more steps: byzsgd resume "
@@ -130,15 +133,27 @@ struct NodeCommand: Command {
     for warning in topology.warnings { logger.warning("\(warning)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
     do {
-      let summary = try Node(
+      let process = try Node(
         node, in: topology, directory: directory, logger: logger, secretKey: secretKey, signingRecord: signingRecord,
-        resumption: !resume ? .none : withOthers ? .ofAll : .ofOne, metrics: metrics
-      ).run()
+        resumption: !resume ? .none : withOthers ? .ofAll : .ofOne, metrics: metrics)
+      let summary = try run(process)
       if json { try StandardOutput.write(JSON.text(of: summary)) }
-      return summary.outcome.exitStatus
+      return process.exitStatus
     } catch  where !quiet {
       logger.error("\(error)")
-      return ExitStatus.failed
+      return exitStatus(after: error)
+    }
+  }
+
+  func exitStatus(after error: any Error) -> Int32 { ExitStatus.ofNode(after: error) }
+
+  /// An error while the node writes its last files must not hide why it has ended.
+  private func run(_ node: Node) throws -> NodeSummary {
+    do {
+      return try node.run()
+    } catch {
+      let status = node.exitStatus == ExitStatus.completed ? ExitStatus.failed : node.exitStatus
+      throw Failure(description: error.inWords, nodeStatus: status)
     }
   }
 
@@ -148,7 +163,7 @@ struct NodeCommand: Command {
     else { return }
     throw Failure(
       description: "the Secret \(secret) is missing, or has no \(node).secret; create it in this namespace with: "
-        + "kubectl create secret generic \(secret) --from-file=keys")
+        + "kubectl create secret generic \(secret) --from-file=keys", nodeStatus: ExitStatus.temporary)
   }
 
   private func findNode(in topology: Topology) throws -> NodeID {

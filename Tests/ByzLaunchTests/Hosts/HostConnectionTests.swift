@@ -93,7 +93,7 @@ import Testing
 
   @Test func exitsOfAShutdownAreRevoked() throws {
     let host = HostDirectory(path: rootPath)
-    let exits: [NodeExit] = [.ended(.exited(0)), .ended(.exited(1)), .stopped]
+    let exits: [NodeExit] = [.ended(.exited(0)), .ended(.exited(1)), .stopped, .ended(.exited(4))]
     let nodes = exits.indices.map(NodeID.worker)
     for (node, nodeExit) in zip(nodes, exits) {
       try host.directory.makeDirectory(of: node)
@@ -101,7 +101,7 @@ import Testing
     }
     #expect(host.revokeExits(of: nodes) == [.worker(1), .worker(2)])
     let texts = try nodes.map { try String(contentsOfFile: host.directory.ending(of: $0), encoding: .utf8) }
-    #expect(texts == ["exit 0\n", "again\n", "again\n"])
+    #expect(texts == ["exit 0\n", "again\n", "again\n", "exit 4\n"])
   }
 
   /// Nothing more is sent, and the closed pipe is not polled. The output of the host is still read.

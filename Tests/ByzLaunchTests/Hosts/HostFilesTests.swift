@@ -349,6 +349,7 @@ import Testing
   @Test func exitsAreSpelledOneWay() {
     for nodeExit in [
       NodeExit.ended(.exited(0)), .ended(.exited(255)), .ended(.signalled(9)), .stopped, .late, .restarted, .unseen,
+      .returning(.exited(75)), .returning(.signalled(9)),
     ] {
       #expect(nodeExit.text.flatMap { NodeExit($0) } == nodeExit)
     }

@@ -481,9 +481,9 @@ class Bridge:
         self._is_open = False
         self.node.socket.sendall(json.dumps(answer).encode() + b"\n")
 
-    def fail(self, message: str) -> None:
-        """Reports an error, after which the program must end."""
-        self.answer({"error": message})
+    def fail(self, message: str, is_final: bool = False) -> None:
+        """Reports an error, after which the program must end. After a final one, the node is not restarted."""
+        self.answer({"error": message, "final": True} if is_final else {"error": message})
 
     def secret(self, directory: str | None) -> int:
         """The secret of the worker with this state directory."""

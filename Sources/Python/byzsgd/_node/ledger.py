@@ -23,7 +23,7 @@ import weakref
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, BinaryIO
 
-from .._errors import ProgramError
+from .._errors import BudgetError, ProgramError
 from . import accounting
 
 if TYPE_CHECKING:
@@ -229,7 +229,9 @@ class Account:
             remaining, others = max(1, planned - position), self.ledger.outstanding(key)
             if not is_continued and (problem := self._excess(remaining, *others)):
                 whose = f"its gradients and those of {len(others)} other running workers" if others else "its gradients"
-                raise ProgramError(f"this site refuses the run, since {whose} would exceed {problem}")
+                # Other workers may end before they have spent what they plan.
+                kind = BudgetError if self._excess(remaining) else ProgramError
+                raise kind(f"this site refuses the run, since {whose} would exceed {problem}")
             plan = dataclasses.replace(self._terms, gradients=remaining + (last.gradients if last else 0))
             weakref.finalize(self, self.ledger.announce(plan).close)
 
@@ -264,7 +266,7 @@ class Account:
             with self.ledger.locked() as file:
                 count = 1 if self._excess(count) else count
                 if count == 1 and (problem := self._excess(1)):
-                    raise ProgramError(f"this site leaves the run, since further gradients would exceed {problem}")
+                    raise BudgetError(f"this site leaves the run, since further gradients would exceed {problem}")
                 charge = dataclasses.replace(
                     self._terms, gradients=count, time=int(time.time()), unusable=self.unusable
                 )

@@ -62,9 +62,9 @@ class SharedBridge(Bridge):
         with contextlib.suppress(ConnectionError):
             super().answer(answer)
 
-    def fail(self, message):
+    def fail(self, message, is_final=False):
         """Only the node whose task has failed gets the error. The others restart the program."""
-        super().fail(message)
+        super().fail(message, is_final)
         sharing.restart()
 
     def _accept(self):
