@@ -45,6 +45,10 @@ final class NodeProcesses {
   private var restarts: [NodeID: Restarts] = [:]
   /// The size of each node's metrics when its last process began.
   private var earlierBytes: [NodeID: Int] = [:]
+  /// For how long the exit of a node is held back if a shutdown of the host may have caused it, in milliseconds.
+  private let shutdownGrace: Int
+  /// The exits that are held back. If this process is stopped meanwhile, their nodes count as stopped, too.
+  private var heldExits: [NodeID: (exit: NodeExit, until: MonotonicTime)] = [:]
   private var isStopping = false
   private let childWatch: any DispatchSourceSignal
   /// Signalled when a node has ended; ends `wait`.
@@ -106,13 +110,15 @@ final class NodeProcesses {
   }
 
   init(
-    in directory: RunDirectory, executable: String, keys: String? = nil, code: [String] = [], policy: StartPolicy
+    in directory: RunDirectory, executable: String, keys: String? = nil, code: [String] = [], policy: StartPolicy,
+    shutdownGrace: Int = 0
   ) {
     self.directory = directory
     self.executable = executable
     self.keys = keys
     self.code = code
     self.policy = policy
+    self.shutdownGrace = shutdownGrace
     childWatch = ChildProcess.watchExits { [wake] in wake.signal() }
   }
 
@@ -152,7 +158,7 @@ final class NodeProcesses {
     for (node, child) in children {
       child.reap()
       guard let exitReason = child.exitReason else { continue }
-      let now: NodeExit =
+      let now: NodeExit? =
         if directory.lock(of: node).holder != nil {
           .restarted
         } else if known[node] == .restarted {
@@ -160,8 +166,9 @@ final class NodeProcesses {
         } else if let known = known[node] {
           isStopping && known.isReturning ? .stopped : known
         } else {
-          self.nodeExit(of: node, after: exitReason)
+          settledExit(of: node, after: exitReason)
         }
+      guard let now else { continue }
       if now.isReturning, let nextStart = restarts[node]?.nextStart, nextStart < .now {
         restart(node)
         continue
@@ -170,6 +177,18 @@ final class NodeProcesses {
       known[node] = now
       directory.write(now, of: node)
     }
+  }
+
+  /// Nil while the exit is held back.
+  private func settledExit(of node: NodeID, after exitReason: ExitReason) -> NodeExit? {
+    if let held = heldExits[node] {
+      if isStopping { return .stopped }
+      return held.until < .now ? held.exit : nil
+    }
+    let exit = nodeExit(of: node, after: exitReason)
+    guard shutdownGrace > 0, case .ended = exit, !exit.outlastsReboot else { return exit }
+    heldExits[node] = (exit, MonotonicTime(milliseconds: MonotonicTime.now.milliseconds + shutdownGrace))
+    return nil
   }
 
   private func nodeExit(of node: NodeID, after exitReason: ExitReason) -> NodeExit {

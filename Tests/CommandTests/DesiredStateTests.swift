@@ -21,6 +21,30 @@ import Testing
     try succeed(hosts.launchArguments + ["--set", "servers.nodes.3.host=gamma", "--set", "training.steps=20"])
   }
 
+  /// alpha has two of the five servers. Its shutdown reaches all its nodes before their supervisor.
+  @Test func nodesThatAShutdownEndsAreStartedAgain() throws {
+    let hosts = try Hosts()
+    defer { hosts.cleanUp() }
+    let launch = try Running(hosts.launchArguments + endless.dropFirst())
+    try #require(launch.waitsForSteps())
+    let alpha = RunFiles(path: try hosts.remoteDirectory("alpha"))
+    let nodes = try FileManager.default.contentsOfDirectory(atPath: "\(alpha.path)/nodes")
+    try #require(eventually(in: alpha.path) { nodes.allSatisfy { alpha.process(of: $0) != nil } })
+    let processes = nodes.compactMap(alpha.process)
+    let status = try String(contentsOfFile: "/proc/\(processes[0])/status", encoding: .utf8)
+    let parent = status.firstMatch(of: #/PPid:\s+(\d+)/#).flatMap { pid_t($0.1) }
+    let supervisor = try #require(parent)
+    for process in processes { kill(process, SIGTERM) }
+    for process in processes { try #require(try waitForEnd(of: process)) }
+    kill(supervisor, SIGTERM)
+    let areBack = eventually(in: alpha.path) {
+      nodes.allSatisfy { alpha.log(of: $0).ranges(of: "started with topology").count > 1 }
+    }
+    #expect(areBack)
+    launch.process.interrupt()
+    #expect(try launch.wait().status == 130)
+  }
+
   @Test func anOldCopyChangesNothing() throws {
     let hosts = try Hosts()
     defer { hosts.cleanUp() }

@@ -6,6 +6,10 @@ import Foundation
 
 /// Runs a host's nodes, and ends after the last one.
 package enum Supervisor {
+  /// A host that shuts down may end its nodes so many milliseconds before it signals their supervisor. The launcher
+  /// must not take these exits as final, since more than f of them would fail the run.
+  private static let shutdownGrace = 5_000
+
   /// Runs the nodes until they end, or until a signal or, if they are not detached, the end of standard input.
   ///
   /// If an earlier supervisor has died with its nodes, those that had not ended continue from their checkpoints.
@@ -24,7 +28,8 @@ package enum Supervisor {
     let keys = FileManager.default.fileExists(atPath: hostDirectory.keys.path) ? hostDirectory.keys.path : nil
     let code = try Topology(file: hostDirectory.directory.topology).code(of: order.nodes).map(\.path)
     let processes = NodeProcesses(
-      in: hostDirectory.directory, executable: executable, keys: keys, code: code, policy: order.policy)
+      in: hostDirectory.directory, executable: executable, keys: keys, code: code, policy: order.policy,
+      shutdownGrace: order.mayRestart ? shutdownGrace : 0)
     let interruption = Interruption(ignoresHangup: order.isDetached) { [wake = processes.wake] in wake.signal() }
     let inputWatch = order.isDetached ? nil : watchInput()
     defer {
