@@ -14,11 +14,10 @@ struct ModelCopies {
 
   /// Whether a removal could destroy a newer model than the one here.
   ///
-  /// f servers may never send anything. They are not waited for if a model is here, and the others are enough for one.
+  /// A model needs 2 f + 1 copies. So f servers that never send anything prevent a removal only if f + 1 others have
+  /// sent a newer step. They cannot be told from honest servers that have the missing copies.
   func mayLackNewestModel(in topology: Topology) -> Bool {
     let bound = topology.quorums.servers.byzantine
-    let areOthersEnough = topology.quorums.servers.count - bound > 2 * bound
-    if unfinished.count <= bound && modelStep != nil && areOthersEnough { return false }
     let later = Set(fetched.values.joined()).union([topology.training.steps]).filter { $0 > modelStep ?? 0 }
     return !unfinished.isEmpty
       && later.contains { step in unfinished.union(fetched.filter { $1.contains(step) }.keys).count > 2 * bound }

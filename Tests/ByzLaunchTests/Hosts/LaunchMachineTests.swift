@@ -138,9 +138,9 @@ import Testing
   @Test(
     arguments: [
       // One host is dead, or never ends its transfer.
-      (10, [10, 11], [4], false), (nil, [], [4], false),
-      // It may have the third copy of the only model.
-      (nil, [11], [4], true),
+      (10, [10], [4], false), (nil, [], [4], false),
+      // It may have the third copy of the only model, or of a newer one.
+      (nil, [11], [4], true), (10, [10, 11], [4], true),
       // Two hosts may have the other copies of step 11, but not three of any later step.
       (10, [10, 11], [3, 4], true), (10, [10], [3, 4], false),
       (10, [10], [2, 3, 4], true), (nil, [], [0, 1, 2, 3, 4], true), (100, [100], [2, 3, 4], false),
