@@ -3,31 +3,6 @@ import ByzWeb
 import Foundation
 import Synchronization
 
-/// Whether a node makes steps. Other threads can read it while the node is busy.
-final class Health: Sendable {
-  enum State: Equatable {
-    case starting
-    case running(step: Int)
-    case stalled(step: Int)
-  }
-
-  /// With the step that was last recorded.
-  private let state = Mutex<(now: State, step: Int?)>((.starting, nil))
-
-  func noteStall(at step: Int) { state.withLock { $0.now = .stalled(step: step) } }
-
-  /// Records the node's step. Only a change shows that it runs.
-  func note(step: Int) { state.withLock { $0 = ($0.step ?? step == step ? $0.now : .running(step: step), step) } }
-
-  var response: WebServer.Response {
-    switch state.withLock({ $0.now }) {
-    case .starting: .unavailable("starting")
-    case .running(let step): WebServer.Response("running at step \(step)\n", type: "text/plain; charset=utf-8")
-    case .stalled(let step): .unavailable("stalled at step \(step)")
-    }
-  }
-}
-
 /// Serves a node's metrics to Prometheus, and its health to a supervisor.
 struct MetricsPage {
   let health: Health
@@ -37,7 +12,15 @@ struct MetricsPage {
   private static let timeout = DispatchTimeInterval.seconds(5)
 
   func open(at address: WebAddress) throws -> WebServer {
-    try WebServer(at: address) { $0.path == "/metrics" ? response : $0.path == "/health" ? health.response : .notFound }
+    health.startWatching()
+    return try WebServer(at: address) { request in
+      switch request.path {
+      case "/metrics": response
+      case "/health": health.readiness
+      case "/live": health.liveness
+      default: .notFound
+      }
+    }
   }
 
   /// Requests the metrics from the node's main thread, and waits for its answer.

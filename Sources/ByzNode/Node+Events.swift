@@ -11,7 +11,7 @@ import Logging
 /// What arrives from the links, the timers and the other threads.
 extension Node {
   func waitAndHandle() throws {
-    try links.poll(atMost: timers.millisecondsToNext) { event in
+    try links.poll(atMost: min(timers.millisecondsToNext ?? .max, Health.turnMilliseconds)) { event in
       if conclusion == nil { try handle(event) }
     }
     for event in mailbox.takeAll() { try handle(event) }
@@ -20,8 +20,8 @@ extension Node {
       directory.trimLog(of: id)
       logTrimmedAt = .now
     }
-    guard conclusion == nil else { return }
     health.note(step: record.step)
+    guard conclusion == nil else { return }
     if let time = stall.duration(at: record.step, now: .now) { try logStall(of: time) }
     if let time = nextReachCheck, time <= .now { try logUnconnectedPeers() }
     if let time = peers.silence(at: record.step, now: .now) {

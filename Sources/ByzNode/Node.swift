@@ -106,8 +106,9 @@ public final class Node {
     links = try topology.openLinks(of: id, secretKey, store: stores?.links, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
-    let page = MetricsPage(health: Health(), mailbox: mailbox, steps: topology.training.steps)
-    (health, metricsPage) = (page.health, try metrics.map(page.open))
+    health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
+    let page = MetricsPage(health: health, mailbox: mailbox, steps: topology.training.steps)
+    metricsPage = try metrics.map(page.open)
     // The models that an earlier summary describes are archived below.
     if resumption == .none { unlink(directory.summary(of: id)) }
     record = try NodeRecord(

@@ -1,6 +1,6 @@
 /// The address and port of an HTTP server on this host.
 public struct WebAddress: Sendable, Codable, Equatable, LosslessStringConvertible {
-  /// An IPv4 address of this host; 0.0.0.0 for all of them.
+  /// An IPv4 address of this host; 0.0.0.0 for all of them; or `everywhere`.
   public let host: String
   public let port: UInt16
 
@@ -9,17 +9,20 @@ public struct WebAddress: Sendable, Codable, Equatable, LosslessStringConvertibl
     self.port = port
   }
 
-  /// Parses `9300` or `0.0.0.0:9300`.
+  /// Parses `9300`, `0.0.0.0:9300` or `[::]:9300`.
   public init?(_ description: String) {
     let parts = description.split(separator: ":", omittingEmptySubsequences: false)
-    guard 1...2 ~= parts.count, let port = UInt16(parts[parts.count - 1]), port > 0 else { return nil }
-    let host = parts.count == 2 ? String(parts[0]) : Self.loopback
+    guard let port = UInt16(parts[parts.count - 1]), port > 0 else { return nil }
+    let host = parts.count > 1 ? parts.dropLast().joined(separator: ":") : Self.loopback
     let numbers = host.split(separator: ".", omittingEmptySubsequences: false)
-    guard numbers.count == 4, numbers.allSatisfy({ UInt8($0) != nil }) else { return nil }
+    let isIPv4 = numbers.count == 4 && numbers.allSatisfy { UInt8($0) != nil }
+    guard isIPv4 || host == Self.everywhere else { return nil }
     self.init(host: host, port: port)
   }
 
   public static let loopback = "127.0.0.1"
+  /// All addresses of IPv4, and those of IPv6 if the host has it.
+  public static let everywhere = "[::]"
 
   var isLocal: Bool { host.hasPrefix("127.") }
 

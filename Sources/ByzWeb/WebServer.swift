@@ -59,31 +59,56 @@ package final class WebServer: Sendable {
   ///   - webAddress: its address. Port 0 stands for any free port.
   ///   - answer: returns the page for a request. Called on several threads concurrently.
   package init(at webAddress: WebAddress, answer: @escaping @Sendable (Request) -> Response) throws(Failure) {
-    let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+    let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
+    let dualStack = webAddress.host == WebAddress.everywhere ? socket(AF_INET6, kind, 0) : -1
+    let listener = dualStack >= 0 ? dualStack : socket(AF_INET, kind, 0)
     var yes: Int32 = 1
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &yes, socklen_t(MemoryLayout<Int32>.size))
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_port = webAddress.port.bigEndian
-    var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-    let isOpen =
-      inet_pton(AF_INET, webAddress.host, &address.sin_addr) == 1
-      && withUnsafeMutablePointer(to: &address) {
-        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-          bind(listener, $0, length) == 0 && listen(listener, 16) == 0 && getsockname(listener, $0, &length) == 0
-        }
-      }
-    guard isOpen else {
+    let port =
+      dualStack >= 0 ? Self.listen(onIPv6: listener, port: webAddress.port) : Self.listen(onIPv4: listener, webAddress)
+    guard let port else {
       let reason = String(cString: strerror(errno))
       close(listener)
       throw Failure(
         description: "cannot listen at \(webAddress): \(reason); choose another port", nodeStatus: ExitStatus.temporary)
     }
-    (self.listener, port, isLocal) = (listener, UInt16(bigEndian: address.sin_port), webAddress.isLocal)
+    self.listener = listener
+    self.port = port
+    isLocal = webAddress.isLocal
     self.answer = answer
     let thread = Thread { [self] in acceptAll() }
     thread.name = "web"
     thread.start()
+  }
+
+  /// Returns the port; nil after an error, which is in `errno`.
+  private static func listen(onIPv4 listener: Int32, _ webAddress: WebAddress) -> UInt16? {
+    var address = sockaddr_in()
+    address.sin_family = sa_family_t(AF_INET)
+    address.sin_port = webAddress.port.bigEndian
+    let host = webAddress.host == WebAddress.everywhere ? "0.0.0.0" : webAddress.host
+    guard inet_pton(AF_INET, host, &address.sin_addr) == 1, listen(on: listener, at: &address) else { return nil }
+    return UInt16(bigEndian: address.sin_port)
+  }
+
+  /// Listens at all addresses, also those of IPv4. Returns the port; nil after an error, which is in `errno`.
+  private static func listen(onIPv6 listener: Int32, port: UInt16) -> UInt16? {
+    var no: Int32 = 0
+    setsockopt(listener, Int32(IPPROTO_IPV6), IPV6_V6ONLY, &no, socklen_t(MemoryLayout<Int32>.size))
+    var address = sockaddr_in6()
+    address.sin6_family = sa_family_t(AF_INET6)
+    address.sin6_port = port.bigEndian
+    return listen(on: listener, at: &address) ? UInt16(bigEndian: address.sin6_port) : nil
+  }
+
+  /// Afterwards, `address` has the port that the system has chosen.
+  private static func listen<Address>(on listener: Int32, at address: inout Address) -> Bool {
+    var length = socklen_t(MemoryLayout<Address>.size)
+    return withUnsafeMutablePointer(to: &address) {
+      $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+        bind(listener, $0, length) == 0 && Glibc.listen(listener, 16) == 0 && getsockname(listener, $0, &length) == 0
+      }
+    }
   }
 
   /// Stops accepting connections.

@@ -4,11 +4,46 @@ import Testing
 @testable import ByzNode
 
 @Suite struct HealthTests {
-  @Test func aStallLastsUntilTheNextStep() {
-    let health = Health()
-    func page() -> String {
-      "\(health.response.status.prefix(3)) \(String(decoding: health.response.body, as: UTF8.self))"
+  private let health = Health(checkpointBytes: 0)
+
+  private func text(_ response: WebServer.Response) -> String {
+    "\(response.status.prefix(3)) \(String(decoding: response.body, as: UTF8.self))"
+  }
+
+  @Test func aBlockedNodeHangsUntilItRunsAgain() {
+    health.note(step: 3)
+    health.note(step: 4)
+    for _ in 0...10 { health.check(processorSeconds: 1) }
+    #expect(text(health.readiness) == "503 blocked for 10 s\n")
+    #expect(text(health.liveness) == "200 alive\n")
+    for _ in 11...60 { health.check(processorSeconds: 1) }
+    #expect(text(health.liveness) == "503 blocked for 60 s\n")
+    health.check(processorSeconds: 2)
+    #expect(text(health.liveness) == "200 alive\n")
+  }
+
+  @Test func aNodeThatWaitsForItsPeersIsAlive() {
+    health.noteStall(at: 4)
+    for _ in 0...3_600 {
+      health.note(step: 4)
+      health.check(processorSeconds: 1)
     }
+    #expect(text(health.liveness) == "200 alive\n")
+  }
+
+  @Test func aLongAggregationIsNoHang() {
+    for second in 0...3_600 { health.check(processorSeconds: Double(second)) }
+    #expect(text(health.liveness) == "200 alive\n")
+  }
+
+  @Test func largeCheckpointsMayTakeLong() {
+    let large = Health(checkpointBytes: 1e9)
+    for _ in 0...600 { large.check(processorSeconds: 1) }
+    #expect(text(large.liveness) == "200 alive\n")
+  }
+
+  @Test func aStallLastsUntilTheNextStep() {
+    func page() -> String { text(health.readiness) }
     health.note(step: 3)
     #expect(page() == "503 starting\n")
     health.note(step: 4)

@@ -37,6 +37,17 @@ import Testing
     }
   }
 
+  @Test func aServerCanListenAtBothVersionsOfIP() throws {
+    let host = try #require(WebAddress("[::]:9300")).host
+    let server = try WebServer(at: WebAddress(host: host, port: 0)) { _ in .notFound }
+    defer { server.stop() }
+    #expect(try ask(server, "GET / HTTP/1.1\r\nHost: pod\r\n\r\n").hasPrefix("HTTP/1.1 404"))
+    // A host without IPv6 lacks this list of sockets.
+    guard let sockets = try FileHandle(forReadingAtPath: "/proc/net/tcp6")?.readToEnd() else { return }
+    let listening = String(repeating: "0", count: 32) + String(format: ":%04X", Int(server.port))
+    #expect(String(decoding: sockets, as: UTF8.self).contains(listening))
+  }
+
   @Test func localRequestsAreAnswered() throws {
     let server = try server()
     defer { server.stop() }

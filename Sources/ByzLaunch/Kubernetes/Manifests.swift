@@ -3,6 +3,7 @@ import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzWeb
 import Foundation
 
 /// The objects with which one owner runs its nodes in its own Kubernetes. They contain no secret key.
@@ -180,7 +181,7 @@ extension Manifests {
   private func container(of node: NodeID) -> [String] {
     let arguments = [
       "node", "\(node)", "\(Pod.configuration)/topology.yaml", "--resume", "--run-directory", Pod.runDirectory,
-      "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "0.0.0.0:\(Pod.metricsPort)",
+      "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "\(WebAddress.everywhere):\(Pod.metricsPort)",
     ]
     let ports =
       ["{name: metrics, containerPort: \(Pod.metricsPort)}"]
@@ -192,6 +193,10 @@ extension Manifests {
       "env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: \(Pod.state)}, "
         + "{name: \(Pod.secretVariable), value: \(names.secret)}\(budget ?? "")]",
       "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",
+      // The page opens within an hour, once the node has loaded its code. It has its own time limit for a hang.
+      "startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}",
+      "livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, "
+        + "terminationGracePeriodSeconds: 5}",
       "resources: \(resources(of: node))", Pod.containerSecurity, "terminationMessagePolicy: FallbackToLogsOnError",
       "volumeMounts:",
     ]

@@ -53,7 +53,7 @@ struct NodeCommand: Command {
   @Flag(help: .hidden)
   var withOthers = false
 
-  @Option(help: "Serve /metrics for Prometheus, and /health, at PORT or ADDRESS:PORT.")
+  @Option(help: "Serve /metrics for Prometheus, /health and /live at PORT, IPV4:PORT or [::]:PORT.")
   var metrics: WebAddress?
 
   @Flag(help: "Log only to the run directory, not to standard error.")
