@@ -41,13 +41,51 @@ import Testing
       try result.output.write(toFile: "\(Repository.root)/\(path)", atomically: true, encoding: .utf8)
     }
     #expect(try result.output == Repository.text(of: path))
-    #expect(try manifests(["--site", "beta", "--data", "/opt"]).output.contains("type: ClusterIP"))
+  }
+
+  @Test func claimsAreApartFromAllElse() throws {
+    #expect(try !manifests(["--data", "/d"]).output.contains("kind: PersistentVolumeClaim"))
+    let lines = try manifests(["--data", "/d", "--claims"]).output.split(separator: "\n")
+    #expect(lines.filter { $0.hasPrefix("kind: ") } == Array(repeating: "kind: PersistentVolumeClaim", count: 4))
+  }
+
+  @Test(arguments: [
+    (".beta", "ClusterIP"), (".beta.svc.cluster.local", "ClusterIP"), (".beta.example.org", "LoadBalancer"),
+  ]) func onlyANameInTheClusterGetsAClusterIP(domain: String, type: String) throws {
+    let address = "servers.nodes.1.address=tcp://byzsgd-joint-run-server-1\(domain):7001"
+    #expect(try manifests(["--site", "beta", "--data", "/d", "--set", address]).output.contains("type: \(type)"))
+  }
+
+  @Test func chosenResourcesAreRequested() throws {
+    let output = try manifests(["--data", "/d", "--cpus", "8", "--memory", "2Gi"]).output
+    #expect(output.contains("{requests: {cpu: 8, memory: 2Gi}, limits: {cpu: 8, memory: 2Gi}}"))
+  }
+
+  /// Vectors of this size are always in memory.
+  @Test func memoryCoversWhatHostilePeersCanSend() throws {
+    let path = "\(directory.path)/small.yaml"
+    func serverRequest(byzantine: Int) throws -> Int {
+      _ = try directory.write(
+        """
+        model: {analytic: quadratic, dimension: 250000}
+        training: {aggregation: median}
+        security: none
+        servers: {byzantine: 0, nodes: [{id: server-0, address: "tcp://192.0.2.1:7000"}]}
+        workers: {count: 10, byzantine: \(byzantine)}
+        """, to: "small.yaml")
+      let result = try Program.run("manifests", path, "--image", "byzsgd")
+      let mebibytes = result.output.firstMatch(of: #/memory: (\d+)Mi/#).flatMap { Int($0.1) }
+      return try #require(mebibytes, "\(result.errors)")
+    }
+    #expect(try serverRequest(byzantine: 0) < serverRequest(byzantine: 3))
   }
 
   @Test(arguments: [
     (["--site", "gamma"], "--site gamma: no node has this site or host; there are: alpha, beta"),
     ([], "server-0 reads its data from /srv/data, which a pod does not have; pass --data-claim"),
     (["--data-claim", "a", "--data-claim", "b"], "--data-claim 'b': a node can have only one claim"),
+    (["--data", "/d", "--memory", "100Mi"], "--memory 100Mi: worker-0 needs at least"),
+    (["--data", "/d", "--memory", "1Gi", "--set", "model.tensors.w=[82000000]"], "--memory 1Gi: worker-0 needs"),
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
     (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),

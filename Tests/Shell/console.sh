@@ -81,7 +81,8 @@ commands_in() {
   ' "$1"
 }
 
-# type_document DOCUMENT: types its commands, and checks that they succeed.
+# type_document DOCUMENT [FUNCTION]: types its commands, and checks that they succeed. FUNCTION is called with each
+# command before it is typed.
 type_document() {
   local document=$1 host command commands=0
   while read -r host command <&3; do
@@ -89,6 +90,7 @@ type_document() {
     if [[ $command == "cp $work/"* ]]; then host=${laptop:?}; else commands=$((commands + 1)); fi
     [[ " $laptop ${hosts[*]:?} " == *" $host "* ]] ||
       fail "$document: '$host\$ $command' should begin with the name of a host"
+    "${2:-true}" "$command"
     type_on "$host" "$command"
   done 3< <(commands_in "$document")
   [ $commands -gt 0 ] || fail "$document has no commands in blocks of the language sh or console"

@@ -83,12 +83,15 @@ package final class ClusterFiles {
 
   /// A pod that only mounts the claim. It ends by itself if this process cannot delete it.
   ///
-  /// Its image and its place are those of the node's Job, which the user may have patched.
+  /// Its image and its place are those of the node's Job, which the user may have patched. Without a Job, the claim
+  /// names the image.
   private func reader(of node: NodeID) throws -> String {
     let (name, inherited) = (names.name(of: node), ["imagePullSecrets", "nodeSelector", "tolerations", "affinity"])
     let paths = (["containers[0].image"] + inherited).map { #"{.spec.template.spec.\#($0)}{"\n"}"# }
-    let values = try output(of: ["get", "job", name, "--output=jsonpath=\(paths.joined())"])
+    let values = try output(of: ["get", "job", name, "--ignore-not-found", "--output=jsonpath=\(paths.joined())"])
       .split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+    let annotation = "--output=jsonpath={.metadata.annotations.\(Pod.imageAnnotation)}"
+    let image = try values[0].isEmpty ? output(of: ["get", "pvc", name, annotation]) : values[0]
     let fields = zip(inherited, values.dropFirst()).filter { !$1.isEmpty }.map { "\($0): \($1)" }
     return """
       apiVersion: v1
@@ -100,7 +103,7 @@ package final class ClusterFiles {
         terminationGracePeriodSeconds: 1
         containers:
           - name: reader
-            image: \(values[0].yamlScalar)
+            image: \(image.yamlScalar)
             command: [sleep, "3600"]
             resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 1, memory: 256Mi}}
             \(Pod.containerSecurity)

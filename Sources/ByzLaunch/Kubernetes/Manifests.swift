@@ -9,7 +9,8 @@ import Foundation
 /// The objects with which one owner runs its nodes in its own Kubernetes. They contain no secret key.
 ///
 /// There is no operator, and no pod has a token for the API. A Job restarts its node, and the
-/// run continues by itself.
+/// run continues by itself. So there is no PodDisruptionBudget: for Jobs it can only demand a fixed number of pods, and
+/// would block every drain once a node has ended.
 package struct Manifests {
   private let topology: Topology
   private let settings: PodSettings
@@ -40,13 +41,19 @@ package struct Manifests {
     for case let node? in settings.dataClaims.keys where !nodes.contains(node) {
       throw Failure(description: "--data-claim: \(node) is not among the nodes of these manifests")
     }
+    try checkMemory()
   }
 
-  /// Documents of YAML, for `kubectl apply`.
+  /// All objects but the claims, for `kubectl apply`. They can be deleted and replaced without a loss.
   package var yaml: String {
-    let own = nodes.flatMap { [claim(of: $0), service(of: $0), job(of: $0)].compactMap(\.self) }
-    return ([configMap, networkPolicy, disruptionBudget] + own).map { "---\n\($0)\n" }.joined()
+    let own = nodes.flatMap { [service(of: $0), job(of: $0)].compactMap(\.self) }
+    return Self.documents([configMap, networkPolicy] + own)
   }
+
+  /// The claims, which hold all that the nodes must not forget.
+  package var claimsYAML: String { Self.documents(nodes.map(claim)) }
+
+  private static func documents(_ objects: [String]) -> String { objects.map { "---\n\($0)\n" }.joined() }
 
   /// What the pods get, and what the user has to do beside applying the manifests.
   package func notes(keysIn directory: String) -> [String] {
@@ -61,14 +68,17 @@ package struct Manifests {
         "each pod has a new ledger on its claim: your own ledgers neither limit this run nor count it",
       ]
     }
-    return files.notes + (topology.security == .curve ? [secret] : []) + outside + (privacy ?? [])
+    let claims = "the pods wait for their claims, which the same command prints with --claims"
+    return files.notes + [claims] + (topology.security == .curve ? [secret] : []) + outside + (privacy ?? [])
   }
 }
 
 extension Manifests {
   private var selection: String { "byzsgd/run: \(names.run), byzsgd/site: \"\(site)\"" }
 
-  private func labels(of node: NodeID) -> String { "{\(selection), byzsgd/node: \(node)}" }
+  private func selection(of role: Role) -> String { "\(selection), byzsgd/role: \(role.rawValue)" }
+
+  private func labels(of node: NodeID) -> String { "{\(selection(of: node.role)), byzsgd/node: \(node)}" }
 
   private func head(_ kind: String, _ version: String, _ name: String, of node: NodeID? = nil) -> String {
     """
@@ -99,17 +109,6 @@ extension Manifests {
     """
   }
 
-  /// Jobs have no scale, from which `maxUnavailable` would follow. A stalled run must not block a drain.
-  private var disruptionBudget: String {
-    """
-    \(head("PodDisruptionBudget", "policy/v1", "\(names.run)-\(site)"))
-    spec:
-      selector: {matchLabels: {\(selection)}}
-      minAvailable: \(nodes.count - 1)
-      unhealthyPodEvictionPolicy: AlwaysAllow
-    """
-  }
-
   /// Only one pod can mount it: two with one key would be convicted.
   private func claim(of node: NodeID) -> String {
     let needs = topology.footprint(of: node.role)
@@ -121,15 +120,17 @@ extension Manifests {
       + (settings.storageClass.map { ["storageClassName: \"\($0)\""] } ?? [])
     return """
       \(head("PersistentVolumeClaim", "v1", names.name(of: node), of: node))
+        annotations: {\(Pod.imageAnnotation): "\(settings.image)"}
       spec:
         \(Pod.indented(fields, by: 2))
       """
   }
 
-  /// Whether the address of `server` is the name of its Service, perhaps with a namespace.
+  /// Whether the address of `server` names its Service: as NAME, as NAME.NAMESPACE, or with `.svc` after these two.
   private func isService(_ server: NodeID) -> Bool {
-    let address = topology.nodes[server]?.address ?? ""
-    return [":", "."].contains { address.hasPrefix("tcp://\(names.name(of: server))\($0)") }
+    let host = (topology.nodes[server]?.address ?? "").dropFirst("tcp://".count).prefix { $0 != ":" }
+    let labels = host.split(separator: ".").map(String.init)
+    return labels.first == names.name(of: server) && (labels.count <= 2 || labels[2] == "svc")
   }
 
   /// A server that is not ready waits for its peers, so they must reach it.
@@ -171,6 +172,11 @@ extension Manifests {
           spec:
             \(Pod.indented(Pod.fields, by: 6))
             terminationGracePeriodSeconds: \(grace)
+            topologySpreadConstraints:
+              - maxSkew: 1
+                topologyKey: kubernetes.io/hostname
+                whenUnsatisfiable: ScheduleAnyway
+                labelSelector: {matchLabels: {\(selection(of: node.role))}}
             containers:
               - \(Pod.indented(container(of: node), by: 10))
             volumes:
@@ -221,17 +227,45 @@ extension Manifests {
 
   private func mebibytes(_ bytes: Double) -> String { "\(Int((bytes / 0x1p20).rounded(.up)))Mi" }
 
-  private func resources(of node: NodeID) -> String {
+  /// Without `--memory`, a pod requests so many bytes for data and activations, whose size is unknown.
+  private static let dataBytes = 192 * 0x1p20
+
+  /// The bytes of vectors that a node without a budget may hold in memory, with all that hostile peers can send.
+  private func unbudgetedVectors(of role: Role) -> Double {
+    let needs = topology.footprint(of: role)
+    return needs.vectors + needs.copies + topology.hostileBytes(at: role)
+  }
+
+  /// With fewer bytes of memory, `node` cannot run, or hostile peers can have it killed.
+  private func minMemory(of node: NodeID) -> Double {
     let needs = topology.footprint(of: node.role)
-    // Without a budget, what hostile peers send is in memory, too.
-    let vectors = vectorBudget(of: node) ?? needs.vectors + needs.copies + topology.hostileBytes(at: node.role)
-    // For the programs and their libraries, and some data.
-    let base = topology.code(of: [node]).isEmpty ? 128 * 0x1p20 : 512 * 0x1p20
-    let memory = settings.memory ?? mebibytes(base + needs.tensors + needs.optimizer + vectors)
+    let hasGPU = settings.gpus > 0 && node.role == .worker
+    // Even if all vectors are on the disk, a node reads one while it writes another.
+    let vectors = vectorBudget(of: node) == nil ? unbudgetedVectors(of: node.role) : Double(2 * topology.vectorBytes)
+    return (hasGPU ? needs.processes : needs.programs) + vectors
+  }
+
+  private func checkMemory() throws(Failure) {
+    guard let memory = settings.memory, let node = nodes.max(by: { minMemory(of: $0) < minMemory(of: $1) })
+    else { return }
+    guard let limit = bytes(inQuantity: memory) else {
+      throw Failure(description: "--memory \(memory): no host has that much")
+    }
+    guard limit < minMemory(of: node) else { return }
+    throw Failure(
+      description: "--memory \(memory): \(node) needs at least \(mebibytes(minMemory(of: node))) for this model, and "
+        + "more for its data; raise the option, or leave it out")
+  }
+
+  private func resources(of node: NodeID) -> String {
+    // What hostile peers send beyond a budget goes to the claim.
+    let vectors = vectorBudget(of: node) ?? unbudgetedVectors(of: node.role)
+    let memory = settings.memory ?? mebibytes(topology.footprint(of: node.role).programs + Self.dataBytes + vectors)
+    let processors = settings.processors?.description ?? "100m"
     let limits =
-      ["cpu: \(settings.processors)"] + (settings.memory.map { ["memory: \($0)"] } ?? [])
+      ["cpu: \(settings.processors ?? 1)"] + (settings.memory.map { ["memory: \($0)"] } ?? [])
       + (settings.gpus > 0 && node.role == .worker ? ["nvidia.com/gpu: \(settings.gpus)"] : [])
-    return "{requests: {cpu: 100m, memory: \(memory)}, limits: {\(limits.joined(separator: ", "))}}"
+    return "{requests: {cpu: \(processors), memory: \(memory)}, limits: {\(limits.joined(separator: ", "))}}"
   }
 
   private func volumes(of node: NodeID) -> [(name: String, source: String, path: String, isReadOnly: Bool)] {

@@ -6,6 +6,8 @@ package enum Pod {
   /// Where the image has the data sets of the examples.
   static let examples = "/usr/share/byzsgd"
   static let metricsPort = 9300
+  /// The annotation of a claim that names an image with which it can be read, even if its Job is gone.
+  static let imageAnnotation = "byzsgd/image"
   /// The variable with the name of the Secret, for the error if that is missing.
   package static let secretVariable = "BYZSGD_SECRET"
 

@@ -10,8 +10,8 @@ package struct PodSettings {
   /// Absolute paths of further files beside the program.
   package var files: [String] = []
   package var storageClass: String?
-  /// The limit of each pod, from which its threads follow.
-  package var processors = 1
+  /// The request and the limit of each pod, from which its threads follow; nil for a small request and a limit of 1.
+  package var processors: Int?
   /// The request and the limit of each pod, as a quantity of Kubernetes; nil to request what the model needs.
   package var memory: String?
   /// NVIDIA GPUs for each worker.

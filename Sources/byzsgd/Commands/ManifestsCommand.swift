@@ -11,15 +11,19 @@ struct ManifestsCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "manifests", abstract: "Print the Kubernetes objects that run your nodes.",
     discussion: """
-      Prints a Job and a claim for each node, a Service for each server, a ConfigMap with the topology and its Python \
-      files, a NetworkPolicy and a PodDisruptionBudget. Pass them to kubectl apply -f -. They name a Secret with the \
-      nodes' keys, and contain no key. This command contacts no cluster, and runs no Python.
+      Prints a Job for each node, a Service for each server, a ConfigMap with the topology and its Python files, and a \
+      NetworkPolicy. Pass them to kubectl apply -f -. They name a Secret with the nodes' keys, and contain no key. The \
+      nodes keep their state on claims, which --claims prints apart, so that all else can be deleted and replaced. \
+      This command contacts no cluster, and runs no Python.
       """)
 
   @OptionGroup var options: TopologyOptions
 
   @Option(help: "The image, built with scripts/packaging/Dockerfile.")
   var image: String
+
+  @Flag(help: "Print the nodes' claims instead, which hold their checkpoints, signing records and ledgers.")
+  var claims = false
 
   @Option(help: "Only the nodes with this site or host. Default: all nodes.")
   var site: String?
@@ -40,8 +44,9 @@ struct ManifestsCommand: Command {
   @Option(help: "The storage class of the nodes' claims. Default: that of the cluster.")
   var storageClass: String?
 
-  @Option(help: "The limit of processors for each pod. A program uses as many threads.")
-  var cpus = 1
+  @Option(
+    help: "The request and the limit of processors for each pod, and its threads. Default: 0.1, with a limit of 1.")
+  var cpus: Int?
 
   @Option(
     help: "The request and the limit of memory for each pod, such as 4Gi. Default: a request by the model's size.")
@@ -71,6 +76,7 @@ struct ManifestsCommand: Command {
     try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try described.running(by: consent, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
+    if claims { return try finish(printing: manifests.claimsYAML) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
     for line in manifests.notes(keysIn: "\(path.throughLastSlash)keys") { note("note: \(line)") }
     return try finish(printing: manifests.yaml)
@@ -86,7 +92,7 @@ struct ManifestsCommand: Command {
     settings.storageClass = try storageClass.map { try checked($0, "--storage-class", name, like: "standard") }
     settings.memory = try memory.map { try checked($0, "--memory", /[1-9][0-9]*[MGT]i?/, like: "4Gi or 500Mi") }
     settings.dataPath = try data.map { try checked($0, "--data", /\/.*/, like: "/opt/data, an absolute path") }
-    try require(cpus > 0 && gpus >= 0, "--cpus must be at least 1, and --gpus at least 0")
+    try require(cpus ?? 1 > 0 && gpus >= 0, "--cpus must be at least 1, and --gpus at least 0")
     (settings.processors, settings.gpus, settings.files) = (cpus, gpus, files.map(RunDirectory.absolute))
     for text in dataClaims {
       let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
