@@ -69,7 +69,9 @@ import Testing
   }
 
   @Test func divergenceIsFinal() throws {
-    let options = ["--set", "training.learning_rate=1e30", "--set", "training.gradient_clip=null"]
+    let options = ["learning_rate=1e9", "weight_decay=1", "gradient_clip=null"].flatMap {
+      ["--set", "training.\($0)"]
+    }
     let worker = try start("worker-0", options)
     let server = try start("server-0", options).wait()
     #expect(server.status == 4, "\(server)")
