@@ -78,33 +78,14 @@ spec:
     - ports: [{port: metrics}]
       from: [{namespaceSelector: {matchLabels: {byzsgd/metrics: "true"}}}]
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: byzsgd-joint-run-alpha
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
-spec:
-  selector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}}
-  minAvailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: byzsgd-joint-run-server-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
-spec:
-  accessModes: [ReadWriteOncePod]
-  resources: {requests: {storage: 2Gi}}
----
 apiVersion: v1
 kind: Service
 metadata:
   name: byzsgd-joint-run-server-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
 spec:
   type: LoadBalancer
-  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
   publishNotReadyAddresses: true
   ports: [{name: links, port: 7000}]
 ---
@@ -112,17 +93,21 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: byzsgd-joint-run-server-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
 spec:
-  backoffLimit: 1000
+  backoffLimit: 20
   podReplacementPolicy: Failed
   podFailurePolicy:
     rules:
       - action: FailJob
-        onExitCodes: {operator: In, values: [3, 64]}
+        onExitCodes: {operator: In, values: [3, 4, 64, 70]}
+      - action: Ignore
+        onPodConditions: [{type: DisruptionTarget, status: "True"}]
+      - action: Ignore
+        onExitCodes: {operator: NotIn, values: [1]}
   template:
     metadata:
-      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
     spec:
       restartPolicy: Never
@@ -131,15 +116,22 @@ spec:
       shareProcessNamespace: true
       securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       terminationGracePeriodSeconds: 70
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server}}
       containers:
         - name: node
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
-          args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
+          args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "[::]:9300"]
           env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 54Mi}]
           ports: [{name: metrics, containerPort: 9300}, {name: links, containerPort: 7000}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
-          resources: {requests: {cpu: 100m, memory: 570Mi}, limits: {cpu: 1}}
+          startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}
+          livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, terminationGracePeriodSeconds: 5}
+          resources: {requests: {cpu: 100m, memory: 574Mi}, limits: {cpu: 1}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
@@ -157,30 +149,25 @@ spec:
         - {name: shm, emptyDir: {medium: Memory}}
         - {name: data, persistentVolumeClaim: {claimName: "test", readOnly: true}}
 ---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: byzsgd-joint-run-worker-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
-spec:
-  accessModes: [ReadWriteOncePod]
-  resources: {requests: {storage: 2Gi}}
----
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: byzsgd-joint-run-worker-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker, byzsgd/node: worker-0}
 spec:
-  backoffLimit: 1000
+  backoffLimit: 20
   podReplacementPolicy: Failed
   podFailurePolicy:
     rules:
       - action: FailJob
-        onExitCodes: {operator: In, values: [3, 64]}
+        onExitCodes: {operator: In, values: [3, 4, 64, 70]}
+      - action: Ignore
+        onPodConditions: [{type: DisruptionTarget, status: "True"}]
+      - action: Ignore
+        onExitCodes: {operator: NotIn, values: [1]}
   template:
     metadata:
-      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: worker-0}
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker, byzsgd/node: worker-0}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
     spec:
       restartPolicy: Never
@@ -189,15 +176,22 @@ spec:
       shareProcessNamespace: true
       securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       terminationGracePeriodSeconds: 70
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker}}
       containers:
         - name: node
           image: "registry.example/byzsgd:1"
           command: [byzsgd]
-          args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "0.0.0.0:9300"]
+          args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "[::]:9300"]
           env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 39Mi}]
           ports: [{name: metrics, containerPort: 9300}]
           readinessProbe: {httpGet: {path: /health, port: metrics}}
-          resources: {requests: {cpu: 100m, memory: 558Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
+          startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}
+          livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, terminationGracePeriodSeconds: 5}
+          resources: {requests: {cpu: 100m, memory: 563Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
