@@ -72,10 +72,10 @@ import Testing
     let options = ["learning_rate=1e9", "weight_decay=1", "gradient_clip=null"].flatMap {
       ["--set", "training.\($0)"]
     }
-    let worker = try start("worker-0", options)
+    let worker = try Running(["node", "worker-0", topology, "--run-directory", "\(directory.path)/run"] + options)
     let server = try start("server-0", options).wait()
     #expect(server.status == 4, "\(server)")
-    worker.process.terminate()
+    if worker.process.isRunning { kill(worker.process.processIdentifier, SIGKILL) }
     _ = try worker.wait()
   }
 }

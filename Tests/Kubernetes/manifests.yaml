@@ -85,7 +85,7 @@ metadata:
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
 spec:
   type: LoadBalancer
-  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
+  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
   publishNotReadyAddresses: true
   ports: [{name: links, port: 7000}]
 ---
@@ -104,7 +104,7 @@ spec:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
       - action: Ignore
-        onExitCodes: {operator: NotIn, values: [1]}
+        onExitCodes: {operator: In, values: [75, 130, 134, 135, 137, 143]}
   template:
     metadata:
       labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
@@ -164,7 +164,7 @@ spec:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
       - action: Ignore
-        onExitCodes: {operator: NotIn, values: [1]}
+        onExitCodes: {operator: In, values: [75, 130, 134, 135, 137, 143]}
   template:
     metadata:
       labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker, byzsgd/node: worker-0}

@@ -140,7 +140,7 @@ extension Manifests {
       \(head("Service", "v1", names.name(of: node), of: node))
       spec:
         type: \(isService(node) ? "ClusterIP" : "LoadBalancer")
-        selector: \(labels(of: node))
+        selector: {\(selection), byzsgd/node: \(node)}
         publishNotReadyAddresses: true
         ports: [{name: links, port: \(port)}]
       """
@@ -149,7 +149,11 @@ extension Manifests {
   /// How often a pod is replaced after failures of an unknown cause. Kubernetes spreads them over about 90 minutes.
   private static let maxUnknownFailures = 20
 
-  /// Other ends of a pod do not count towards the limit, since hostile peers may be able to repeat them.
+  /// These do not count towards the limit, since hostile peers may be able to repeat them. A container that a signal
+  /// has ended, such as for lack of memory, has the status 128 plus the signal's number.
+  private static let uncountedStatuses: [Int32] =
+    (RestartEffect.helpful.failureStatuses + [SIGABRT, SIGBUS, SIGKILL, SIGTERM].map { 128 + $0 }).sorted()
+
   private func job(of node: NodeID) -> String {
     let grace = ChildProcess.saveTimeout / 1_000 + 10
     return """
@@ -164,7 +168,7 @@ extension Manifests {
             - action: Ignore
               onPodConditions: [{type: DisruptionTarget, status: "True"}]
             - action: Ignore
-              onExitCodes: {operator: NotIn, values: \(RestartEffect.unknown.failureStatuses)}
+              onExitCodes: {operator: In, values: \(Self.uncountedStatuses)}
         template:
           metadata:
             labels: \(labels(of: node))

@@ -152,8 +152,8 @@ struct NodeCommand: Command {
     do {
       return try node.run()
     } catch {
-      let status = node.exitStatus == ExitStatus.completed ? ExitStatus.failed : node.exitStatus
-      throw Failure(description: error.inWords, nodeStatus: status)
+      if [ExitStatus.completed, ExitStatus.failed].contains(node.exitStatus) { throw error }
+      throw Failure(description: error.inWords, nodeStatus: node.exitStatus)
     }
   }
 
