@@ -40,10 +40,10 @@ import Testing
     Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .signed),
     Case(.unsignedGeneration, .accountability, seed: 5_021, steps: 20, .signed),
     Case(.forgottenGeneration, .consistency, seed: 5_036, steps: 20, .signed),
-    Case(.hastyGeneration, .generations, seed: 5_001, steps: 20, .asynchronous),
+    Case(.hastyGeneration, .generations, seed: 5_005, steps: 20, .asynchronous),
     Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .asynchronous),
     Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .asynchronous),
-    Case(.newestCheckpointsOnly, .liveness, seed: 5_000, steps: 40, .signed),
+    Case(.newestCheckpointsOnly, .liveness, seed: 5_486, steps: 40, .signed),
     Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
   ]
 
@@ -55,7 +55,6 @@ import Testing
     }
     // The first seed alone, since with the bug some other scenarios take minutes.
     let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
-    print("FOUND", planted.bug, planted.seed, finding?.seed ?? 0, ContinuousClock.now)
     let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
     #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
     // The scenario as it is printed passes without the bug.
