@@ -99,7 +99,7 @@ extension Topology {
       var status = stat()
       var reason: String?
       if stat(directory, &status) != 0 {
-        reason = "there is no directory \(directory) (`launch` removes its own when a run ends)"
+        reason = "there is no directory \(directory) (`launch` removes its own when a run ends); create it first"
       } else if lstat(path, &status) == 0 && status.st_mode & S_IFMT != S_IFSOCK {
         reason = "\(path) exists and is no socket"
       }

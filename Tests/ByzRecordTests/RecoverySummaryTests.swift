@@ -58,7 +58,8 @@ import Testing
     let page = ReportPage([RunHistory(of: topology, in: directory).updated()]).page
     for text in [summary.text(directory: directory), page] {
       #expect(
-        text.contains("1 began at step 4; a restart was claimed by worker-3, worker-0 (only according to server-4)")
+        text.contains(
+          "1 followed a stall at step 4; a restart was claimed by worker-3, worker-0 (only according to server-4)")
           == (count > 0))
     }
   }

@@ -412,8 +412,8 @@ extension WorkerMachine {
     return sent + (nextStep < configuration.modelSteps ? awaitModels(of: nextStep) : linger())
   }
 
-  /// Continues with the momentum that is nearest to `step`, also if it is of a later one: a new generation often repeats
-  /// the step that the worker has just finished.
+  /// Continues with the momentum that is nearest to `step`, also if it is of a later one: a new generation often
+  /// repeats the step that the worker has just finished.
   private mutating func restoreMomentum(for step: Int) {
     let isFirst = nextStep == 0
     if let checkpoint = saved.nearest(to: step), isFirst || abs(checkpoint.step - step) < step - nextStep {

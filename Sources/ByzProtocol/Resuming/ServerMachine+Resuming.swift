@@ -75,8 +75,8 @@ extension ServerMachine {
     return reply + resumed + (!resumption.isRetrying && awaited != nil ? retryResuming() : [])
   }
 
-  /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers could
-  /// need a Byzantine server, which would then choose an older one.
+  /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers
+  /// could need a Byzantine server, which would then choose an older one.
   mutating func claim(_ checkpoint: Checkpoint) -> [Action] {
     resumption.noteSaved(checkpoint)
     return resumption.updateReady() && !others.isEmpty ? sendVote(to: others) : []

@@ -62,15 +62,15 @@ public struct Recovery: Codable, Equatable, Sendable {
       + "\(repeatedSteps) repeated step\(repeatedSteps == 1 ? "" : "s")"
   }
 
-  /// For each of the last generations, a text such as `generation 1 began at step 40; a restart was claimed by
-  /// worker-5`.
+  /// For each of the last generations, a text such as `generation 1 followed a stall at step 40; a restart was claimed
+  /// by worker-5`.
   package var details: [String] {
     lastGenerations.suffix(Self.maxShownGenerations).map { generation in
       let unconfirmed = generation.unconfirmed.sorted { $0.key < $1.key }.map { node, servers in
         "\(node) (only according to \(servers.joined(separator: " and ")))"
       }
       let claimants = (generation.claimedBy + unconfirmed).joined(separator: ", ")
-      return "generation \(generation.number) began at step \(generation.step)"
+      return "generation \(generation.number) followed a stall at step \(generation.step)"
         + (claimants.isEmpty ? "" : "; a restart was claimed by \(claimants)")
     }
   }
