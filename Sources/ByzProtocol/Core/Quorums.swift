@@ -279,8 +279,10 @@ extension Quorums {
     let convicted = settings.areVectorsSigned ? ", and honest ones that lost their disks can be convicted" : ""
     let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
     let restarts = "; if more nodes restart than may fail, the run needs byzsgd resume"
+    let collusion = "; a server that colludes with workers can ruin the model even without delays"
     return [
-      ("w", "worker", workers, "the aggregate"), ("ps", "server", servers, "the result of a gather" + lost + restarts),
+      ("w", "worker", workers, "the aggregate"),
+      ("ps", "server", servers, "the result of a gather" + collusion + lost + restarts),
     ].compactMap { index, role, group, result in
       let needed = 3 * group.byzantine + 1
       if group.count >= needed { return nil }

@@ -2,7 +2,7 @@ import ByzAggregation
 import ByzNumerics
 
 /// The state machine of a server: aggregate a quorum of momentums, and update the model. After every T steps, gather:
-/// take the coordinate-wise median of a quorum of servers' models (Distributed Median Contraction).
+/// take the `widenedMedian` of a quorum of servers' models (Distributed Median Contraction).
 ///
 /// In a synchronous run, it waits up to Delta for all workers, or in a gather for all servers, and sends its model only
 /// to the workers whose turn it is.
@@ -464,7 +464,8 @@ extension ServerMachine {
     gatherModels.failureDetector.record(present: models.map(\.sender))
     waitPolicy.close(wait)
     let ordered = models.sorted { $0.sender < $1.sender }
-    let median = coordinatewiseMedian(of: ordered.map(\.vector), threads: configuration.threads())
+    let median = widenedMedian(
+      of: ordered.map(\.vector), tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
     // With momentum at the server, an aggregate does not move the model by the rate.
     if configuration.training.momentum?.location != .server {
       let (statistics, rate) = (configuration.statistics, configuration.training.rate(at: step))
