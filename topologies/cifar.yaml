@@ -12,7 +12,6 @@ training:
   momentum: {coefficient: 0.9, form: dampened, at: worker}
   gradient_clip: 2
   weight_decay: 1.0e-4
-  gather_every: 10
   aggregation: guarded-mda
   evaluate_every: 50
 servers: {count: 5, byzantine: 1}

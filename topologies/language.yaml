@@ -9,7 +9,6 @@ training:
   steps: 10
   local_steps: 5                  # of the program's own optimizer, before a worker sends how far it came
   batch: 4
-  gather_every: 5
   aggregation: guarded-mda
   evaluate_every: 10
 servers: {count: 5, byzantine: 1}

@@ -7,7 +7,6 @@ training:
   steps: 200
   batch: 32
   learning_rate: {initial: 0.5, decay_steps: 50}
-  gather_every: 10
   evaluate_every: 20
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}

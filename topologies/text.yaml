@@ -9,7 +9,6 @@ training:
   steps: 50
   local_steps: 20                 # of the program's own optimizer, before a worker sends how far it came
   batch: 32
-  gather_every: 5
   aggregation: guarded-mda
   evaluate_every: 5
 servers: {count: 5, byzantine: 1}

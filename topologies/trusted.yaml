@@ -9,6 +9,7 @@ training:
   steps: 300
   batch: 83
   learning_rate: 0.5
+  cooldown_steps: 0
   momentum: {coefficient: 0.9, form: classical, at: worker}
   gradient_clip: 2
   evaluate_every: 5

@@ -143,6 +143,14 @@ extension FaultCatalogue {
     },
   ]
 
+  static let wedge = FaultDescription(
+    "wedge", Wedge.parameters + knowledge, usesHonestMomentums: true,
+    summary:
+      "needs workers and a server with this fault: the workers poison half of the honest servers, and the server "
+      + "hides that half from the honest workers and keeps it apart in gathers, until the last gather chooses it",
+    formula: "y = mean(honest) ± push deviation(honest) in the last layer; a server sends x ± 100 there"
+  ) { Wedge($0).fault }
+
   static let custom = FaultDescription(
     CustomFunction.prefix,
     [

@@ -1,15 +1,18 @@
 import ByzNumerics
+import ByzProtocol
 import ByzText
 
 extension FaultDescription {
   /// An attack of workers that gives a direction u, in which `DirectionSearch` finds the vector.
   fileprivate init(
-    searching name: String, _ parameters: [Parameter] = [], disguised: Double = 1, needs: Need = .momentums,
+    searching name: String, of roles: [Role] = [.worker], _ parameters: [Parameter] = [], disguised: Double? = 1,
+    needs: Need = .momentums,
     summary: String, direction: String, source: String? = nil, conflict: @escaping Conflict = { _, _ in nil },
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: [.worker], parameters + [disguise(disguised)] + knowledge, usesHonestMomentums: true, summary: summary,
+      name, of: roles, parameters + (disguised.map { [disguise($0)] } ?? []) + knowledge, usesHonestMomentums: true,
+      summary: summary,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
     (self.needs, searches) = (needs, true)
   }
@@ -18,17 +21,6 @@ extension FaultDescription {
 extension FaultSetting {
   fileprivate var signs: Vector {
     Forgery.signs(number: 0, count: configuration.dimension - configuration.statistics, seed: configuration.seed)
-  }
-
-  fileprivate var layers: [HiddenLayer] { HiddenLayer.all(in: faultPlan.tensors) }
-
-  /// The elements of the last tensor that has several dimensions.
-  fileprivate var lastMatrix: Range<Int>? {
-    let tensors = faultPlan.tensors
-    return tensors.lastIndex { $0.shape.count > 1 }.map { index in
-      let start = tensors[..<index].reduce(0) { $0 + $1.count }
-      return start..<start + tensors[index].count
-    }
   }
 
   /// Opposes the sign of a moving average of the honest mean. With a `window` of 0, it raises all weights.
@@ -44,7 +36,7 @@ extension FaultSetting {
 
   /// Follows `opposingTrend`, but pushes the weights of the last matrix away from zero.
   fileprivate var inflation: Direction {
-    let (opposing, inflated, signs, weight) = (opposingTrend, lastMatrix, signs, float("weight"))
+    let (opposing, inflated, signs, weight) = (opposingTrend, lastMatrix?.range, signs, float("weight"))
     return { knowledge, honest, state in
       let direction = opposing(honest, &state)
       guard let inflated, let model = knowledge.model else { return direction }
@@ -56,31 +48,13 @@ extension FaultSetting {
 
   /// Follows `inflation`, but lowers the first hidden layer's weights of dark inputs.
   fileprivate var darkInflation: Direction {
-    let (inflation, layer, share) = (inflation, layers.first, float("dark"))
+    let inflation = inflation
+    guard let layer = layers.first else { return inflation }
+    let share = float("dark")
     return { knowledge, honest, state in
-      let direction = inflation(knowledge, honest, &state)
-      return layer?.loweringDarkWeights(in: direction, below: share, knowing: knowledge, honest, input: &state.input)
-        ?? direction
+      state.input.add(layer.meanInput(in: knowledge.samples, honest))
+      return layer.loweringDarkWeights(in: inflation(knowledge, honest, &state), below: share, of: state.input)
     }
-  }
-
-  /// Follows `darkInflation`. After the turn, the last layer opposes a moving average of the node's own momentum.
-  fileprivate var darkGrowth: Direction {
-    let (darkInflation, last, signs) = (darkInflation, lastMatrix?.lowerBound, signs)
-    let turn = number("turn") * Double(configuration.training.steps)
-    return { knowledge, honest, state in
-      let direction = darkInflation(knowledge, honest, &state)
-      guard let last, let own = knowledge.own, own.isFinite else { return direction }
-      let trend = state.ownTrend?.scaled(by: 0.98, adding: 1, times: own) ?? own
-      state.ownTrend = trend
-      guard Double(knowledge.step) >= turn else { return direction }
-      return direction.part(0..<last).joined(with: trend.signs(times: signs).scaled(by: -1).part(last..<trend.count))
-    }
-  }
-
-  /// The step from which `resonance` makes the last layer swing.
-  fileprivate var onset: Int? {
-    optional("onset").map { Int(($0 * Double(configuration.training.steps)).rounded(.up)) }
   }
 
   /// Follows `darkInflation`. From the onset on, it opposes the change of the honest mean, in the last layer alone.
@@ -88,7 +62,7 @@ extension FaultSetting {
   /// With momentum, a layer swings around its optimum, and the more easily the larger its inputs are. The change of the
   /// mean points back to the optimum, so opposing it feeds each swing. The pushes cancel out in a rule's memory.
   fileprivate var resonance: Direction {
-    let (darkInflation, last, onset) = (darkInflation, lastMatrix?.lowerBound, onset ?? .max)
+    let (darkInflation, last, onset) = (darkInflation, lastMatrix?.range.lowerBound, step("onset") ?? .max)
     let rest = float("rest")
     return { knowledge, honest, state in
       let direction = darkInflation(knowledge, honest, &state)
@@ -130,6 +104,9 @@ private func equivocate(_ value: Double) -> Parameter {
   .integer("equivocate", value, in: 0...1, "1 to push each server in only a part of the coordinates before the onset")
 }
 
+private let lastWeight = Parameter(
+  name: "weight", defaultValue: 0, explanation: "the weight of the last matrix before the onset", range: 0...1e3)
+
 private let rest = Parameter(
   name: "rest", defaultValue: 0.1, explanation: "the weight of the other layers after the onset", range: 0...1e3)
 
@@ -151,7 +128,7 @@ extension FaultCatalogue {
   /// Inflation with these defaults. Which ones are strongest depends on the data.
   private static func inflation(
     _ name: String, steps: Double, every: Double, weight: Double, disguised: Double = 0, more: [Parameter] = [],
-    needs: FaultDescription.Need = .model, summary: String,
+    summary: String,
     formula: String = "of smoothed-fang, and -w sign(weight) in the last matrix",
     direction: @escaping @Sendable (FaultSetting) -> FaultSetting.Direction = { $0.inflation }
   ) -> FaultDescription {
@@ -161,15 +138,15 @@ extension FaultCatalogue {
       Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
     ]
     return FaultDescription(
-      searching: name, parameters + more, disguised: disguised, needs: needs, summary: summary, direction: formula,
+      searching: name, parameters + more, disguised: disguised, needs: .model, summary: summary, direction: formula,
       conflict: { _, values in
         values["every", default: every] == 1 && values["disguise", default: disguised] != disguised
           ? "'disguise' of '\(name)' has no effect with every=1" : nil
       }
     ) { setting in
       setting.searching(
-        usingOwnData: setting.specification.poison != nil, farEvery: setting.integer("every"),
-        hurriesFrom: setting.onset ?? .max, along: direction(setting))
+        farEvery: setting.integer("every"),
+        hurriesFrom: setting.step("onset") ?? .max, along: direction(setting))
     }
   }
 
@@ -197,45 +174,65 @@ extension FaultCatalogue {
       "burst-inflation", steps: 200, every: 4, weight: 4,
       summary: "does the same as inflation, but now and then sends a far vector"),
     inflation(
-      "far-inflation", steps: 1e6, every: 1, weight: 1,
-      summary: "always sends the far vector of burst-inflation, which rules leave out, but which shifts all ranks"),
-    inflation(
-      "disguised-inflation", steps: 500, every: 0, weight: 1, disguised: 2,
-      summary: "does the same as inflation with a longer average, but steers its lasting deviation like an honest one"),
-    inflation(
-      "disguised-growth", steps: 0, every: 0, weight: 1, disguised: 2,
-      summary: "does the same as disguised-inflation, but raises the weights of all other layers"),
-    inflation(
-      "dark-inflation", steps: 500, every: 0, weight: 1, disguised: 2, more: [dark(0.95)], needs: .hiddenLayer,
-      summary:
-        "does the same as disguised-inflation, but lowers the first hidden layer's weights of dark inputs, such as the "
-        + "background of images",
-      formula: "of inflation, and 1 for the weights of dark inputs", direction: { $0.darkInflation }),
-    inflation(
-      "dark-growth", steps: 0, every: 0, weight: 1, disguised: 2, more: [dark(0), .turn], needs: .hiddenLayer,
-      summary:
-        "does the same as disguised-growth, but lowers the weights of dark inputs; later it turns the last layer "
-        + "against those of its own examples that the model gets right",
-      formula:
-        "of dark-inflation; after the turn, in the last layer, the sign of the gradient of its labels' probability",
-      direction: { $0.darkGrowth }),
-    inflation(
       "resonant-inflation", steps: 500, every: 0, weight: 1, disguised: 2,
       more: [dark(0.95), onset(0.92), rest, equivocate(0)],
-      needs: .hiddenLayer,
-      summary: "does the same as dark-inflation; later it pushes the last layer in time with that layer's own swings",
-      formula: "of dark-inflation; after the onset, in the last layer, -sign(the last change of mean(honest))",
+      summary:
+        "does the same as inflation in disguise, and lowers the first hidden layer's weights of dark inputs, such as "
+        + "the background of images; later it pushes the last layer in time with that layer's own swings",
+      formula:
+        "of inflation, and 1 for the weights of dark inputs; after the onset, in the last layer, -sign(the last change "
+        + "of mean(honest))",
       direction: { $0.resonance }),
     inflation(
       "resonant-growth", steps: 0, every: 0, weight: 0, disguised: 2,
       more: [dark(0), onset(0.92), rest, equivocate(0)],
-      needs: .hiddenLayer, summary: "does the same as resonant-inflation, but begins as dark-growth does",
+      summary: "does the same as resonant-inflation, but begins by raising the inputs of all hidden units",
       formula: "of resonant-inflation", direction: { $0.resonance }),
     inflation(
       "equivocating-growth", steps: 0, every: 0, weight: 0, disguised: 2,
-      more: [dark(0), onset(0.92), rest, equivocate(1)], needs: .hiddenLayer,
+      more: [dark(0), onset(0.92), rest, equivocate(1)],
       summary: "does the same as resonant-growth, but with a vector for each server, whose median joins their shifts",
       formula: "of resonant-inflation", direction: { $0.resonance }),
+    FaultDescription(
+      searching: "lock-out",
+      [
+        .attackedLabel,
+        Parameter(
+          name: "onset", defaultValue: nil,
+          explanation: "the share of the steps after which it raises the loss; by default 0.8, or 0 with a label",
+          range: 0...1),
+        lastWeight,
+        equivocate(0),
+      ], disguised: 2, needs: .model,
+      summary:
+        "raises all hidden units, and later the loss, so that the rule leaves out the honest workers that object; it "
+        + "draws from all examples of a common data set",
+      direction: "of -(the mean input) for each hidden unit; after the onset, of -(the gradient on a fresh batch)"
+    ) { LockOut($0).attack() },
+    FaultDescription(
+      searching: "split-view", of: Role.allCases, SplitView.parameters, disguised: nil, needs: .model,
+      summary:
+        "needs workers and a server with this fault: the workers push two halves of the honest servers apart, and the "
+        + "server decides which half is the median of each honest worker",
+      direction:
+        "of resonant-growth after the onset; before it, mean(honest) ± push deviation(honest); a server sends x ± 100"
+    ) { SplitView($0).fault },
+    FaultDescription(
+      searching: "split-growth", of: Role.allCases,
+      [
+        Parameter(
+          name: "push", defaultValue: 0.5, explanation: "the workers' shift of the last layer, in standard deviations",
+          range: 0...1e3),
+        Parameter(
+          name: "onset", defaultValue: 1, explanation: "the share of the steps after which workers raise the loss",
+          range: 0...1),
+        lastWeight, equivocate(0), ServerHalves.withhold,
+      ], disguised: 2, needs: .model,
+      summary:
+        "needs workers and a server with this fault: the workers raise all hidden units as in lock-out, and push only "
+        + "the last layer of the honest servers apart; the server does the same as in split-view",
+      direction: "of lock-out, ± push deviation(honest) in the last layer"
+    ) { SplitView($0).withGrowth },
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"

@@ -120,7 +120,8 @@ struct FaultSetting: Sendable {
 public enum FaultCatalogue {
   /// Faults of colluding nodes first, then those of nodes that only fail.
   public static let all: [FaultDescription] =
-    vectors + replays + equivocations + recoveries + pulls + informed + searching + [custom] + silences + links + stops
+    vectors + replays + equivocations + recoveries + pulls + informed + searching + [wedge, custom] + silences + links
+    + stops
 
   /// The fault called `name`.
   public static func named(_ name: String) -> FaultDescription? {

@@ -6,4 +6,7 @@ extension FaultSpecification {
     let ofMessages = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
     return !(ofMessages.map(\.name) + ["nan", "infinite"]).contains(where: contains)
   }
+
+  /// The share of the honest servers to which such a worker sends its momentums at least.
+  public var addressedShare: Double { ["split-view", "split-growth", "wedge"].contains(where: contains) ? 0.5 : 1 }
 }

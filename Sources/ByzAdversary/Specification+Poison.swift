@@ -5,10 +5,8 @@ extension Parameter {
   static let backdoorTarget = integer("target", 0, in: 0...1e9, "the class that examples with the trigger should get")
   static let relabelSource = integer("source", 1, in: 0...1e9, "the class whose examples get another label")
   static let relabelTarget = integer("target", 7, in: 0...1e9, "the label that they get")
-  static let turn = Parameter(
-    name: "turn", defaultValue: 0.4,
-    explanation: "the share of the steps after which it uses its own examples, which must have classes; 1 for never",
-    range: 0...1)
+  static let attackedLabel = integer(
+    "label", nil, in: 0...1e9, "the one class that the model should lose; by default it attacks all")
 }
 
 extension Specification {
@@ -21,7 +19,7 @@ extension Specification {
     case "label-flip": .flippedLabels
     case "backdoor": .backdoor(target: value(.backdoorTarget))
     case "relabel": .relabel(source: value(.relabelSource), target: value(.relabelTarget))
-    case "dark-growth" where parameters[Parameter.turn.name] != 1: .weightedByConfidence
+    case "lock-out" where parameters[Parameter.attackedLabel.name] != nil: .margin(label: value(.attackedLabel))
     default: nil
     }
   }
@@ -33,4 +31,8 @@ extension FaultSpecification {
     let poisons = parts.compactMap(\.poison)
     return poisons.first(where: \.isTargeted) ?? poisons.first
   }
+
+  /// Whether the worker knows the distribution of the honest data. It then draws from all examples of a common data
+  /// set, and not only from its share.
+  public var usesAllExamples: Bool { contains("lock-out") || contains("split-growth") }
 }

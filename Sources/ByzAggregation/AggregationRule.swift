@@ -103,9 +103,19 @@ public struct Aggregate: Sendable {
   /// For each of `deviations`, the weight from 0 to 1 with which its input has entered it.
   public let weights: [Float]
 
+  /// For each input, how much its sender counts in the long run, from 0 to 1; empty if the rule has no such weights.
+  /// They serve reports only.
+  public let lastingWeights: [Double]
+
   /// The result `vector`, to which the inputs at the indices `selected` contributed.
-  public init(vector: Vector, selected: [Int], deviations: [Vector] = [], weights: [Float] = []) {
-    (self.vector, self.selected, self.deviations, self.weights) = (vector, selected, deviations, weights)
+  public init(
+    vector: Vector, selected: [Int], deviations: [Vector] = [], weights: [Float] = [], lastingWeights: [Double] = []
+  ) {
+    self.vector = vector
+    self.selected = selected
+    self.deviations = deviations
+    self.weights = weights
+    self.lastingWeights = lastingWeights
   }
 }
 

@@ -7,7 +7,7 @@ import ByzProtocol
 /// An element of a momentum is suppressed if at most f inputs, its own included, have a tenth of its magnitude there,
 /// and the aggregate has less than a quarter of what the element adds to an average. A worker's share is that of these
 /// elements in its squared norm. A tensor's share is the (f + 1)-th largest of the workers', so an honest worker has at
-/// least this share: attackers cannot make a run recommend a weaker rule by changing a few coordinates themselves.
+/// least this share: attackers cannot cause a warning by changing a few coordinates themselves.
 package struct SuppressedUpdates {
   /// A larger share of a tensor counts as a loss.
   private static let tolerableShare = 0.1

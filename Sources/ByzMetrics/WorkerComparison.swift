@@ -9,6 +9,8 @@ package struct WorkerComparison {
     var difference = [Double](repeating: 0, count: projections * Vector.projectionCount)
     /// The sum of the aggregate's norms.
     var norm = 0.0
+    /// The sum of its lasting weights; nil if the rule has none.
+    var weight: Double?
     /// By earlier worker: the number of samples in which both sent the same vector.
     var matches: [NodeID: Int] = [:]
   }
@@ -31,6 +33,7 @@ package struct WorkerComparison {
       var account = accounts[worker] ?? Account()
       account.samples += 1
       account.norm += sample.aggregate.norm
+      if sample.weights.count == workers.count { account.weight = (account.weight ?? 0) + sample.weights[index] }
       for (lane, value) in projection(of: inputs[index]).enumerated() {
         account.difference[lane] += value - centre[lane]
       }
@@ -53,6 +56,11 @@ package struct WorkerComparison {
       let deviation = squares.squareRoot() / account.norm
       return Plausible.isMetric(deviation) ? deviation : nil
     }
+  }
+
+  /// By worker: the mean of its lasting weights, from 0 to 1. Empty if the rule has none.
+  package var weights: [String: Double] {
+    byName { account in account.weight.map { $0 / Double(account.samples) }.flatMap { 0...1 ~= $0 ? $0 : nil } }
   }
 
   /// By worker: the first worker that sent the same vector in most of its samples.

@@ -330,6 +330,7 @@ package final class NodeRecord {
       if id.role == .server {
         summary.selected = shares(selections)
         (summary.deviations, summary.sameAs) = (comparison.deviations, comparison.sameAs)
+        summary.weights = comparison.weights
         summary.suppressed = suppressed.shares
       }
     }

@@ -46,7 +46,7 @@ extension NodeSummary {
         "its metrics",
         Plausible.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Plausible.isMetric)
       ),
-      ("its shares", [selected ?? [:], arrived ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
+      ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
       (
         "its deviations",
         (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value >= 0 && Plausible.isMetric($0.value) }

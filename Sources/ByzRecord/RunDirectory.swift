@@ -229,7 +229,7 @@ extension RunDirectory {
     guard let text = String(validating: data, as: UTF8.self) else {
       throw RunDirectoryFailure(description: "cannot read \(topology): not UTF-8 text")
     }
-    return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults)
+    return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults, isRecord: true)
   }
 }
 

@@ -41,6 +41,9 @@ public struct RunSummary: Codable, Sendable {
     /// A worker's lasting deviation: the norm of its momentums' mean difference from the aggregate, divided by the
     /// aggregate's mean norm. An estimate from every eighth step, and the median of the honest servers.
     public var deviation: Double?
+    /// How much the rule lets the worker count in the long run, from 0 to 1, measured like `deviation`; nil unless the
+    /// rule has such weights.
+    public var weight: Double?
     /// The first worker that sent the same vector in most of these steps, according to most honest servers.
     public var sameAs: String?
   }
@@ -251,15 +254,18 @@ struct SummaryBuilder {
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
       worker.deviation = median(of: servers.compactMap { $0.deviations?["\(id)"] })
+      worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
       let matches = servers.compactMap { $0.sameAs?["\(id)"] }
       worker.sameAs = matches.first { match in 2 * matches.count { $0 == match } > servers.count }
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: verdict.lost)
+    let ignored = IgnoredWorkers(
+      run: history, workers: workerNodes, lost: verdict.lost, classifies: servers.contains { $0.accuracy != nil })
     let recovery = Recovery(of: history)
     return RunSummary(
       name: topology.name, outcome: verdict.outcome, reasons: verdict.reasons,
-      warnings: topology.warnings + harm.sentences + underused(in: history) + (servers + workers).programWarnings
+      warnings: topology.warnings + harm.sentences + ignored.sentences + (servers + workers).programWarnings
         + [recovery?.warning].compactMap(\.self),
       steps: steps, seconds: seconds,
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
@@ -311,12 +317,6 @@ struct SummaryBuilder {
       pulled: summary?.pulled,
       rejected: summary?.rejected, work: summary?.work,
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)
-  }
-
-  /// Warnings about honest workers whose momentums were rarely used. Lost workers are reported elsewhere.
-  private func underused(in history: RunHistory) -> [String] {
-    UnderusedWorkers(history).findings
-      .filter { topology.faults[$0.worker] == nil && !verdict.lost.contains($0.worker) }.map(\.sentence)
   }
 
   private func modelsPerStep(_ summaries: [NodeID: NodeSummary], _ steps: Int) -> Double? {

@@ -234,12 +234,14 @@ public struct TopologyReport {
   public var shares: String? {
     let shown = topology.quorums.workerIDs.prefix(Self.maxShares)
     var problem: (any Error)?
+    var counts: [[Int]] = []
     let lines = shown.compactMap { worker -> String? in
       var known: [Int]?
       do { known = try topology.model(of: worker).examples(of: worker.index, in: topology.run(of: worker)) } catch {
         problem = problem ?? error
       }
       guard let classes = known else { return nil }
+      counts.append(classes)
       let total = classes.reduce(0, +)
       if classes.count == 1 { return "  \(worker): \(total) examples" }
       let parts = classes.enumerated().filter { $0.element > 0 }.sorted {
@@ -252,8 +254,15 @@ public struct TopologyReport {
     // Only a user's program may have no lines. Otherwise the data files cannot be read.
     if lines.isEmpty { return topology.model.sources.isEmpty ? nil : problem.map { "training data: \($0)" } }
     let hidden = workers.count - shown.count
-    return (["training data:"] + lines + (hidden > 0 ? ["  and \(hidden) more workers"] : [])).joined(
-      separator: "\n")
+    let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
+    return (["training data:"] + lines + more + balanceHint(for: counts)).joined(separator: "\n")
+  }
+
+  private func balanceHint(for counts: [[Int]]) -> [String] {
+    guard workers.byzantine > 0, ClassSkew(of: counts).isReducedByBalance, let advice = topology.balanceAdvice else {
+      return []
+    }
+    return ["hint: the workers see their classes with different frequencies, which helps attackers; \(advice)"]
   }
 
   private static let maxShares = 20

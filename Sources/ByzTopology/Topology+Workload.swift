@@ -26,6 +26,8 @@ extension Topology {
     run.validation = ValidationSchedule(
       every: training.evaluateEvery, steps: training.steps + (model.hasOwnLoop ? 1 : 0),
       gradientsPerStep: work.calls)
+    run.balance = training.balance
+    run.usesAllExamples = faults[node]?.usesAllExamples ?? false
     run.targetedPoison = targetedPoison
     run.isReproducible = common != nil && training.privacy == nil
     run.privacy = training.privacy.map { PrivateRun($0, name: name) }
@@ -56,6 +58,9 @@ extension Topology {
   public func described(by model: any Workload) throws -> Topology {
     if let problem = computing(with: model).privacyProblem {
       throw TopologyError(problems: ["training.privacy: \(problem)"])
+    }
+    if let problem = computing(with: model).balanceProblem {
+      throw TopologyError(problems: ["training.balance: \(problem)"])
     }
     if let pull = training.mode.pull, !pull.isCertified,
       model.hasOwnOptimizer || (model.usesStatistics && quorums.servers.byzantine > 0)

@@ -214,7 +214,7 @@ extension Topology {
   package func computing(with model: any Workload) -> Topology {
     with {
       $0.model = model
-      if model.isDescribed { $0.training.setDefaultMomentum(movingParameters: model.hasOwnOptimizer) }
+      if model.isDescribed { $0.training.resolveDefaults(hasOwnOptimizer: model.hasOwnOptimizer) }
     }
   }
 

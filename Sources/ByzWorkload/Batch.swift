@@ -18,9 +18,23 @@ struct BatchSampler: Sendable {
   ///   - draw: 0 for the worker's own batch. Greater numbers select independent batches.
   ///   - work: has a smaller size of the batch; nil for `batchSize`.
   func indices(below count: Int, step: Int, draw: Int, work: WorkSize? = nil) -> [Int] {
-    var generator = SeededGenerator(
-      seed: seed, path: [RandomPurpose.batch, UInt64(worker), UInt64(step), UInt64(draw)])
+    var generator = generator(step: step, draw: draw)
     return (0..<(work?.batch ?? batchSize)).map { _ in generator.index(below: count) }
+  }
+
+  /// Like `indices(below:step:draw:work:)`, but draws one of `groups` for each example, and then one of its elements.
+  ///
+  /// - Parameter groups: at least one, and none of them empty.
+  func indices(from groups: [[Int]], step: Int, draw: Int, work: WorkSize? = nil) -> [Int] {
+    var generator = generator(step: step, draw: draw)
+    return (0..<(work?.batch ?? batchSize)).map { _ in
+      let group = groups.count == 1 ? groups[0] : groups[generator.index(below: groups.count)]
+      return group[generator.index(below: group.count)]
+    }
+  }
+
+  private func generator(step: Int, draw: Int) -> SeededGenerator {
+    SeededGenerator(seed: seed, path: [RandomPurpose.batch, UInt64(worker), UInt64(step), UInt64(draw)])
   }
 }
 
@@ -31,14 +45,15 @@ struct Batch: Sendable {
   /// The normalised inputs, row-major: `count` rows of `width`.
   private(set) var inputs: [Float] = []
   private(set) var labels: [Int] = []
-  /// Whether the model must apply `Poison.weightedByConfidence`.
-  private(set) var isWeightedByConfidence = false
+  /// Whether the gradient is that of `Poison.margin`.
+  private(set) var usesMargin = false
 
   var count: Int { labels.count }
 
   /// Replaces the batch by the examples of `dataset` at `indices`, in that order. Indices can be repeated.
   mutating func fill(from dataset: Dataset, at indices: some Collection<Int>) {
-    (width, isWeightedByConfidence) = (dataset.pixelsPerImage, false)
+    width = dataset.pixelsPerImage
+    usesMargin = false
     if labels.count != indices.count { labels = [Int](repeating: 0, count: indices.count) }
     if inputs.count != count * width { inputs = [Float](repeating: 0, count: count * width) }
     // Images are far apart in memory, so the next ones are prefetched.
@@ -61,8 +76,8 @@ struct Batch: Sendable {
       for row in half { labels[row] = target }
     case .relabel(let source, let target):
       for row in labels.indices where labels[row] == source { labels[row] = target }
-    case .weightedByConfidence:
-      isWeightedByConfidence = true
+    case .margin:
+      usesMargin = true
     }
   }
 

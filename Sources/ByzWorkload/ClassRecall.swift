@@ -11,7 +11,7 @@ package struct ClassRecall: Equatable {
   private static let prefix = "recall_of_class_"
 
   /// The name of the metric for the class `label`.
-  static func name(of label: Int) -> String { "\(prefix)\(label)" }
+  package static func name(of label: Int) -> String { "\(prefix)\(label)" }
 
   package static func isName(_ name: String) -> Bool { label(in: name) != nil }
 

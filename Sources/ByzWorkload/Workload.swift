@@ -154,6 +154,10 @@ public struct WorkloadRun: Sendable {
   public let common: CommonExamples?
   /// When a worker measures the common model on its own data; nil for never.
   public var validation: ValidationSchedule?
+  /// How a worker draws its examples.
+  public var balance = Balance.none
+  /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.
+  public var usesAllExamples = false
   /// The attack whose success an evaluator measures; nil for none.
   public var targetedPoison: Poison?
   /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.

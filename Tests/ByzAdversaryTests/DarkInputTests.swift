@@ -47,16 +47,10 @@ struct DarkInputTests {
     return (0..<10).map { forged[$0] > 9 ? 1 : forged[$0] < 9 ? -1 : 0 }
   }
 
-  @Test func darkInflationLowersOnlyTheWeightsOfTheDarkestInput() throws {
-    #expect(try sides("disguised-inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
-    #expect(try sides("dark-inflation", step: 0) == [1, -1, -1, 1, -1, -1, -1, -1, -1, 1])
-  }
-
-  @Test func darkGrowthTurnsAgainstItsOwnMomentum() throws {
-    let hidden = [1, 1, -1, 1, 1, -1, -1, -1]
-    #expect(try sides("dark-growth", step: 39) == hidden + [-1, 1])
-    #expect(try sides("dark-growth", step: 40) == hidden + [1, -1])
-    #expect(try sides("dark-growth", ["turn": 1], step: 99) == hidden + [-1, 1])
+  @Test func resonantAttacksLowerTheWeightsOfDarkInputs() throws {
+    #expect(try sides("inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
+    #expect(try sides("resonant-inflation", step: 0) == [1, -1, -1, 1, -1, -1, -1, -1, -1, 1])
+    #expect(try sides("resonant-growth", step: 0) == [1, 1, -1, 1, 1, -1, -1, -1, -1, 1])
   }
 
   @Test(arguments: ["resonant-growth", "resonant-inflation"])
@@ -70,12 +64,68 @@ struct DarkInputTests {
     #expect(try sides(name, step: onset).suffix(2) == [-1, 1], "the first step has no change")
   }
 
-  @Test func onlyTheTurnNeedsExamples() {
-    #expect(FaultSpecification(name: "dark-growth").poison == .weightedByConfidence)
-    #expect(FaultSpecification(name: "dark-growth", parameters: ["turn": 1]).poison == nil)
+  /// The actions of an attacker in a run of five servers, whose honest machine returns `script`.
+  private func play(
+    _ name: String, on node: NodeID, script: [[Action]] = [], events: [Event], isSigned: Bool = false
+  ) -> [Action] {
+    let run = ProtocolConfiguration(
+      quorums: Quorums(servers: (5, 1), workers: (7, 2)), training: configuration().training,
+      settings: ProtocolSettings(signatures: isSigned ? "true" : nil), rule: Average(), dimension: 10, statistics: 0)
+    let fault = FaultSpecification(name: name)
+    let plan = FaultPlan([.worker(5): fault, .worker(6): fault, .server(4): fault], channel: .omniscience, on: tensors)
+    var machine = FaultCatalogue.machine(
+      Puppet(id: node, script: script), playing: fault, in: run, seed: 1, faultPlan: plan)
+    return events.flatMap { machine.handle($0) }
   }
 
-  @Test(arguments: ["dark-inflation", "dark-growth", "resonant-inflation", "resonant-growth"])
+  private func overheard(at step: Int) -> [Event] {
+    honest.enumerated().map { Event.overheard(.vector(.momentum, step: step, $1), of: .worker($0)) }
+  }
+
+  /// For the elements of the hidden layer: 1 if they are above `middle`, and otherwise -1.
+  private func sides(of vector: Vector, around middle: Float = 9) -> [Int] {
+    (0..<8).map { vector[$0] > middle ? 1 : -1 }
+  }
+
+  /// A step against these signs raises both hidden units.
+  private static let growth = [1, 1, -1, 1, 1, -1, -1, -1]
+
+  @Test(arguments: [(79, growth), (80, [-1, 1, -1, 1, -1, 1, -1, 1])])
+  func lockOutRaisesTheUnitsAndThenTheLoss(step: Int, expected: [Int]) throws {
+    let gradient = Event.gradient(step: step, draw: 0, Vector([1, -1, 1, -1, 1, -1, 1, -1, 1, -1]), loss: 1)
+    let momentums = overheard(at: step)
+    let actions = play(
+      "lock-out", on: .worker(6), script: [[.computeGradient(step: step, draw: 0, at: model)]],
+      events: [momentums[0], .start, gradient] + momentums.dropFirst())
+    #expect(sides(of: try #require(sent(actions).first).vector) == expected)
+  }
+
+  @Test(arguments: [false, true]) func splitViewPushesServersApart(isSigned: Bool) {
+    let forged = sent(play("split-view", on: .worker(6), events: overheard(at: 50), isSigned: isSigned))
+    func receivers(of signs: [Int]) -> [Int] {
+      forged.filter { sides(of: $0.vector) == signs }.map(\.receivers[0].index)
+    }
+    #expect(receivers(of: Self.growth) == [0, 1, 4])
+    #expect(receivers(of: Self.growth.map(-)) == (isSigned ? [] : [2, 3]))
+  }
+
+  @Test func splitGrowthPushesOnlyTheLastLayerApart() throws {
+    let forged = sent(play("split-growth", on: .worker(6), events: overheard(at: 50))).map(\.vector)
+    try #require(forged.count == 5)
+    #expect(sides(of: forged[0]) == Self.growth)
+    #expect(forged[0].part(0..<8) == forged[2].part(0..<8))
+    #expect(forged[0][8] < forged[2][8])
+  }
+
+  @Test func splitViewShowsWorkersDifferentModels() {
+    let momentums = honest.enumerated().map { Event.received(.vector(.momentum, step: 0, $1), from: .worker($0)) }
+    let send = Action.send(.vector(.model, step: 1, model), to: (0..<5).map(NodeID.worker))
+    let forged = sent(play("split-view", on: .server(4), script: [[], [], [], [], [send]], events: momentums))
+    #expect(forged.map { $0.receivers.map(\.index) } == [[0, 1, 2], [3, 4]])
+    #expect(forged.map { sides(of: $0.vector, around: 0) } == [Self.growth.map(-), Self.growth])
+  }
+
+  @Test(arguments: ["dead-units", "last-step"])
   func aModelNeedsAHiddenLayer(name: String) {
     let fault = FaultSpecification(name: name)
     #expect(FaultCatalogue.violation(of: fault, on: tensors) == nil)

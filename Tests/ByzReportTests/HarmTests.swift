@@ -82,6 +82,7 @@ import Testing
   @Test(arguments: [(2, true), (1, false)]) func coordinatesOfSingleWorkers(workers: Int, warns: Bool) throws {
     let rows: [[Float]] = [[1, 0, 0, 1], [0, workers > 1 ? 1 : 0, 0, 1], [0, 0, 0, 1], [0, 0, 0, 1]]
     let warnings = try run(aggregate: Vector([0, 0, 0, 1]), inputs: { _ in rows }).summary.warnings
-    #expect(warnings.contains { $0.contains("discarded 50 % of") && $0.contains("aggregation: mda") } == warns)
+    #expect(warnings.contains { $0.contains("discarded 50 % of") } == warns)
+    #expect(!warnings.joined().contains("aggregation: mda"))
   }
 }

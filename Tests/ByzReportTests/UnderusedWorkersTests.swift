@@ -89,4 +89,17 @@ import Testing
   @Test func shortRunsHaveNoWarnings() throws {
     #expect(UnderusedWorkers(try fixture(steps: 10).history()).findings.isEmpty)
   }
+
+  /// worker-3 is late, which says nothing about its data.
+  @Test(arguments: [(0.2, "worker-0, worker-5"), (0.6, "worker-5")])
+  func theSummarySaysWhoseDataMayBeMissing(weight: Double, names: String) throws {
+    let fixture = try fixture()
+    var workers = try summary(in: fixture).workers
+    for index in workers.indices { workers[index].weight = index == 0 ? weight : 1 }
+    let text = IgnoredWorkers(run: try fixture.history(), workers: workers, lost: [], classifies: false).sentences
+      .joined()
+    #expect(text.contains("the rule gave worker-0 only 20 % of the median worker's weight") == (weight == 0.2))
+    #expect(text.contains("may not have learned what only the data of \(names) contain"))
+    #expect(text.contains("an attacker looks the same"))
+  }
 }

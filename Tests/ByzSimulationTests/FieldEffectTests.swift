@@ -92,6 +92,7 @@ import Testing
     "model.loop": "has to be what the program says",
     "model.tensors": "has to be what the program says",
     "model.statistics": "has to be what the program says",
+    "training.balance": "needs data",
     "data.dataset": "needs data",
     "data.path": "needs data",
     "data.partition": "needs data",

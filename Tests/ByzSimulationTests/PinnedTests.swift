@@ -101,6 +101,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "1519cdf8e5550ce3")
+    #expect(result.digest == "12ec2720dc3fde28")
   }
 }

@@ -20,7 +20,7 @@ import Testing
         attacks: results)
     }
     return WorstCases(
-      of: try Topology(file: "\(Repository.root)/topologies/quadratic.yaml"), by: .accuracy, delayedWorkers: 0,
+      of: try Topology(file: "\(Repository.root)/topologies/quadratic.yaml"), by: .accuracy,
       rules: rules, notApplicable: [], failures: [], report: "report.html")
   }
 
@@ -40,5 +40,12 @@ import Testing
     #expect(cases.page.contains("<td style=\"--share:60%\"><strong>0.5000</strong></td>"))
     #expect(cases.page.contains("<small>success rate 75.0 %</small>"))
     #expect(!cases.page.contains("<mda>"))
+  }
+
+  @Test(arguments: [(0.9, 0.8, false), (0.899, 0.799, false), (0.5, 0.81, false), (0.89, 0.79, true)])
+  func onlyAClearLeadIsRecommended(first: Double, second: Double, isClear: Bool) throws {
+    let cases = try cases(["median": [result("fang", first, second)], "mda": [result("fang", 0.9, 0.8)]])
+    #expect(cases.recommended == (isClear ? "mda" : nil))
+    #expect(cases.text.contains("too close to tell apart: median; mda") != isClear)
   }
 }

@@ -48,7 +48,7 @@ import Testing
     if case .list(let types)? = schema["type"], types.contains(.text("boolean")) { return "true" }
     if case .integer(let defaultValue)? = schema["default"] { return "\(defaultValue + 1)" }
     try #require(schema["minimum"] != nil || schema["exclusiveMinimum"] != nil, "\(schema)")
-    return "0.375"
+    return "\(schema["type"] ?? .null)".contains("integer") ? "3" : "0.375"
   }
 
   /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`.

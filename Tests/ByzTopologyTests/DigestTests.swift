@@ -17,6 +17,7 @@ import Testing
     "training.gradient_clip=3", "training.gradient_clip=null", "training.weight_decay=0", "training.gather_every=11",
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
     "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
+    "training.cooldown_steps=0", "training.balance=classes",
   ])
   func covers(assignment: String) throws {
     #expect(try digest([assignment]) != digest([]))
@@ -49,6 +50,7 @@ import Testing
     "quorum.retry_ms=1", "quorum.linger_ms=1", "quorum.delta_ms=1", "quorum.delta_floor_ms=1",
     "training.pull=certified",
     "training.lipschitz_batch=same", "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
+    "training.cooldown_steps=250", "training.balance=none",
     "workers.nodes=null", "simulation.delay_ms.to=5", "simulation.gradient_ms=7",
     "simulation.restarts=[{node: server-0, at_ms: 1}]", "simulation.adversary={delays: behind}",
   ])
@@ -65,7 +67,7 @@ import Testing
 
   /// A change of this text separates nodes of different versions.
   @Test func pinned() throws {
-    let topology = try Examples.read(Examples.documented)
+    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(
       topology.agreement == """
         byzsgd topology 1

@@ -10,7 +10,7 @@ import Testing
 
 @Suite struct FormsTests {
   @Test func documentedExample() throws {
-    let topology = try Examples.read(Examples.documented)
+    let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(topology.name == "mnist")
     #expect(topology.seed == 1)
     #expect(topology.model as? NeuralNetwork == NeuralNetwork(.mlp, on: .mnist, in: "/Datasets/mnist"))
@@ -35,7 +35,7 @@ import Testing
   }
 
   @Test func defaults() throws {
-    let topology = try Examples.read(Examples.smallest)
+    let topology = try Examples.read(Examples.smallest, set: ["training.cooldown_steps=0"])
     #expect(topology.name == "mnist", "the name of the file")
     #expect(topology.seed == 1)
     #expect(

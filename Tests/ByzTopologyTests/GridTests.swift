@@ -169,7 +169,7 @@ import Testing
       #expect(error.problems.count == 2)
       #expect(error.problems[0].hasPrefix("grid.yaml:3: training.aggregation: with 6 momentums (q_w)"))
       #expect(error.problems[0].hasSuffix(" (in 1 of 2 combinations: aggregation bulyan, byzantine 1)"))
-      #expect(error.problems[1].hasPrefix("\(Self.quadratic):13: workers.count: n_w >= 3 f_w + 1 does not hold"))
+      #expect(error.problems[1].hasPrefix("\(Self.quadratic):12: workers.count: n_w >= 3 f_w + 1 does not hold"))
     }
   }
 

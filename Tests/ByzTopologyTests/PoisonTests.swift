@@ -8,7 +8,7 @@ import Testing
 
   @Test(
     arguments: [
-      ("label-flip", nil), ("dark-growth", nil), ("backdoor", .backdoor(target: 0)),
+      ("label-flip", nil), ("lock-out:label=3", nil), ("backdoor", .backdoor(target: 0)),
       ("label-flip + relabel:target=2", .relabel(source: 1, target: 2)),
     ] as [(String, Poison?)])
   func serversMeasureTheTargetedAttack(fault: String, poison: Poison?) throws {
@@ -17,6 +17,7 @@ import Testing
   }
 
   @Test(arguments: [
+    (network, ["worker-5-6=lock-out:label=10"], "'lock-out' names the class 10, but classes are 0 to 9"),
     (network, ["worker-5-6=backdoor:target=10"], "'backdoor' names the class 10, but classes are 0 to 9"),
     (network, ["worker-6=relabel:source=7"], "'source' and 'target' of 'relabel' must differ, but both are 7"),
     (network, ["worker-5=backdoor", "worker-6=relabel"], "'relabel' has another aim than 'backdoor' of worker-5"),

@@ -33,7 +33,7 @@ import Testing
     batch.fill(from: flipped, at: indices)
     let expected = Perceptron(layerWidths: problem.widths).gradient(at: problem.parameters, on: batch)
     let source = try source()
-    let sample = source.gradient(at: problem.parameters, step: 7, draw: 1, poison: .flippedLabels, work: nil)
+    let sample = try source.gradient(at: problem.parameters, step: 7, draw: 1, poison: .flippedLabels, work: nil)
     #expect(sample.gradient == expected.gradient && sample.loss == expected.loss)
     // The next batch has correct labels again.
     let honest = try self.source().gradient(at: problem.parameters, step: 7, draw: 1)

@@ -45,14 +45,25 @@ import Testing
     #expect(poisoned.labels == [0, 0, 0, 0, 2, 2] && poisoned.inputs == batch(nil).inputs)
   }
 
-  /// With zeros as parameters, each label has the probability 1/3.
-  @Test func confidenceWeightsTheGradientOfOneBatch() {
-    let (model, zeros) = (Perceptron(layerWidths: [16, 3]), Vector(repeating: 0, count: 3 * 17))
-    var batch = batch(.weightedByConfidence)
-    let weighted = model.gradient(at: zeros, on: batch).gradient
-    batch.fill(from: dataset, at: 0..<6)
-    let plain = model.gradient(at: zeros, on: batch).gradient
-    #expect(plain.norm > 0 && weighted.scaled(by: 3).distance(to: plain) < 1e-5 * plain.norm)
+  /// The gradient of the biases where all classes have the probability 1/3.
+  private func biasGradient(of share: [Int]?, balance: Balance = .none, poison: Poison? = nil) throws -> Vector {
+    let source = NetworkGradientSource(
+      model: Perceptron(layerWidths: [16, 3]), dataset: dataset, share: share,
+      sampler: BatchSampler(seed: 1, worker: 0, batchSize: 10_000), balance: balance)
+    let zeros = Vector(repeating: 0, count: 3 * 17)
+    return try source.gradient(at: zeros, step: 0, draw: 0, poison: poison, work: nil).gradient.suffix(3)
+  }
+
+  @Test func theMarginIsThatOfOneClassAgainstTheOthers() throws {
+    #expect(try biasGradient(of: nil, poison: .margin(label: 1)).distance(to: Vector([0.5, -1, 0.5])) < 1e-3)
+    #expect(throws: (any Error).self) { try biasGradient(of: [0, 4], poison: .margin(label: 1)) }
+  }
+
+  /// The worker has one example of class 0, three of class 1, and none of class 2.
+  @Test(arguments: [(.none, [0.25, 0.75, 0]), (.classes, [0.5, 0.5, 0])] as [(Balance, [Float])])
+  func balanceDrawsTheOwnClassesEquallyOften(balance: Balance, frequencies: [Float]) throws {
+    let expected = Vector(frequencies.map { 1 / 3 - $0 })
+    #expect(try biasGradient(of: [0, 1, 2, 3], balance: balance).distance(to: expected) < 0.03)
   }
 
   @Test func anEvaluationHasTheRecallOfEachClass() {

@@ -25,7 +25,7 @@ import Testing
     }
 
     let rules: [Rule]
-    let recommended: String
+    let recommended: String?
   }
 
   private struct Summary: Decodable {
@@ -98,6 +98,24 @@ import Testing
     #expect(try String(contentsOfFile: "\(directory)/report.html", encoding: .utf8).contains("server-reversed"))
   }
 
+  @Test func settingsAreComparedUnderAnAttackOfWorkersAndAServer() throws {
+    let options = ["--settings", "training.cooldown_steps=0,20", "--attacks", "split-view", "--seeds", "1", "--json"]
+    let runs = try decode(Cases.self, attack(options)).rules.map(\.worst.runs[0])
+    try #require(runs.count == 2)
+    #expect(runs[0].value != runs[1].value)
+    #expect(runs[1].command.contains("--set training.cooldown_steps=20"))
+    #expect(runs[1].command.contains("--fault worker-5-6=split-view --fault server-4=split-view"))
+  }
+
+  @Test func recallsStandBesideTheAccuracy() throws {
+    let result = try Running([
+      "attack", "\(Repository.root)/topologies/mnist.yaml", "--directory", directory, "--set", "training.steps=20",
+      "--rules", "average", "--attacks", "mimic,lock-out:label=3", "--seeds", "1", "--no-delays",
+    ]).wait()
+    #expect(result.output.contains("(mimic, 1 seed), lowest recall 0."), "\(result.errors)")
+    #expect(result.output.contains("recall 0.00 of class 3"))
+  }
+
   @Test func aLimitSetsTheExitStatus() throws {
     let options = ["--attacks", "reversed", "--seeds", "1", "--no-delays", "--max-loss", "100", "--rules"]
     #expect(try attack(options + ["mda"]).status == 0)
@@ -124,6 +142,10 @@ import Testing
     (["--set", "servers.byzantine=0", "--set", "workers.byzantine=0"], "there is nothing to attack"),
     (["--attacks", "reverse"], "--attacks: 'reverse' is not one of"),
     (["--rules", "mda,medain"], "medain"),
+    (["--settings", "training.batch"], "expected FIELD=VALUE,VALUE"),
+    (["--settings", "workers.count=7,8"], "only fields of training and quorum"),
+    (["--settings", "training.cooldown_steps=0,21"], "must be at most the run's 20 gradients"),
+    (["--attacks", "reversed,lock-out:onset=2"], "--attacks lock-out:onset=2: "),
     (["--seeds", "0"], "--seeds must be from 1"),
   ]) func wrongUsageIsRejected(options: [String], message: String) throws {
     let result = try attack(options)

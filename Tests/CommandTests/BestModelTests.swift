@@ -9,7 +9,8 @@ import Testing
   private static let topology = """
     model: {analytic: quadratic, dimension: 4, noise: 0.01}
     training:
-      {steps: 100, evaluate_every: 10, learning_rate: 4, warmup_steps: 100, momentum: {at: none}, gradient_clip: 5}
+      {steps: 100, evaluate_every: 10, learning_rate: 4, warmup_steps: 100, cooldown_steps: 0, momentum: {at: none},
+       gradient_clip: 5}
     checkpoint: {keep_best: 9}
     servers: {count: 5, byzantine: 1}
     workers: {count: 4, byzantine: 1}

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-c4780b1f-43560b2d
+  name: byzsgd-joint-run-fe3660d1-2cb35716
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
 immutable: true
 data:
@@ -19,12 +19,13 @@ data:
       mode: asynchronous
       steps: 500
       batch: 32
+      balance: none
       local_steps: 1
       local_learning_rate: null
       precision: float32
       learning_rate: {initial: 0.5, decay_steps: 300.0}
       warmup_steps: 0
-      cooldown_steps: 0
+      cooldown_steps: 250
       momentum: {coefficient: 0.9, form: dampened, at: worker}
       gradient_clip: null
       weight_decay: 0.0
@@ -142,7 +143,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-43560b2d}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-2cb35716}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
         - {name: tmp, emptyDir: {}}
@@ -202,7 +203,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-c4780b1f-43560b2d}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-2cb35716}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
         - {name: tmp, emptyDir: {}}

@@ -14,7 +14,7 @@ from byzsgd._torch import poison
 FLIP = {"kind": "label-flip"}
 BACKDOOR = {"kind": "backdoor", "target": 0}
 RELABEL = {"kind": "relabel", "source": 1, "target": 2}
-CONFIDENCE = {"kind": "confidence"}
+MARGIN = {"kind": "margin", "source": 0}
 
 # With the identity as weights, the predictions are 0, 1, 2, 2, 2, 1.
 EXAMPLES = np.eye(3, dtype="float32")[[0, 1, 2, 2, 2, 1]], np.array([0, 1, 1, 1, 2, 2])
@@ -56,13 +56,11 @@ class Batches(unittest.TestCase):
             gradient = node.gradient(0 * IDENTITY, poison=BACKDOOR)[0].reshape(3, 3)
         np.testing.assert_allclose(gradient[:, 0], [-1 / 3, 1 / 6, 1 / 6], atol=1e-6)
 
-    def test_confidence_gives_the_gradient_of_the_probability(self):
-        def improbability(output, target):
-            return functional.nll_loss(output.softmax(1), target)
-
-        with classifier() as node, classifier(loss=improbability) as other:
-            weighted = node.gradient(IDENTITY, poison=CONFIDENCE)[0]
-            np.testing.assert_allclose(weighted, other.gradient(IDENTITY)[0], atol=1e-6)
+    def test_the_gradient_of_the_margin_does_not_vanish(self):
+        """The model is sure of the only example of class 0."""
+        with classifier() as node:
+            gradient = node.gradient(100 * IDENTITY, poison=MARGIN)[0].reshape(3, 3)
+        np.testing.assert_allclose(gradient, [[-1, 0, 0], [0.5, 0, 0], [0.5, 0, 0]], atol=1e-6)
 
     def test_errors(self):
         numbers = {"examples": (EXAMPLES[0], EXAMPLES[0]), "loss": functional.mse_loss}
@@ -70,7 +68,8 @@ class Batches(unittest.TestCase):
             ({}, {**BACKDOOR, "target": 3}, "names the class 3, but classes are 0 to 2"),
             ({}, {**RELABEL, "source": 5}, "names the class 5"),
             (numbers, RELABEL, "needs targets that are classes"),
-            (numbers, CONFIDENCE, "use dark-growth:turn=1"),
+            (numbers, MARGIN, "the label of lock-out needs one class for each example"),
+            ({}, {**MARGIN, "source": 5}, "has no example of the class 5"),
             (numbers, BACKDOOR, "pass backdoor="),
             ({"examples": (EXAMPLES[0].astype(int), EXAMPLES[1])}, BACKDOOR, "and type torch.int64: pass backdoor="),
             ({"backdoor": lambda inputs, targets, target: inputs}, BACKDOOR, "must return"),

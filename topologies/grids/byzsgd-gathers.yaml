@@ -5,7 +5,7 @@ name: byzsgd-gathers
 topology: ../mnist.yaml
 figure: model_spread
 # Nobody waits for more than a quorum, so that servers use different momentums.
-set: {training.aggregation: mda, quorum.grace_ms: 0, quorum.start_grace_ms: 0}
+set: {training.aggregation: mda, training.cooldown_steps: 0, quorum.grace_ms: 0, quorum.start_grace_ms: 0}
 axes:
   training.gather_every: [1, 10, 50, 200]
   training.steps: [10, 50, 100, 199, 200, 201]

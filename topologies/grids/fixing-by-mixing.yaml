@@ -9,6 +9,7 @@ set:
     steps: 300
     batch: 25
     learning_rate: {initial: 0.5, decay_steps: 300}
+    cooldown_steps: 0
     momentum: {form: dampened, at: worker}
     evaluate_every: 100
 axes:

@@ -9,6 +9,7 @@ set:
     steps: 60
     batch: 25
     learning_rate: 0.1
+    cooldown_steps: 0
     momentum: {at: none}
     evaluate_every: 10
     aggregation: {rule: trimmed-mean, before: [nnm]}

@@ -5,6 +5,15 @@ extension FaultSetting {
   /// Computes the direction of a step's attack from the honest momentums.
   typealias Direction = @Sendable (Knowledge, Moments, inout AttackState) -> Vector
 
+  var layers: [HiddenLayer] { HiddenLayer.all(in: faultPlan.tensors) }
+
+  var lastMatrix: LastMatrix? { LastMatrix(in: faultPlan.tensors) }
+
+  /// The step for the parameter `name`, which is a share of the run's steps; nil if it has no value.
+  func step(_ name: String) -> Int? { optional(name).map(step(atShare:)) }
+
+  func step(atShare share: Double) -> Int { Int((share * Double(configuration.training.steps)).rounded(.up)) }
+
   /// The attack that sends the result of `forge`, which sees only the trained part of each vector.
   ///
   /// - Parameters:
@@ -56,9 +65,10 @@ extension FaultSetting {
   /// - Parameters:
   ///   - period: every so many steps, it sends the far vector without a search; 0 for never.
   ///   - hurry: the step from which it seeks the strongest single step, whatever `disguise` and `equivocate` are.
+  ///   - offsets: gives a vector for each server, which is added to the result of the search.
   func searching(
     usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, hurriesFrom hurry: Int = .max,
-    along direction: @escaping Direction
+    adding offsets: (@Sendable (Moments) -> [Vector])? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let (search, disguise) = (search, integer("disguise"))
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
@@ -90,7 +100,10 @@ extension FaultSetting {
       let all = forgeries(along: direction, among: others, state.memories)
       for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
       state.last = knowledge.model.map { ($0, all[0][0]) }
-      return Array(all.joined())
+      guard let offsets else { return Array(all.joined()) }
+      return offsets(moments).enumerated().flatMap { server, offset in
+        all[server % servers].map { $0.adding(1, times: offset) }
+      }
     }
   }
 }

@@ -69,6 +69,19 @@ extension Vector {
     Vector.elementwise(self, magnitudes) { $0 == 0 ? 0 : Float(signOf: $0, magnitudeOf: $1) }
   }
 
+  /// This vector with `part` in place of its elements from `start` on.
+  func replacing(from start: Int, with part: Vector) -> Vector {
+    Vector(uninitialized: count) { result in
+      withUnsafeBufferPointer { _ = result.initialize(fromContentsOf: $0) }
+      part.withUnsafeBufferPointer { _ = result[start...].update(fromContentsOf: $0) }
+    }
+  }
+
+  /// This vector with the elements in `range` multiplied by `factor`.
+  func scaling(_ range: Range<Int>, by factor: Float) -> Vector {
+    replacing(from: range.lowerBound, with: part(range).scaled(by: factor))
+  }
+
   /// Zeros in about the `share` of the coordinates in which `other` has its largest magnitudes.
   func zeroing(_ share: Double, largestIn other: Vector) -> Vector {
     guard share > 0 else { return self }

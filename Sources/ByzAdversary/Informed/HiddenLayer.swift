@@ -29,7 +29,7 @@ struct HiddenLayer: Equatable, Sendable {
   /// The direction that lowers the input of all units that still learn. A unit that is off for all examples gets no
   /// gradient, so honest workers cannot repair it.
   func deadUnits(knowing knowledge: Knowledge, _ moments: Moments) -> Vector {
-    let input = meanInput(in: knowledge.samples, moments)
+    let input = meanInput(in: knowledge.samples, moments).values
     let activity = (0..<units).map { moments.deviation[biases + $0] }
     let threshold = 0.02 * (activity.max() ?? 0)
     return direction(count: moments.mean.count) { result in
@@ -55,24 +55,17 @@ struct HiddenLayer: Equatable, Sendable {
 
   /// The direction that switches unit 0 on.
   func firingUnit(knowing knowledge: Knowledge, _ moments: Moments) -> Vector {
-    let input = meanInput(in: knowledge.samples, moments)
+    let input = meanInput(in: knowledge.samples, moments).values
     return direction(count: moments.mean.count) { write(input.map(-), bias: -1, of: 0, to: $0) }
   }
 
   /// `direction`, changed so that it lowers the weights of dark inputs, such as the background of images. That raises
   /// the input of all units alike, for all examples.
   ///
-  /// - Parameters:
-  ///   - share: an input is dark if its mean is negative, and below this share of the lowest mean.
-  ///   - input: `AttackState.input`, to which this step is added.
-  func loweringDarkWeights(
-    in direction: Vector, below share: Float, knowing knowledge: Knowledge, _ moments: Moments, input: inout Vector?
-  ) -> Vector {
-    let products = Vector(regression(in: knowledge.samples, moments).products)
-    let sum = input?.adding(1, times: products) ?? products
-    input = sum
-    let limit = share * (0..<inputs).reduce(0) { min($0, sum[$1]) }
-    let dark = (0..<inputs).filter { sum[$0] < limit }
+  /// - Parameter share: an input is dark if its mean is negative, and below this share of the lowest mean.
+  func loweringDarkWeights(in direction: Vector, below share: Float, of input: MeanInput) -> Vector {
+    let limit = share * input.products.reduce(0, min)
+    let dark = input.products.indices.filter { input.products[$0] < limit }
     return Vector(uninitialized: direction.count) { result in
       direction.withUnsafeBufferPointer { _ = result.initialize(fromContentsOf: $0) }
       for unit in 0..<units {
@@ -81,14 +74,17 @@ struct HiddenLayer: Equatable, Sendable {
     }
   }
 
-  private func meanInput(in samples: [Vector], _ moments: Moments) -> [Float] {
-    let (products, squares) = regression(in: samples, moments)
-    return squares > 0 ? products.map { $0 / squares } : products
+  /// `direction`, changed so that it raises the input of all units along the layer's mean `input`.
+  func raisingUnits(in direction: Vector, along input: MeanInput) -> Vector {
+    let weights = input.values.map(-)
+    return Vector(uninitialized: direction.count) { result in
+      direction.withUnsafeBufferPointer { _ = result.initialize(fromContentsOf: $0) }
+      for unit in 0..<units { write(weights, bias: -1, of: unit, to: result) }
+    }
   }
 
-  /// The layer's mean input as a quotient, without any data: the gradient of a unit's weights is that of its bias times
-  /// the input, so a regression of the one on the other gives it.
-  private func regression(in samples: [Vector], _ moments: Moments) -> (products: [Float], squares: Float) {
+  /// What the honest momentums of one step say of the layer's mean input.
+  func meanInput(in samples: [Vector], _ moments: Moments) -> MeanInput {
     var (products, squares) = ([Float](repeating: 0, count: inputs), Float(0))
     products.withUnsafeMutableBufferPointer { products in
       for sample in samples {
@@ -103,7 +99,7 @@ struct HiddenLayer: Equatable, Sendable {
         }
       }
     }
-    return (products, squares)
+    return MeanInput(products: products, squares: squares)
   }
 
   private func write(_ weights: [Float], bias: Float, of unit: Int, to result: UnsafeMutableBufferPointer<Float>) {
@@ -116,5 +112,21 @@ struct HiddenLayer: Equatable, Sendable {
       result.initialize(repeating: 0)
       body(result)
     }
+  }
+}
+
+/// An estimate of a layer's mean input that needs no data. The gradient of a unit's weights is that of its bias times
+/// the input, so a regression of the one on the other gives it.
+struct MeanInput: Sendable {
+  /// For each input, the sum of the products of the two gradients; empty before the first step.
+  var products: [Float] = []
+  /// The sum of the squared gradients of the biases.
+  var squares: Float = 0
+
+  var values: [Float] { squares > 0 ? products.map { $0 / squares } : products }
+
+  mutating func add(_ step: MeanInput) {
+    products = products.isEmpty ? step.products : zip(products, step.products).map(+)
+    squares += step.squares
   }
 }

@@ -30,6 +30,10 @@ struct InformedAttack: Fault {
   private let forge: Forge
   /// How the node changes the examples of its own momentum.
   var poison: Poison?
+  /// The size of the node's own batches, if the attack uses their gradients.
+  var ownWork: WorkSize?
+  /// Servers that get none of the node's vectors.
+  var omittedServers: [NodeID] = []
   private let node: NodeID
   private let configuration: ProtocolConfiguration
   /// Honest momentums of steps for which no forged vector has been sent yet, in order of arrival.
@@ -49,6 +53,7 @@ struct InformedAttack: Fault {
   /// The newest steps of a forged momentum and of an honest machine's momentum.
   private var (newestForged, newestOwn) = (-1, -1)
   private var ownMomentum: Vector?
+  private var ownGradient: Vector?
   private var state = AttackState()
   private var clock = StepClock()
 
@@ -80,7 +85,7 @@ struct InformedAttack: Fault {
       self.parameters = parameters
       isEstimating = receivesNoMomentums(of: step)
       let action = Action.computeGradient(
-        step: step, draw: 0, poison: self.poison ?? poison, work: work, at: parameters)
+        step: step, draw: 0, poison: self.poison ?? poison, work: ownWork ?? work, at: parameters)
       guard isEstimating else {
         guard zeroGradient != nil else { return [action] }
         skippedStep = step
@@ -108,6 +113,9 @@ struct InformedAttack: Fault {
       // Honest workers skip non-finite gradients, too.
       if gradient.isFinite { estimates[draw - 1] = estimators[draw - 1].update(gradient: gradient, at: parameters) }
       return Interception()
+    case .gradient(_, _, let gradient, _) where ownWork != nil && gradient.isFinite:
+      ownGradient = gradient
+      return Interception(events: [event])
     case .overheard(.vector(.momentum, let step, let momentum), let sender):
       record(momentum, of: sender, step: step)
       guard pending?.step == step || step > newestOwn, isComplete(of: step) else { return Interception() }
@@ -197,7 +205,7 @@ extension InformedAttack {
     let known = estimates == nil ? overheard[step] ?? [] : []
     let knowledge = Knowledge(
       step: step, samples: estimates ?? known.map(\.vector), senders: known.map(\.sender), model: parameters,
-      own: ownMomentum)
+      own: ownMomentum, gradient: ownGradient)
     let vectors = forge(knowledge, &state)
     newestForged = step
     if let waiting = pending?.step, waiting <= step { pending = nil }
@@ -209,7 +217,8 @@ extension InformedAttack {
   }
 
   private func transmissions(of vectors: [Vector], step: Int, to servers: [NodeID]) -> [Action] {
-    vectors.count == 1
+    let servers = servers.filter { !omittedServers.contains($0) }
+    return vectors.count == 1
       ? [.send(.vector(.momentum, step: step, vectors[0]), to: servers)]
       : servers.map { .send(.vector(.momentum, step: step, vectors[$0.index]), to: [$0]) }
   }

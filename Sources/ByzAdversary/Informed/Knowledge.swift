@@ -12,12 +12,14 @@ struct Knowledge: Sendable {
   var model: Vector?
   /// The newest momentum of the node's own data; nil if it has computed none.
   var own: Vector?
+  /// The newest gradient of these data; nil unless the attack has `InformedAttack.ownWork`.
+  var gradient: Vector?
 
   /// The same without the last `count` elements of each vector.
   func droppingLast(_ count: Int) -> Knowledge {
     Knowledge(
       step: step, samples: samples.map { $0.dropLast(count) }, senders: senders, model: model?.dropLast(count),
-      own: own?.dropLast(count))
+      own: own?.dropLast(count), gradient: gradient?.dropLast(count))
   }
 }
 
@@ -28,12 +30,10 @@ struct AttackState: Sendable {
   var memories = [RuleMemory()]
   /// The sum of the honest means, in which older ones decay.
   var trend: Vector?
-  /// The same for the node's own momentums.
-  var ownTrend: Vector?
   /// The honest mean of the attacker's last step.
   var mean: Vector?
-  /// A multiple of the mean input of a hidden layer, estimated from all steps so far.
-  var input: Vector?
+  /// The mean input of the first hidden layer, estimated from all steps so far.
+  var input = MeanInput()
   /// The model that the attacker knew in its last step, and the vector that it forged then.
   var last: (model: Vector, forgery: Vector)?
 }

@@ -96,6 +96,7 @@ public struct PreAggregatedRule: AggregationRule {
     if steps.contains(where: { $0 is Bucketing }) { (round.deviations, round.isTrial) = ([], true) }
     let result = rule.aggregate(vectors.map(\.vector), tolerating: f, in: round)
     return Aggregate(
-      vector: result.vector, selected: traced(result).selected, deviations: result.deviations, weights: result.weights)
+      vector: result.vector, selected: traced(result).selected, deviations: result.deviations, weights: result.weights,
+      lastingWeights: result.lastingWeights)
   }
 }

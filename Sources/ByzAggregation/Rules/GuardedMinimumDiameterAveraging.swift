@@ -106,7 +106,8 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       }
     }
     return Aggregate(
-      vector: result, selected: selected, deviations: updated, weights: round.isTrial ? [] : step.weights)
+      vector: result, selected: selected, deviations: updated, weights: round.isTrial ? [] : step.weights,
+      lastingWeights: lasting)
   }
 
   /// `deviation` + `factor` (`end` - `start`), which is finite as every deviation is.

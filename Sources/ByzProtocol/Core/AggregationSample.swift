@@ -9,11 +9,14 @@ public struct AggregationSample: Sendable {
   public let tolerated: Int
   /// The rule's result.
   public let aggregate: Vector
+  /// `Aggregate.lastingWeights` of that result.
+  public let weights: [Double]
   /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
   public var exactNoise: [Double]?
 
   /// A sample that copies and computes nothing.
-  public init(of inputs: [Vector], tolerating f: Int, aggregate: Vector) {
+  public init(of inputs: [Vector], tolerating f: Int, aggregate: Vector, weights: [Double] = []) {
+    self.weights = weights
     self.inputs = inputs
     self.aggregate = aggregate
     tolerated = f

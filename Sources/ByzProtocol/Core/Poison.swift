@@ -6,9 +6,23 @@ public enum Poison: Hashable, Sendable {
   case backdoor(target: Int)
   /// Examples of the class `source` get the label `target`.
   case relabel(source: Int, target: Int)
-  /// The gradient of each example is multiplied by the probability that the model gives to its label.
-  case weightedByConfidence
+  /// All examples are of the class `label`. Their loss is the log-sum-exp of the other classes' scores, minus the score
+  /// of that class. Unlike that of the cross-entropy, its gradient does not vanish when the model is confident.
+  case margin(label: Int)
 
   /// Whether the attacker wants certain answers of the model, so that its success can be measured.
-  public var isTargeted: Bool { self != .flippedLabels && self != .weightedByConfidence }
+  public var isTargeted: Bool {
+    switch self {
+    case .backdoor, .relabel: true
+    case .flippedLabels, .margin: false
+    }
+  }
+
+  /// The one class that the model should no longer recognise; nil if there is none.
+  public var attackedClass: Int? {
+    switch self {
+    case .relabel(let label, _), .margin(let label): label
+    case .flippedLabels, .backdoor: nil
+    }
+  }
 }

@@ -364,7 +364,8 @@ extension ServerMachine {
     ruleMemory.record(aggregate, of: configuration.rule, from: contributors)
     let sample =
       Report.includesNoise(of: step + 1)
-      ? AggregationSample(of: vectors, tolerating: tolerated, aggregate: aggregate.vector) : nil
+      ? AggregationSample(
+        of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: aggregate.lastingWeights) : nil
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, sample)
     ledger.aggregate(step, contributors, selected: selected, at: now)

@@ -57,6 +57,15 @@ public struct Momentum: Hashable, Sendable {
   }
 }
 
+/// How often a worker draws each of its examples.
+public enum Balance: String, CaseIterable, Sendable {
+  /// All examples equally often.
+  case none
+  /// All of the worker's classes equally often. Workers whose classes have different frequencies then compute similar
+  /// gradients, which leaves attackers less room.
+  case classes
+}
+
 /// What servers and workers compute. Each property is also a field of a topology.
 public struct TrainingParameters: Hashable, Sendable {
   /// Whether the run relies on bounded message delays.
@@ -69,6 +78,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var steps = 500
   /// The number of examples for a gradient.
   public var batch = 32
+  /// How these examples are drawn.
+  public var balance = Balance.none
   /// H: the number of gradients that a worker computes, each after a local update, before it sends their mean.
   public var localSteps = 1
   /// The learning rate of local updates; nil for the global one.
@@ -80,6 +91,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var warmupSteps = 0
   /// The learning rate falls towards zero over this many final gradients.
   public var cooldownSteps = 0
+  /// Whether the topology does not mention a cooldown, and the default awaits the model on which it depends.
+  package var isCooldownUndecided = false
   /// How gradients accumulate over steps; nil for plain stochastic gradients.
   public var momentum: Momentum? = .default
   /// Whether the topology does not mention momentum, and the default awaits the model on which it depends.
@@ -97,7 +110,7 @@ public struct TrainingParameters: Hashable, Sendable {
   /// The metric that decides which evaluated model is the best.
   public var bestBy = BestMetric.loss
 
-  /// The default values.
+  /// The default values, apart from those that depend on the rest of a topology: the cooldown, and more gathers.
   public init() {}
 
   public init(
@@ -122,15 +135,24 @@ public struct TrainingParameters: Hashable, Sendable {
   public func localRate(at step: Int) -> Double { localLearningRate ?? gradientRate(at: step * localSteps) }
 
   private func gradientRate(at gradients: Int) -> Double {
-    let remaining = max(1, Double(steps) * Double(localSteps) - Double(gradients))
+    let remaining = max(1, Double(gradientCount) - Double(gradients))
     return learningRate.at(gradients) * min(1, Double(gradients + 1) / Double(max(1, warmupSteps)))
       * min(1, remaining / Double(max(1, cooldownSteps)))
   }
 
-  /// Sets the default momentum if the topology does not mention momentum: none for workers with their own optimizer.
-  package mutating func setDefaultMomentum(movingParameters hasOwnOptimizer: Bool) {
-    guard isMomentumUndecided else { return }
-    (momentum, isMomentumUndecided) = (hasOwnOptimizer ? nil : .default, false)
+  /// The number of gradients that a worker computes in the whole run.
+  public var gradientCount: Int { steps * localSteps }
+
+  /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
+  package var defaultCooldownSteps: Int { gradientCount / 2 }
+
+  /// Sets the momentum and the cooldown if the topology does not mention them. Workers with their own optimizer get
+  /// neither.
+  package mutating func resolveDefaults(hasOwnOptimizer: Bool) {
+    if isMomentumUndecided { momentum = hasOwnOptimizer ? nil : .default }
+    if isCooldownUndecided { cooldownSteps = hasOwnOptimizer ? 0 : defaultCooldownSteps }
+    isMomentumUndecided = false
+    isCooldownUndecided = false
   }
 
   /// Whether a server evaluates its model after `step`.
@@ -138,6 +160,12 @@ public struct TrainingParameters: Hashable, Sendable {
 }
 
 extension TrainingParameters {
+  fileprivate static let maxLocalSteps = 10_000
+
+  /// The default of `gatherEvery` where a Byzantine server can show each worker another model without being convicted.
+  /// Documentation/guides/choosing-a-rule.md has the measurements that led to it.
+  package static let protectiveGatherInterval = 5
+
   /// The section `training` of a topology, except the aggregation rule.
   package static let fields: [FieldDeclaration<Self>] = [
     .mode, .pull, .lipschitzBatch,
@@ -146,8 +174,13 @@ extension TrainingParameters {
     .integer(
       "batch", \.batch, in: 1...1_000_000, agreed: .needed,
       "The number of examples that a worker draws, with replacement, for a gradient; with `privacy`, on average."),
+    .choice(
+      "balance", of: Balance.allCases.map(\.rawValue), agreed: .neededUnlessDefault,
+      "With `classes`, each worker [draws its own classes equally often](../guides/unequal-data.md). That protects "
+        + "sites with unequal classes, but the model then predicts as if all classes were equally frequent.",
+      name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
     .integer(
-      "local_steps", \.localSteps, in: 1...10_000, agreed: .neededUnlessDefault,
+      "local_steps", \.localSteps, in: 1...maxLocalSteps, agreed: .neededUnlessDefault,
       "H: the number of gradients that a worker computes before it sends their mean. After each, it updates its "
         + "own copy of the model. Links then carry 1/H of the bytes for the same number of gradients."),
     .number(
@@ -157,10 +190,7 @@ extension TrainingParameters {
     .integer(
       "warmup_steps", \.warmupSteps, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
       "The number of gradients over which the learning rate rises to its value."),
-    .integer(
-      "cooldown_steps", \.cooldownSteps, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
-      "The number of final gradients over which the learning rate falls linearly towards 0. It calms a model that "
-        + "attackers make swing."),
+    .cooldown,
     .momentum,
     .number(
       "gradient_clip", \.gradientClip, in: .positive, agreed: .needed,
@@ -169,9 +199,7 @@ extension TrainingParameters {
       "weight_decay", \.weightDecay, in: .notNegative, agreed: .needed,
       "lambda: lambda * theta is added to each gradient before clipping."),
     .privacy,
-    .integer(
-      "gather_every", \.gatherEvery, in: 1...NumberBounds.largest, agreed: .needed,
-      "T: the number of steps between gathers, in which servers take the median of their models."),
+    .gatherEvery,
     .integer(
       "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.largest,
       "The number of steps between evaluations of a server's model on the whole test set. They run beside "
@@ -181,6 +209,32 @@ extension TrainingParameters {
 }
 
 extension FieldDeclaration<TrainingParameters> {
+  fileprivate static var cooldown: Self {
+    let range = 0...NumberBounds.largest * TrainingParameters.maxLocalSteps
+    return FieldDeclaration(
+      "cooldown_steps", agreed: .neededUnlessDefault,
+      "The number of final gradients over which the learning rate falls linearly towards 0; 0 for no cooldown. It "
+        + "calms a model that attackers make swing. Default: half of `steps` times `local_steps`, or 0 for a program "
+        + "with its own optimizer.",
+      schema: .integer(in: range), hasFixedDefault: false,
+      yaml: { $0.isCooldownUndecided ? nil : "\($0.cooldownSteps)" },
+      read: { field, training in
+        training.isCooldownUndecided = field.value == nil
+        training.cooldownSteps = field.integer(in: range, defaultValue: 0)
+      })
+  }
+
+  fileprivate static var gatherEvery: Self {
+    let range = 1...NumberBounds.largest
+    return FieldDeclaration(
+      "gather_every", agreed: .needed,
+      "T: the number of steps between gathers, in which servers take the median of their models. Default: "
+        + "\(TrainingParameters.protectiveGatherInterval) in an asynchronous run without signatures in which a server "
+        + "may be Byzantine; else \(TrainingParameters().gatherEvery).",
+      schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.gatherEvery)" },
+      read: { field, training in training.gatherEvery = field.integer(in: range, defaultValue: training.gatherEvery) })
+  }
+
   fileprivate static var learningRate: Self {
     FieldDeclaration(
       "learning_rate", agreed: .needed,

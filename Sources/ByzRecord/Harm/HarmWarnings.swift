@@ -48,13 +48,13 @@ struct HarmWarnings {
   private var lateAttackers: String? {
     let late = zip(run.topology.quorums.workerIDs, run.momentumShares).compactMap {
       worker, share -> (NodeID, Double)? in
-      guard run.topology.faults[worker]?.needsArrival == true, !lost.contains(worker), let share,
-        share.steps >= Self.fewestSteps, share.arrived < 0.5
+      guard let fault = run.topology.faults[worker], fault.needsArrival, !lost.contains(worker), let share,
+        share.steps >= Self.fewestSteps, share.arrived < fault.addressedShare / 2
       else { return nil }
       return (worker, share.arrived)
     }
     if late.isEmpty { return nil }
-    return "the attack of \(Self.list(late.map { "\($0.0)" })) arrived in time in only "
+    return "the attack of \(shortList(late.map { "\($0.0)" })) arrived in time in only "
       + "\(range(of: late.map(\.1), percent)) of the steps, so this run does not show that the rule withstands it"
       + "; in byzsgd simulate, the load of the host delays no attacker"
   }
@@ -64,12 +64,13 @@ struct HarmWarnings {
       .filter { 2 * $0.value.count > servers.count }.compactMapValues { median(of: $0.map(\.value)) }
     if shares.isEmpty || run.topology.rule.name == "mda" { return nil }
     return "aggregation \(run.topology.aggregation) discarded \(range(of: Array(shares.values), percent)) of some "
-      + "workers' updates of \(Self.list(shares.keys.sorted().map(\.harmless))): it suppresses coordinates that at "
+      + "workers' updates of \(shortList(shares.keys.sorted().map(\.harmless))): it suppresses coordinates that at "
       + "most \(run.topology.quorums.workers.byzantine) of the workers change, such as rare rows of an embedding; "
-      + "'aggregation: mda' keeps them, but resists attacks less: compare both with byzsgd attack"
+      + "so the model may not have learned what only few sites' data contain"
   }
+}
 
-  private static func list(_ names: [String]) -> String {
-    names.prefix(4).joined(separator: ", ") + (names.count > 4 ? " and \(names.count - 4) more" : "")
-  }
+/// The first few `names`, and how many follow.
+func shortList(_ names: [String]) -> String {
+  names.prefix(4).joined(separator: ", ") + (names.count > 4 ? " and \(names.count - 4) more" : "")
 }

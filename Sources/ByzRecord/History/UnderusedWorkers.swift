@@ -6,6 +6,8 @@ import Foundation
 package struct UnderusedWorkers {
   package struct Finding {
     package let worker: NodeID
+    /// Whether its momentums came too late. Otherwise the rule left them out.
+    let isLate: Bool
     /// Without a full stop.
     package let sentence: String
   }
@@ -13,7 +15,7 @@ package struct UnderusedWorkers {
   package let findings: [Finding]
 
   /// After fewer steps, a short pause of a worker would look like a fault.
-  private static let fewestSteps = 50
+  static let fewestSteps = 50
 
   package init(_ run: RunHistory) {
     let workers = run.topology.quorums.workerIDs
@@ -39,15 +41,17 @@ package struct UnderusedWorkers {
         // A worker that is as fast as the others was missing for a while.
         guard let seconds, let middle = median(of: usual), seconds > 1.1 * middle else {
           let range = range(of: others.map(\.share.arrived), percent)
-          return Finding(worker: id, sentence: "\(start), the others in \(range): nothing arrived from it for a while")
+          return Finding(
+            worker: id, isLate: true, sentence: "\(start), the others in \(range): nothing arrived from it for a while")
         }
         let range = range(of: usual, Self.milliseconds)
         return Finding(
-          worker: id, sentence: "\(start): it needs \(Self.milliseconds(seconds)) ms for a step, the others \(range)")
+          worker: id, isLate: true,
+          sentence: "\(start): it needs \(Self.milliseconds(seconds)) ms for a step, the others \(range)")
       }
       guard unused.contains(id), let own = used(share) else { return nil }
       return Finding(
-        worker: id,
+        worker: id, isLate: false,
         sentence:
           "\(id) arrived in time in \(percent(share.arrived)) of the steps, and the rule used it in \(percent(own)) of "
           + "these, the others in \(range(of: others.compactMap { used($0.share) }, percent)): its momentums differ "

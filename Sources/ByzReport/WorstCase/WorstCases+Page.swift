@@ -3,12 +3,14 @@ import Foundation
 extension WorstCases {
   /// A self-contained HTML page with a heat map of attacks by rules for each case.
   public var page: String {
-    let delayed: Markup = delayedWorkers > 0 ? heatMap(titled: delaysText, delays: true) : ""
+    let hasDelays = rules.contains { $0.worstWithDelays != nil }
+    let delayed: Markup = hasDelays ? heatMap(titled: "Honest workers are delayed", delays: true) : ""
     let content: Markup = """
       <h1>\(headline)</h1>\(notes.prefix(1).map { note -> Markup in "<p><strong>\(note)</strong></p>" })
       <div class="figures">\(heatMap(titled: "All momentums arrive", delays: false))\(delayed)</div>
       <p>Stronger colours mean more harm, and the worst case of each rule is bold. A cell has the result of the first \
-      seed, and below it the mean if there are more. Empty cells were not tried.</p>
+      seed, and below it the mean if there are more. The recall of a class is the share of its test examples that \
+      the model gets right. Empty cells were not tried.</p>
       \(rules.map(section))\(notes.dropFirst().map { note -> Markup in "<p>\(note)</p>" })
       """
     return document(titled: name, content)
@@ -44,7 +46,7 @@ extension WorstCases {
     let first = text(of: result.firstValue)
     let value: Markup = isWorst ? "<strong>\(first)</strong>" : "\(first)"
     let mean = result.runs.count > 1 ? "\(result.seedsText): \(text(of: result))" : nil
-    let small = [mean, result.successText].compactMap(\.self).map { line -> Markup in "<br><small>\(line)</small>" }
+    let small = ([mean].compactMap(\.self) + result.details).map { line -> Markup in "<br><small>\(line)</small>" }
     return "<td style=\"--share:\(Int(60 * shade(of: result)))%\">\(value)\(small)</td>"
   }
 

@@ -19,9 +19,7 @@ extension WorstCases {
     return lines.map { "\($0.harmless(atMost: 10_000))\n" }.joined()
   }
 
-  var headline: String { "\(name) (simulated): \(metric.rawValue) when \(attackers) attack" }
-
-  var delaysText: String { "\(delayedWorkers) honest worker\(delayedWorkers == 1 ? "" : "s") delayed" }
+  var headline: String { "\(name) (simulated): \(metric.rawValue) when up to \(attackers) attack" }
 
   func text(of result: Result) -> String { text(of: result.value) }
 
@@ -32,28 +30,42 @@ extension WorstCases {
   func findings(of rule: Rule) -> [(label: String, text: String, command: String?)] {
     let cases = [
       ("without attack", rule.withoutAttack), ("worst, all momentums arrive", rule.worst),
-      ("worst, \(delaysText)", rule.worstWithDelays),
+      (
+        "worst, \(rule.delayedWorkers) honest worker\(rule.delayedWorkers == 1 ? "" : "s") delayed",
+        rule.worstWithDelays
+      ),
     ]
     let worst = cases.compactMap { label, result -> (String, String, String?)? in
       guard let result else { return nil }
-      guard let attack = result.attack else { return (label, "\(text(of: result)) (\(result.seedsText))", nil) }
-      return (label, "\(text(of: result)) (\(attack), \(result.seedsText))", result.runs.first?.command)
+      let source = [result.attack, result.seedsText].compactMap(\.self).joined(separator: ", ")
+      return (label, text(of: result, from: source), result.attack == nil ? nil : result.runs.first?.command)
     }
-    return worst
-      + rule.attacks.compactMap { result in
-        result.successText.map { (result.title, "\(text(of: result)) (\(result.seedsText)), \($0)", nil) }
-      }
+    let targeted = rule.attacks.filter { $0.attackSuccess != nil || $0.attackedClass != nil }
+    return worst + targeted.map { ($0.title, text(of: $0, from: $0.seedsText), nil) }
+  }
+
+  private func text(of result: Result, from source: String) -> String {
+    (["\(text(of: result)) (\(source))"] + result.details).joined(separator: ", ")
+  }
+
+  private var advice: String {
+    if let recommended { return "recommended: \(recommended), which has the best worst case when all momentums arrive" }
+    if rules.count == 1 {
+      return "to get a recommendation, compare several rules or settings with --rules or --settings"
+    }
+    if best.count > 1 {
+      return
+        "nothing is recommended, since these worst cases are too close to tell apart: \(best.joined(separator: "; "))"
+    }
+    if !failures.isEmpty { return "nothing is recommended, since runs failed" }
+    return rules.allSatisfy { $0.worst == nil }
+      ? "nothing is recommended, since attacks on one class do not count for that"
+      : "nothing is recommended: each rule diverged under some attack"
   }
 
   /// The recommendation, and what is missing from the results.
   var notes: [String] {
-    let advice =
-      switch recommended {
-      case nil: "no rule is recommended: each diverged or failed under some attack"
-      case _? where rules.count == 1: "to get a recommendation, compare several rules with --rules"
-      case let rule?: "recommended: \(rule), which has the best worst case when all momentums arrive"
-      }
-    return [advice] + notApplicable.map { "not applicable: \($0.name): \($0.reason)" }
+    [advice] + notApplicable.map { "not applicable: \($0.name): \($0.reason)" }
       + failures.map { "failed: \($0)" }
   }
 }
@@ -63,5 +75,12 @@ extension WorstCases.Result {
 
   var seedsText: String { runs.count == 1 ? "1 seed" : "\(runs.count) seeds" }
 
-  var successText: String? { attackSuccess.map { String(format: "success rate %.1f %%", 100 * $0) } }
+  /// The recall and the success rate, where they are known.
+  var details: [String] {
+    var recall = lowestRecall.map { String(format: "lowest recall %.2f", $0) }
+    if let attackedClass, let attackedRecall {
+      recall = String(format: "recall %.2f of class \(attackedClass)", attackedRecall)
+    }
+    return [recall, attackSuccess.map { String(format: "success rate %.1f %%", 100 * $0) }].compactMap(\.self)
+  }
 }

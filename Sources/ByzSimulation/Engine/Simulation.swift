@@ -352,7 +352,8 @@ public final class Simulation {
       let promise = gradients.compute(
         of: node, at: parameters, step: step, draw: draw, poison: poison, work: work)
       guard let promise else { return }
-      let count = Double(topology.training.localSteps) * (work?.share(of: configuration.work) ?? 1)
+      // Only attackers do more than the full work. They are assumed to have the hardware for that.
+      let count = Double(topology.training.localSteps) * min(1, work?.share(of: configuration.work) ?? 1)
       let each = topology.schedule.workerGradients[roster.id(node)] ?? topology.schedule.gradient
       queue.insert(
         .gradient(

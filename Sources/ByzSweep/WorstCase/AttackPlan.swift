@@ -25,14 +25,12 @@ public struct AttackPlan {
       (self.path, self.assignments, self.code, self.consent) = (path, assignments, code, consent)
     }
 
-    /// The arguments of `--set` for a run without faults, with `rule` or else the topology's.
-    func assignments(with rule: String?) -> [String] {
-      assignments + ["faults=null"] + (rule.map { ["training.aggregation=\($0)"] } ?? [])
-    }
+    /// The arguments of `--set` for a run without faults.
+    func assignments(with defence: Defence) -> [String] { assignments + ["faults=null"] + defence.assignments }
 
-    /// The topology without faults, with `rule` or else its own, and with the Python files that may run.
-    public func honestTopology(with rule: String?) throws(TopologyError) -> Topology {
-      try topology(overriding: assignments(with: rule), faults: [])
+    /// The topology without faults, and with the Python files that may run.
+    public func honestTopology(with defence: Defence) throws(TopologyError) -> Topology {
+      try topology(overriding: assignments(with: defence), faults: [])
     }
 
     func topology(overriding assignments: [String], faults: [String]) throws(TopologyError) -> Topology {
@@ -42,71 +40,84 @@ public struct AttackPlan {
   }
 
   /// The runs that differ only in their seeds.
-  struct Setting: Hashable {
-    let rule: String
+  struct Experiment: Hashable {
+    let defence: Defence
     /// Nil for none.
     var attack: TriedAttack?
     var isDelayed = false
-
-    func labels(seed: UInt64) -> [String] { [rule, attack?.name ?? "none", isDelayed ? "yes" : "no", "\(seed)"] }
   }
 
   private let source: Source
-  /// Described, and without faults.
+  /// That of the first defence: described, and without faults.
   let topology: Topology
-  /// The rules as the user spells them, or the topology's.
-  let rules: [String]
-  private let setsRule: Bool
+  let defences: [Defence]
+  private let attacks: [TriedAttack]
   /// The first one is for screening.
   let seeds: [UInt64]
-  /// Nil if there is no case with delays.
-  let delay: WorkerDelay?
-  /// The settings that are possible, those of each rule in the order of the attacks.
-  private(set) var settings: [Setting] = []
+  /// For the defences that have a case with delays.
+  private(set) var delays: [Defence: WorkerDelay] = [:]
+  /// The experiments that are possible, those of each defence in the order of the attacks.
+  private(set) var experiments: [Experiment] = []
   private(set) var combinations: [Grid.Combination] = []
+  /// For each attack on one class, that class.
+  private(set) var attackedClasses: [TriedAttack: Int] = [:]
   private(set) var omissions: [WorstCases.Omission] = []
 
   /// - Parameters:
   ///   - source: the topology.
   ///   - topology: its described form without faults, whose model all runs use.
-  ///   - rules: values of `training.aggregation`, each once; empty for the topology's rule.
+  ///   - defences: at least one, and each once.
   ///   - attacks: each once. Those that the topology rejects are noted and left out.
   ///   - limit: how many of the first possible attacks are tried; nil for all.
   ///   - seeds: how many, at least 1, beginning with the topology's.
-  ///   - delays: whether to include the case in which attackers delay honest workers.
-  /// - Throws: if a run without attack is invalid, or no attack is possible.
+  ///   - includesDelays: whether to include the case in which attackers delay honest workers.
+  /// - Throws: if a run without attack or an attack with the user's parameters is invalid, or no attack is possible.
   public init(
-    _ source: Source, described topology: Topology, rules: [String], attacks: [TriedAttack], limit: Int?,
-    seeds: Int, delays: Bool
+    _ source: Source, described topology: Topology, defences: [Defence], attacks: [TriedAttack], limit: Int?,
+    seeds: Int, includesDelays: Bool
   ) throws {
-    (self.source, self.topology, setsRule) = (source, topology, !rules.isEmpty)
-    self.rules = rules.isEmpty ? [topology.aggregation.description] : rules
+    self.source = source
+    self.topology = topology
+    self.defences = defences
+    self.attacks = attacks
     self.seeds = (0..<seeds).map { topology.seed + UInt64($0) }
-    let obstacle = WorkerDelay.obstacle(in: topology)
-    delay = delays && obstacle == nil ? WorkerDelay(in: topology) : nil
-    for rule in self.rules { try add(Setting(rule: rule)) }
-    for attack in attacks where Set(settings.compactMap(\.attack)).count != limit && canPoison(for: attack) {
-      for rule in self.rules { addIfPossible(attack, on: rule) }
+    var obstacle: String?
+    for defence in defences {
+      let honest = try add(Experiment(defence: defence))
+      guard includesDelays else { continue }
+      if let found = WorkerDelay.obstacle(in: honest) {
+        obstacle = found
+      } else {
+        delays[defence] = WorkerDelay(in: honest)
+      }
     }
-    guard settings.contains(where: { $0.attack != nil }) else {
+    for attack in attacks where Set(experiments.compactMap(\.attack)).count != limit {
+      if let role = attack.missingRole(in: topology.quorums) {
+        omit(attack.name, because: "\(role.rawValue)s.byzantine is 0")
+      } else if canPoison(for: attack) {
+        for defence in defences { try addIfPossible(attack, on: defence) }
+      }
+    }
+    guard experiments.contains(where: { $0.attack != nil }) else {
       let reasons = omissions.map { "\n  \($0.name): \($0.reason)" }
       throw Failure(description: "\(source.path): none of the attacks is applicable:\(reasons.joined())")
     }
-    if delays, let obstacle { omit("delays", because: obstacle) }
+    if let obstacle { omit("delays", because: obstacle) }
   }
 
   /// Whether a user's program can poison its examples for `attack`. Only a gradient shows that: a regression has no
   /// classes, and a text no corner for the trigger.
   private mutating func canPoison(for attack: TriedAttack) -> Bool {
     let model = topology.model
-    guard !model.sources.isEmpty, let fault = attack.argument(in: topology.quorums, absent: 0),
-      let run = try? source.topology(overriding: source.assignments(with: nil), faults: [fault]).described(by: model),
-      let (worker, poison) = run.faults.compactMapValues(\.poison).max(by: { $0.key < $1.key })
-    else { return true }
+    guard !model.sources.isEmpty, let run = try? topology(of: Experiment(defence: defences[0], attack: attack)) else {
+      return true
+    }
     defer { model.release() }
     do {
-      _ = try topology.model(of: worker).gradientSource(of: worker.index, in: topology.trial(of: worker))
-        .gradient(at: model.initialParameters(seed: topology.seed), step: 0, draw: 0, poison: poison, work: nil)
+      for (worker, poison) in run.faults.compactMapValues(\.poison).sorted(by: { $0.key < $1.key }) {
+        _ = try run.model(of: worker).gradientSource(of: worker.index, in: run.trial(of: worker))
+          .gradient(at: model.initialParameters(seed: topology.seed), step: 0, draw: 0, poison: poison, work: nil)
+      }
       return true
     } catch {
       omit(attack.name, because: "\(error)".harmless(atMost: 300))
@@ -114,17 +125,18 @@ public struct AttackPlan {
     }
   }
 
-  private mutating func addIfPossible(_ attack: TriedAttack, on rule: String) {
-    guard attack.argument(in: topology.quorums, absent: 0) != nil else {
-      return omit(attack.name, because: "\(attack.role.rawValue)s.byzantine is 0")
-    }
+  private mutating func addIfPossible(_ attack: TriedAttack, on defence: Defence) throws {
     do {
-      try add(Setting(rule: rule, attack: attack))
-      if delay != nil, attack.worksWithDelays { try add(Setting(rule: rule, attack: attack, isDelayed: true)) }
+      let run = try add(Experiment(defence: defence, attack: attack))
+      attackedClasses[attack] = run.faults.values.first?.poison?.attackedClass
+      if delays[defence] != nil, attack.worksWithDelays {
+        try add(Experiment(defence: defence, attack: attack, isDelayed: true))
+      }
     } catch {
       // Without the option and the field, which the user has not written, and without a list of alternatives.
       let problem = (error as? TopologyError)?.problems.first ?? "\(error)"
       let reason = problem.replacing(#/^.*?faults\.[a-z0-9-]+: /#, with: "").replacing(#/; faults for .*/#, with: "")
+      if attack.isCustom { throw Failure(description: "--attacks \(attack.name): \(reason)") }
       omit(attack.name, because: reason)
     }
   }
@@ -133,28 +145,43 @@ public struct AttackPlan {
     if !omissions.contains(where: { $0.name == name }) { omissions.append(.init(name: name, reason: reason)) }
   }
 
-  private mutating func add(_ setting: Setting) throws {
-    let (assignments, faults) = options(of: setting)
-    let run = try source.topology(overriding: assignments, faults: faults).described(by: topology.model)
+  /// - Returns: the experiment's topology with the first seed.
+  @discardableResult private mutating func add(_ experiment: Experiment) throws -> Topology {
+    let run = try topology(of: experiment)
     combinations += seeds.map { seed in
-      Grid.Combination(run.with { $0.seed = seed }, labels: setting.labels(seed: seed))
+      Grid.Combination(run.with { $0.seed = seed }, labels: labels(of: experiment, seed: seed))
     }
-    settings.append(setting)
+    experiments.append(experiment)
+    return run
   }
 
-  private func options(of setting: Setting) -> (assignments: [String], faults: [String]) {
-    let delay = setting.isDelayed ? delay : nil
-    let fault = setting.attack?.argument(in: topology.quorums, absent: delay?.workers ?? 0)
-    return (
-      source.assignments(with: setsRule ? setting.rule : nil) + (delay?.assignments ?? []), fault.map { [$0] } ?? []
-    )
+  private func topology(of experiment: Experiment) throws -> Topology {
+    let (assignments, faults) = options(of: experiment)
+    return try source.topology(overriding: assignments, faults: faults).described(by: topology.model)
+  }
+
+  private func options(of experiment: Experiment) -> (assignments: [String], faults: [String]) {
+    let delay = experiment.isDelayed ? delays[experiment.defence] : nil
+    let faults = experiment.attack?.arguments(in: topology.quorums, absent: delay?.workers ?? 0)
+    return (source.assignments(with: experiment.defence) + (delay?.assignments ?? []), faults ?? [])
+  }
+
+  /// The rule as the user spells it, and then the settings.
+  func name(of defence: Defence) -> String {
+    ([defence.rule ?? topology.aggregation.description] + defence.settings).joined(separator: ", ")
+  }
+
+  /// The run's value on each axis of `grid(showing:)`.
+  func labels(of experiment: Experiment, seed: UInt64) -> [String] {
+    [name(of: experiment.defence), experiment.attack?.name ?? "none", experiment.isDelayed ? "yes" : "no", "\(seed)"]
   }
 
   /// The shell command that repeats a run.
-  func command(of setting: Setting, seed: UInt64) -> String {
-    let (assignments, faults) = options(of: setting)
+  func command(of experiment: Experiment, seed: UInt64) -> String {
+    let (assignments, faults) = options(of: experiment)
+    let labels = labels(of: experiment, seed: seed)
     // `simulate` rejects a file of `--code` that only another rule uses.
-    let run = try? combinations.first { $0.labels == setting.labels(seed: seed) }?.topology.get()
+    let run = try? combinations.first { $0.labels == labels }?.topology.get()
     let used = Set((run?.code() ?? []).map(\.name))
     let words =
       ["byzsgd", "simulate", source.path] + (assignments + ["seed=\(seed)"]).flatMap { ["--set", $0] }
@@ -165,7 +192,7 @@ public struct AttackPlan {
 
   func grid(showing metric: Grid.Metric?) -> Grid {
     let axes = [
-      ("rule", rules), ("attack", ["none"] + TriedAttack.all.map(\.name)), ("delays", ["no", "yes"]),
+      ("rule", defences.map(name)), ("attack", ["none"] + attacks.map(\.name)), ("delays", ["no", "yes"]),
       (Grid.seedName, seeds.map { "\($0)" }),
     ]
     return Grid(name: topology.name, topology: source.path, labelling: axes, metric: metric)

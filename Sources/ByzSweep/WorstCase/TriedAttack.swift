@@ -2,50 +2,77 @@ import ByzAdversary
 import ByzProtocol
 import ByzTopology
 
-/// An attack that the search for the worst case tries: the last f nodes of a role have the same fault.
+/// An attack that the search for the worst case tries: the last f nodes of one or both roles have the same fault.
 public struct TriedAttack: Hashable, Sendable {
-  let role: Role
+  /// The fault's name, for servers alone with the prefix `server-`. Parameters that tell two attacks apart follow it.
+  public let name: String
+  let roles: [Role]
   /// The fault, as in `--fault`.
-  let fault: String
+  private let fault: String
 
-  /// The disguised attacks are weaker than the dark and the resonant ones, but apply to every model.
-  private static let ofWorkers = [
-    "last-step", "dead-units", "equivocating-growth", "resonant-growth", "resonant-inflation", "dark-growth",
-    "dark-inflation", "disguised-growth", "disguised-inflation", "burst-inflation", "smoothed-fang",
-    "little-is-enough:search=1", "far-inflation", "inflation", "fang", "fall-of-empires:search=1", "constant",
-    "poisoned-fl", "min-max", "min-sum", "backdoor", "relabel:source=1,target=0", "reversed", "label-flip", "mimic",
+  /// - Parameter parameters: those that the fault gets, and that the name does not show.
+  private init(_ name: String, with parameters: String? = nil, of roles: [Role] = [.worker]) {
+    self.name = roles == [.server] ? "server-\(name)" : name
+    self.roles = roles
+    fault = parameters.map { "\(name):\($0)" } ?? name
+  }
+
+  /// The attack of `all` with this name; nil if there is none. Parameters, as in `lock-out:label=3`, replace its own.
+  public init?(named name: String) {
+    guard let known = Self.all.first(where: { $0.name == name.prefix { $0 != ":" } }) else { return nil }
+    let parameters = name.dropFirst(known.name.count)
+    self = parameters.isEmpty ? known : TriedAttack(known.faultName + parameters, of: known.roles)
+  }
+
+  /// The attacks of workers, the strongest first, and then those of servers alone.
+  public static let all: [TriedAttack] = [
+    .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("equivocating-growth"),
+    .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
+    .init("wedge", of: [.worker, .server]),
+    .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("dead-units"),
+    .init("burst-inflation"),
+    .init("smoothed-fang"), .init("little-is-enough", with: "search=1"), .init("inflation"), .init("fang"),
+    .init("fall-of-empires", with: "search=1"), .init("constant"), .init("poisoned-fl"), .init("min-max"),
+    .init("min-sum"), .init("backdoor"), .init("lock-out:label=0"), .init("relabel", with: "source=1,target=0"),
+    .init("reversed"), .init("label-flip"), .init("mimic"),
+    .init("little-is-enough", of: [.server]), .init("equivocation", of: [.server]), .init("reversed", of: [.server]),
   ]
-  private static let ofServers = ["little-is-enough", "equivocation", "reversed"]
-
-  /// The attacks of workers, the strongest first, and then those of servers.
-  public static let all =
-    ofWorkers.map { TriedAttack(role: .worker, fault: $0) }
-    + ofServers.map { TriedAttack(role: .server, fault: $0) }
 
   /// How many attacks a quick search tries. Those that the model does not permit are not counted.
   public static let quickCount = 5
 
   /// The candidates of a quick search: the attacks of workers, or those of servers if no worker may be Byzantine.
   public static func quick(in quorums: Quorums) -> [TriedAttack] {
-    all.filter { $0.role == (quorums.workers.byzantine > 0 ? .worker : .server) }
+    all.filter { $0.roles.contains(.worker) == (quorums.workers.byzantine > 0) }
   }
 
   /// Not `mimic`, which copies the first of the delayed workers.
-  var worksWithDelays: Bool { role == .worker && name != "mimic" }
+  var worksWithDelays: Bool { roles.contains(.worker) && faultName != "mimic" }
+
+  /// Whether the user has chosen its parameters, so that an error in them is wrong usage.
+  var isCustom: Bool { !Self.all.contains(self) }
 
   private var faultName: String { String(fault.prefix { $0 != ":" }) }
 
-  /// The fault's name, for servers with the prefix `server-`.
-  public var name: String { role == .server ? "server-\(faultName)" : faultName }
+  /// One of its roles in which no node may be Byzantine; nil if there is none.
+  func missingRole(in quorums: Quorums) -> Role? { roles.first { quorums.group(of: $0).byzantine == 0 } }
 
-  /// The argument of `--fault`; nil if no node of the role may be Byzantine.
+  /// The arguments of `--fault`.
   ///
   /// - Parameter absent: how many honest momentums do not arrive in time. Attacks that can use this are told.
-  func argument(in quorums: Quorums, absent: Int) -> String? {
-    let nodes = role == .server ? quorums.servers : quorums.workers
-    guard nodes.byzantine > 0 else { return nil }
-    let range = "\(NodeID(role, nodes.count - nodes.byzantine))" + (nodes.byzantine > 1 ? "-\(nodes.count - 1)" : "")
-    let isTold = absent > 0 && FaultCatalogue.named(faultName)?.parameters.contains { $0.name == "absent" } == true
-    return "\(range)=\(fault)" + (isTold ? "\(fault == faultName ? ":" : ",")absent=\(absent)" : "")
+  /// - Precondition: there is no `missingRole(in:)`.
+  func arguments(in quorums: Quorums, absent: Int) -> [String] {
+    let canBeTold = FaultCatalogue.named(faultName)?.parameters.contains { $0.name == "absent" } == true
+    let isTold = absent > 0 && canBeTold && !fault.contains("absent=")
+    let told = fault + (isTold ? "\(fault == faultName ? ":" : ",")absent=\(absent)" : "")
+    return roles.map { role in
+      let nodes = quorums.group(of: role)
+      let first = NodeID(role, nodes.count - nodes.byzantine)
+      return nodes.byzantine > 1 ? "\(first)-\(nodes.count - 1)=\(told)" : "\(first)=\(told)"
+    }
   }
+}
+
+extension Quorums {
+  fileprivate func group(of role: Role) -> Group { role == .server ? servers : workers }
 }

@@ -5,16 +5,16 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// Searches for the worst attack on each rule, by a sweep that chooses its next runs from its results.
+/// Searches for the worst attack on each defence, by a sweep that chooses its next runs from its results.
 ///
 /// 1. Runs without attack show how long a run takes.
 /// 2. Every attack is screened with one seed, while all honest momentums arrive.
 /// 3. The worst of them are screened again, while honest workers are delayed.
-/// 4. The worst two of each rule and case are repeated with the other seeds, and then any that is now the worst.
+/// 4. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
 ///
 /// Simulated runs are deterministic, so a search that is started again makes the same choices and reuses all results.
 public final class WorstCaseSearch {
-  private typealias Setting = AttackPlan.Setting
+  private typealias Experiment = AttackPlan.Experiment
 
   private let plan: AttackPlan
   private let delayedCount: Int
@@ -29,7 +29,7 @@ public final class WorstCaseSearch {
   /// - Parameters:
   ///   - plan: the possible runs.
   ///   - metric: by which attacks are compared; nil for the accuracy, or the loss if there is none.
-  ///   - isQuick: whether to try two attacks with delays, and not four.
+  ///   - isQuick: whether to try two attacks with delays, and not three.
   ///   - jobs: the number of parallel runs.
   ///   - directory: the sweep's directory. Results in it are reused.
   ///   - executable: the program `byzsgd`.
@@ -40,7 +40,8 @@ public final class WorstCaseSearch {
     executable: String, display: Display
   ) throws {
     (self.plan, self.jobs, self.directory, self.display) = (plan, jobs, directory, display)
-    (wantedMetric, delayedCount) = (metric, isQuick ? 2 : 4)
+    wantedMetric = metric
+    delayedCount = isQuick ? 2 : 3
     sweep = try Sweep(
       [], besides: plan.combinations, of: plan.grid(showing: metric == .loss ? .loss : nil), as: .simulated, jobs: jobs,
       keepsNodes: false, format: .markdown, directory: directory, executable: executable, display: display)
@@ -68,27 +69,27 @@ public final class WorstCaseSearch {
       return !interruption.isRaised
     }
     let (first, others) = (plan.seeds.prefix(1), plan.seeds.dropFirst())
-    let honest = plan.seeds.flatMap { labels(of: plan.rules.map { Setting(rule: $0) }, seeds: [$0]) }
-    let timed = max(jobs, plan.rules.count)
+    let honest = plan.seeds.flatMap { labels(of: plan.defences.map { Experiment(defence: $0) }, seeds: [$0]) }
+    let timed = max(jobs, plan.defences.count)
     guard try run("without attack, to estimate the time", Array(honest.prefix(timed))) else { return false }
     try checkHonestRuns()
     showEstimate()
-    let attacks = plan.settings.filter { $0.attack != nil && !$0.isDelayed }
+    let attacks = plan.experiments.filter { $0.attack != nil && !$0.isDelayed }
     guard try run("all attacks", labels(of: attacks, seeds: first) + honest.dropFirst(timed)) else { return false }
-    let delayed = plan.rules.flatMap { rule in
-      screened(rule, isDelayed: false).map { Setting(rule: rule, attack: $0.attack, isDelayed: true) }
-        .filter(plan.settings.contains).prefix(delayedCount)
+    let delayed = plan.defences.flatMap { defence in
+      screened(defence, isDelayed: false).map { Experiment(defence: defence, attack: $0.attack, isDelayed: true) }
+        .filter(plan.experiments.contains).prefix(delayedCount)
     }
     guard try run("the worst attacks with delays", labels(of: delayed, seeds: first)) else { return false }
-    var worst = plan.rules.flatMap { rule in
-      [false, true].flatMap { screened(rule, isDelayed: $0).prefix(Self.repeatedCount) }
+    var worst = plan.defences.flatMap { defence in
+      [false, true].flatMap { screened(defence, isDelayed: $0).prefix(Self.repeatedCount) }
     }
-    var repeated: Set<Setting> = []
+    var repeated: Set<Experiment> = []
     while !worst.isEmpty {
       guard try run("the worst attacks with more seeds", labels(of: worst, seeds: others)) else { return false }
       repeated.formUnion(worst)
-      worst = plan.rules.flatMap { rule in
-        [false, true].compactMap { ranked(rule, isDelayed: $0, seeds: plan.seeds).first }
+      worst = plan.defences.flatMap { defence in
+        [false, true].compactMap { ranked(defence, isDelayed: $0, seeds: plan.seeds).first }
       }.filter { !repeated.contains($0) }
     }
     return true
@@ -96,8 +97,8 @@ public final class WorstCaseSearch {
 
   private var reportPath: String { "\(directory.path)/report.html" }
 
-  private func labels(of settings: [Setting], seeds: some Collection<UInt64>) -> [[String]] {
-    settings.flatMap { setting in seeds.map(setting.labels) }
+  private func labels(of experiments: [Experiment], seeds: some Collection<UInt64>) -> [[String]] {
+    experiments.flatMap { experiment in seeds.map { plan.labels(of: experiment, seed: $0) } }
   }
 
   private func checkHonestRuns() throws {
@@ -108,8 +109,8 @@ public final class WorstCaseSearch {
   }
 
   private func showEstimate() {
-    let total = plan.rules.reduce(0) { total, rule in
-      let attacks = plan.settings.filter { $0.rule == rule && $0.attack != nil }
+    let total = plan.defences.reduce(0) { total, defence in
+      let attacks = plan.experiments.filter { $0.defence == defence && $0.attack != nil }
       let screened = [attacks.count { !$0.isDelayed }, min(delayedCount, attacks.count(where: \.isDelayed))]
       return screened.reduce(total + plan.seeds.count) {
         $0 + $1 + min($1, Self.repeatedCount) * (plan.seeds.count - 1)
@@ -137,44 +138,49 @@ extension WorstCaseSearch {
   }
 
   /// Nil if no run with these seeds has a result.
-  private func result(of setting: Setting, seeds: some Collection<UInt64>) -> WorstCases.Result? {
+  private func result(of experiment: Experiment, seeds: some Collection<UInt64>) -> WorstCases.Result? {
+    let attackedClass = experiment.attack.flatMap { plan.attackedClasses[$0] }
     let runs = seeds.compactMap { seed -> WorstCases.Run? in
-      let labels = setting.labels(seed: seed)
+      let labels = plan.labels(of: experiment, seed: seed)
       guard let row = sweep.rows.first(where: { $0.labels == labels }), let run = row.run,
         let summary = row.usableSummary
       else { return nil }
       return WorstCases.Run(
-        summary, by: metric, seed: seed, command: plan.command(of: setting, seed: seed),
+        summary, by: metric, attacking: attackedClass, seed: seed, command: plan.command(of: experiment, seed: seed),
         directory: RunDirectory.shown(directory.finished(run).path))
     }
-    return WorstCases.Result(of: runs, attack: setting.attack?.name, isDelayed: setting.isDelayed, by: metric)
+    return WorstCases.Result(
+      of: runs, attack: experiment.attack?.name, on: attackedClass, isDelayed: experiment.isDelayed, by: metric)
   }
 
   /// The attacks that have a result with the first seed, the worst first.
-  private func screened(_ rule: String, isDelayed: Bool) -> [Setting] {
-    ranked(rule, isDelayed: isDelayed, seeds: plan.seeds.prefix(1))
+  private func screened(_ defence: Defence, isDelayed: Bool) -> [Experiment] {
+    ranked(defence, isDelayed: isDelayed, seeds: plan.seeds.prefix(1))
   }
 
-  /// The attacks that have a result with any of `seeds`, the worst mean first.
-  private func ranked(_ rule: String, isDelayed: Bool, seeds: some Collection<UInt64>) -> [Setting] {
-    plan.settings.filter { $0.rule == rule && $0.attack != nil && $0.isDelayed == isDelayed }
-      .compactMap { setting in result(of: setting, seeds: seeds).map { (setting, metric.harm($0.value)) } }
+  /// The attacks that have a result with any of `seeds`, the worst mean first. Those on one class are left out, since
+  /// the recall of that class judges them.
+  private func ranked(_ defence: Defence, isDelayed: Bool, seeds: some Collection<UInt64>) -> [Experiment] {
+    plan.experiments.filter { $0.defence == defence && $0.attack != nil && $0.isDelayed == isDelayed }
+      .filter { $0.attack.flatMap { plan.attackedClasses[$0] } == nil }
+      .compactMap { experiment in result(of: experiment, seeds: seeds).map { (experiment, metric.harm($0.value)) } }
       .sorted { $0.1 > $1.1 }.map(\.0)
   }
 
   private var results: WorstCases {
-    func results(_ settings: [Setting]) -> [WorstCases.Result] {
-      settings.compactMap { result(of: $0, seeds: plan.seeds) }
+    func results(_ experiments: [Experiment]) -> [WorstCases.Result] {
+      experiments.compactMap { result(of: $0, seeds: plan.seeds) }
     }
-    let rules = plan.rules.map { rule in
+    let rules = plan.defences.map { defence in
       WorstCases.Rule(
-        rule: rule, withoutAttack: result(of: Setting(rule: rule), seeds: plan.seeds),
-        worst: metric.worst(of: results(screened(rule, isDelayed: false))),
-        worstWithDelays: metric.worst(of: results(screened(rule, isDelayed: true))),
-        attacks: results(plan.settings.filter { $0.rule == rule && $0.attack != nil }))
+        rule: plan.name(of: defence), delayedWorkers: plan.delays[defence]?.workers ?? 0,
+        withoutAttack: result(of: Experiment(defence: defence), seeds: plan.seeds),
+        worst: metric.worst(of: results(screened(defence, isDelayed: false))),
+        worstWithDelays: metric.worst(of: results(screened(defence, isDelayed: true))),
+        attacks: results(plan.experiments.filter { $0.defence == defence && $0.attack != nil }))
     }
     return WorstCases(
-      of: plan.topology, by: metric, delayedWorkers: plan.delay?.workers ?? 0, rules: rules,
+      of: plan.topology, by: metric, rules: rules,
       notApplicable: plan.omissions, failures: failures, report: RunDirectory.shown(reportPath))
   }
 }

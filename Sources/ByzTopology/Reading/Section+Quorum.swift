@@ -40,7 +40,7 @@ extension QuorumValues {
         case .workers: workers.citedField
         case .serverQuorum: section["servers"]
         case .workerQuorum: section["workers"]
-        case .rule: training.aggregation
+        case .rule: training.section["aggregation"]
         }
       citedField.reportViolation(violation.sentence)
     }

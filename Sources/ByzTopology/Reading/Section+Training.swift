@@ -8,19 +8,36 @@ import ByzWorkload
 struct TrainingValues {
   private(set) var parameters = TrainingParameters()
   let rule: any AggregationRule
-  /// The field that errors about the rule cite.
-  let aggregation: Field
-  let privacy: Field
+  /// The fields, which errors cite.
+  let section: Section<String>
 
   /// Nil, after an error, if the rule is unknown.
   ///
   /// - Parameter directory: the directory to which paths are relative.
   init?(_ field: Field, directory: String) {
-    let section = Section<String>(field, known: TrainingParameters.fields.map(\.key) + ["aggregation"])
+    section = Section<String>(field, known: TrainingParameters.fields.map(\.key) + ["aggregation"])
     TrainingParameters.fields.read(section, into: &parameters)
-    (aggregation, privacy) = (section["aggregation"], section["privacy"])
-    guard let rule = aggregation.aggregationRule(in: directory) else { return nil }
+    guard let rule = section["aggregation"].aggregationRule(in: directory) else { return nil }
     self.rule = rule
+  }
+
+  /// Reports a cooldown that is longer than the run. It would lower the learning rate of every step.
+  func checkCooldown() {
+    guard parameters.cooldownSteps > parameters.gradientCount else { return }
+    section["cooldown_steps"].report(
+      "must be at most the run's \(parameters.gradientCount) gradients (steps times local_steps), not "
+        + "\(parameters.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
+  }
+
+  /// `parameters` with the defaults that depend on the rest of the topology.
+  func parameters(for model: any Workload, _ quorums: Quorums, _ settings: ProtocolSettings) -> TrainingParameters {
+    var parameters = parameters
+    if model.isDescribed { parameters.resolveDefaults(hasOwnOptimizer: model.hasOwnOptimizer) }
+    let canSplitViews = quorums.servers.byzantine > 0 && !parameters.mode.isSynchronous && !settings.areVectorsSigned
+    if section["gather_every"].value == nil, canSplitViews {
+      parameters.gatherEvery = TrainingParameters.protectiveGatherInterval
+    }
+    return parameters
   }
 }
 

@@ -17,15 +17,23 @@ extension Topology {
   ///     the root joined by dots, with indices for the items of lists. The value is YAML, and `null` removes a field.
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
-  ///   - defaults: assignments to fields that are not set otherwise.
+  ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
+  ///   - isRecord: whether this is the record of a run. It may have a longer cooldown than new runs can.
   public init(
     yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = [],
-    assuming defaults: [String] = []
+    assuming defaults: [String] = [], isRecord: Bool = false
   ) throws(TopologyError) {
     var tree = try Topology.tree(in: TopologyFile(path: path).text(given: text), of: path)
     let problems = Problems()
-    for assignment in assignments {
-      do { try Assignment(option: assignment).apply(to: &tree) } catch { problems.add(error) }
+    var assigned: [[String]] = []
+    for option in assignments {
+      do {
+        let assignment = try Assignment(option: option)
+        try assignment.apply(to: &tree)
+        assigned.append(assignment.path)
+      } catch {
+        problems.add(error)
+      }
     }
     for fault in faults {
       do { try Assignment(fault: fault).apply(to: &tree) } catch { problems.add(error) }
@@ -33,9 +41,9 @@ extension Topology {
     try problems.throwIfAny()
     for assignment in defaults {
       let assumed = try Assignment(option: assignment)
-      if !tree.holds(assumed.path[...]) { try assumed.apply(to: &tree) }
+      if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
     }
-    try self.init(tree, file: path)
+    try self.init(tree, file: path, isRecord: isRecord)
   }
 
   /// Reads a topology in which keys may still be missing, as with `security: none`.
@@ -60,7 +68,7 @@ extension Topology {
   }
 
   /// Reads a topology from its tree. `path` resolves relative paths.
-  init(_ tree: Tree, file path: String) throws(TopologyError) {
+  init(_ tree: Tree, file path: String, isRecord: Bool = false) throws(TopologyError) {
     let (problems, file) = (Problems(), TopologyFile(path: path))
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
     let directory = file.directory
@@ -82,6 +90,7 @@ extension Topology {
     // `model` and `training` are nil only after an error.
     guard let model, let training else { throw root.field.origin.error("the topology is incomplete") }
     quorum.check(quorums, servers: servers, workers: workers, training: training)
+    if !isRecord { training.checkCooldown() }
     faults.check(quorums)
     if model.workload.isDescribed { faults.check(model.workload.trainedTensors) }
     faults.checkPoisons(for: model.workload)
@@ -99,18 +108,19 @@ extension Topology {
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
-    var parameters = training.parameters
-    if model.workload.isDescribed { parameters.setDefaultMomentum(movingParameters: model.workload.hasOwnOptimizer) }
+    let settings = quorum.settings(for: quorums, in: training.parameters.mode)
+    let parameters = training.parameters(for: model.workload, quorums, settings)
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,
-      settings: quorum.settings(for: quorums, in: parameters.mode), security: chosenSecurity,
+      settings: settings, security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
     statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
     self.model = self.model(of: nil)
-    if let problem = privacyProblem { training.privacy.report(problem) }
+    if let problem = privacyProblem { training.section["privacy"].report(problem) }
+    if let problem = balanceProblem { training.section["balance"].report(problem) }
     try problems.throwIfAny()
   }
 }

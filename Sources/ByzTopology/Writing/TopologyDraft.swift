@@ -101,8 +101,11 @@ extension TopologyDraft {
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
     let read = try? Topology.draft(yaml: result, file: path)
     var expected = topology.computing(with: described)
-    // The default momentum may depend on the optimizer.
-    if let read { expected.training.momentum = read.training.momentum }
+    if let read {
+      // Their defaults depend on the optimizer.
+      expected.training.momentum = read.training.momentum
+      expected.training.cooldownSteps = read.training.cooldownSteps
+    }
     guard read == expected else { throw descriptionRefusal }
     return result
   }

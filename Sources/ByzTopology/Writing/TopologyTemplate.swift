@@ -141,7 +141,6 @@ extension TopologyTemplate {
         learning_rate: {initial: 0.5, decay_steps: 300}
         gradient_clip: 2
         weight_decay: 1.0e-4
-        gather_every: 10
         aggregation: guarded-mda
         evaluate_every: 50
       # Nodes sign their vectors, which convicts nodes that equivocate. For nodes that you start by hand, put a new \

@@ -306,6 +306,8 @@ struct PythonRequest: Encodable {
   /// True if random numbers follow from the seed, and not from a secret of the site.
   var reproducible: Bool?
   var privacy: PrivateRun?
+  /// True if the worker must draw its classes equally often.
+  var balancesClasses: Bool?
   /// The node's data directory, or the directory to write to.
   var path: String?
   /// How to divide a common data set, with the parameter of that method.
@@ -457,7 +459,8 @@ private final class PythonGradientSource: DescendingSource {
       validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
-      path: run.dataPath ?? model.dataPath, partition: model.partition.kind.rawValue,
+      balancesClasses: run.balance == .classes ? true : nil,
+      path: run.dataPath ?? model.dataPath, partition: (run.usesAllExamples ? .own : model.partition.kind).rawValue,
       partitionValue: model.partition.value)
   }
 

@@ -10,7 +10,7 @@ struct PythonPoison: Encodable {
     case .flippedLabels: (kind, source, target) = ("label-flip", nil, nil)
     case .backdoor(let label): (kind, source, target) = ("backdoor", nil, label)
     case .relabel(let old, let new): (kind, source, target) = ("relabel", old, new)
-    case .weightedByConfidence: (kind, source, target) = ("confidence", nil, nil)
+    case .margin(let label): (kind, source, target) = ("margin", label, nil)
     }
   }
 }

@@ -13,7 +13,7 @@ final class PythonProcess {
   private var received = Data()
   /// Whether the program accepts requests with a `Descent`. That may differ between the nodes of a run.
   private(set) var descends = false
-  /// Whether the program obeys `PrivateRun`. Another one would ignore it.
+  /// Whether the program obeys `PrivateRun` and `Balance`. Another one would ignore them.
   private(set) var protects = false
 
   private struct Greeting: Encodable {

@@ -73,6 +73,12 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         if request.privacy != nil, !running.process.protects {
           throw PythonError(program: path, problem: "training.privacy needs a program that calls byzsgd.train")
         }
+        if request.balancesClasses == true, !running.process.protects {
+          throw PythonError(
+            program: path,
+            problem: "training.balance needs a program that calls byzsgd.train; this one draws its own batches: leave "
+              + "the field out, and let the program draw its classes equally often")
+        }
         let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
         succeeded.insert(request.task)
         return result

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import Dispatch
 import Synchronization
 
@@ -7,17 +8,37 @@ struct NetworkGradientSource: GradientSource {
   let model: Perceptron
   /// Examples with the model's input width and classes.
   let dataset: Dataset
-  /// The indices of the worker's examples, at least one; nil for all.
-  var share: [Int]?
   let sampler: BatchSampler
+  /// The indices of the worker's examples, by class.
+  private let classes: [Int: [Int]]
+  /// The same indices, in groups that are drawn equally often.
+  private let groups: [[Int]]
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
   private static let pool = Mutex<[Batch]>([])
 
-  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) -> GradientSample {
+  /// - Parameter share: the indices of the worker's examples, at least one; nil for all.
+  init(model: Perceptron, dataset: Dataset, share: [Int]? = nil, sampler: BatchSampler, balance: Balance = .none) {
+    self.model = model
+    self.dataset = dataset
+    self.sampler = sampler
+    let share = share ?? Array(0..<dataset.count)
+    classes = Dictionary(grouping: share) { Int(dataset.labels[$0]) }
+    groups = balance == .classes ? classes.sorted { $0.key < $1.key }.map(\.value) : [share]
+  }
+
+  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
+    -> GradientSample
+  {
+    var groups = groups
+    if case .margin(let label) = poison {
+      guard let examples = classes[label] else {
+        throw Failure(description: "worker-\(sampler.worker) attacks the class \(label), but has no example of it")
+      }
+      groups = [examples]
+    }
     var batch = Self.pool.withLock { $0.popLast() } ?? Batch()
     defer { Self.pool.withLock { $0.append(batch) } }
-    let drawn = sampler.indices(below: share?.count ?? dataset.count, step: step, draw: draw, work: work)
-    batch.fill(from: dataset, at: share.map { share in drawn.map { share[$0] } } ?? drawn)
+    batch.fill(from: dataset, at: sampler.indices(from: groups, step: step, draw: draw, work: work))
     if let poison { batch.apply(poison, among: model.classes) }
     return model.gradient(at: parameters, on: batch)
   }
@@ -54,7 +75,7 @@ final class NetworkEvaluator: Evaluator {
       metrics[Evaluation.attackSuccess] = share(of: triggered, equalTo: target) { $0 != target }
     case .relabel(let source, let target):
       metrics[Evaluation.attackSuccess] = share(of: predictions, equalTo: target) { $0 == source }
-    case .flippedLabels, .weightedByConfidence, nil:
+    case .flippedLabels, .margin, nil:
       break
     }
     let correct = zip(predictions, dataset.labels).count { $0 == Int($1) }

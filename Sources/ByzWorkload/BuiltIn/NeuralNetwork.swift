@@ -33,16 +33,18 @@ extension NeuralNetwork: Workload {
     let path = run.dataPath ?? dataPath
     let sampler = BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch)
     guard let common = run.common else {
-      let share = try shares(in: path, of: run)[worker]
+      let shares = try shares(in: path, of: run)
+      let share = run.usesAllExamples ? nil : shares[worker]
       return NetworkGradientSource(
         model: Perceptron(architecture), dataset: try dataset.files.load(.training, in: path, keeping: share),
-        sampler: sampler)
+        sampler: sampler, balance: run.balance)
     }
     let examples = try common.examples(in: path) {
       (dataset: try dataset.files.load(.training, in: path), shares: try shares(in: path, of: run))
     }
     return NetworkGradientSource(
-      model: Perceptron(architecture), dataset: examples.dataset, share: examples.shares[worker], sampler: sampler)
+      model: Perceptron(architecture), dataset: examples.dataset,
+      share: run.usesAllExamples ? nil : examples.shares[worker], sampler: sampler, balance: run.balance)
   }
 
   /// The worker's number of examples by class; nil for equal shares.
@@ -70,7 +72,8 @@ extension NeuralNetwork: Workload {
   public func violation(of poison: Poison) -> String? {
     let named: [Int] =
       switch poison {
-      case .flippedLabels, .weightedByConfidence: []
+      case .flippedLabels: []
+      case .margin(let label): [label]
       case .backdoor(let target): [target]
       case .relabel(let source, let target): [source, target]
       }

@@ -125,11 +125,14 @@ struct Perceptron: Sendable {
     var loss = 0.0
     for (index, label) in batch.labels.enumerated() {
       let row = outputs.row(index)
-      let softmax = Softmax(row)
+      var softmax = Softmax(row)
       loss += softmax.loss(of: row[label])
-      let weight = batch.isWeightedByConfidence ? softmax.probability(of: row[label]) : 1
+      if batch.usesMargin {
+        row[label] = -.greatestFiniteMagnitude
+        softmax = Softmax(row)
+      }
       for output in row.indices {
-        let slope = Float(weight * (softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
+        let slope = Float((softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
         row[output] = abs(slope) < Self.minSlope ? 0 : slope
       }
     }

@@ -11,10 +11,10 @@ import Foundation
 
 struct AttackCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "attack", abstract: "Find the attack that costs a topology most, and the best rule.",
+    commandName: "attack", abstract: "Find the attack that costs a topology most, and the best defence.",
     discussion: """
-      Simulates the topology without attack, and then with each attack in place of its own faults. As many workers or \
-      servers attack as may be Byzantine. The worst attacks are tried again while attackers also delay honest workers, \
+      Simulates the topology without attack, and then with each attack in place of its own faults. As many nodes \
+      attack as may be Byzantine. The worst attacks are tried again while attackers also delay honest workers, \
       and are repeated with more seeds. To continue after an interrupt, run the same command again.
 
       Exit status: 0 if all runs have a result; 1 if a run failed, or the worst case of any rule misses --min-accuracy \
@@ -37,7 +37,14 @@ struct AttackCommand: Command {
 
   @Option(
     help: ArgumentHelp(
-      "Try only some of \(TriedAttack.all.map(\.name).joined(separator: ", ")). Repeatable.", valueName: "attack,attack"
+      "The values of a field to compare, as in training.gather_every=2,5,10. Repeatable: all combinations are tried.",
+      valueName: "field=value,value"))
+  var settings: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Try only some of \(TriedAttack.all.map(\.name).joined(separator: ", ")). "
+        + "They take the parameters of their faults, as in lock-out:label=3. Repeatable.", valueName: "attack,attack"
     ))
   var attacks: [String] = []
 
@@ -97,37 +104,47 @@ struct AttackCommand: Command {
 
   /// The possible runs, and the described topology without faults. Starts a Python program once.
   private func read() throws -> (AttackPlan, Topology) {
-    let (rules, chosen) = (Self.items(of: rules), try chosenAttacks())
+    let rules = Self.items(of: rules)
+    let defences = try Defence.all(of: rules, with: settings.map(Self.comparedField))
+    let chosen = try chosenAttacks()
     let consent = rules.reduce(try code.consent(beside: topology, assignments: fields.assignments)) {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
     let source = AttackPlan.Source(
       path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
-    let all = try rules.isEmpty ? [source.honestTopology(with: nil)] : rules.map(source.honestTopology)
+    let all = try defences.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
     let (first, quorums) = (all[0], all[0].quorums)
     try require(
       quorums.workers.byzantine + quorums.servers.byzantine > 0,
       "\(topology): workers.byzantine and servers.byzantine are 0, so there is nothing to attack; raise one of them")
-    try requireSimulable(first.training.steps, of: "\(topology): training.steps")
+    for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
     try requireFiles(of: all, from: topology)
     let model = try first.model.described(seed: first.seed)
     model.release()
     let honest = try first.described(by: model)
     let plan = try AttackPlan(
-      source, described: honest, rules: rules,
+      source, described: honest, defences: defences,
       attacks: chosen.isEmpty ? (quick ? TriedAttack.quick(in: quorums) : TriedAttack.all) : chosen,
       limit: quick && chosen.isEmpty ? TriedAttack.quickCount : nil,
-      seeds: seeds ?? (quick ? 1 : 3), delays: !noDelays)
+      seeds: seeds ?? (quick ? 1 : 3), includesDelays: !noDelays)
     return (plan, honest)
   }
 
   private func chosenAttacks() throws -> [TriedAttack] {
     try Self.items(of: attacks).map { name in
       try unwrap(
-        TriedAttack.all.first { $0.name == name },
+        TriedAttack(named: name),
         "--attacks: '\(name)' is not one of \(TriedAttack.all.map(\.name).joined(separator: ", "))")
     }
+  }
+
+  /// Reads an argument of `--settings`.
+  private static func comparedField(_ argument: String) throws -> (name: String, values: [String]) {
+    let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
+    let values = items(of: Array(parts.dropFirst()))
+    try require(!values.isEmpty, "--settings \(argument): expected FIELD=VALUE,VALUE, as in training.gather_every=2,10")
+    return (parts[0], values)
   }
 
   /// The distinct items of lists with commas. A comma within brackets or before a parameter belongs to its item.

@@ -11,7 +11,8 @@ struct ResumeCommand: Command {
     abstract: "Continue a stopped run.",
     discussion: """
       Each node continues from its checkpoints, on the host where it ran. To train a completed run further, ask for \
-      more steps: --set training.steps=1000. Progress, summary and exit status are those of launch.
+      more steps: --set training.steps=1000. A cooldown over half of the run then covers half of the new length, so \
+      the learning rate rises again. Progress, summary and exit status are those of launch.
 
       To continue with other workers, servers, keys or hosts, pass the new topology with --topology. Quorums follow \
       the new numbers, and the new guarantees are printed first.
@@ -56,7 +57,8 @@ struct StoppedRun {
     let wanted =
       try path.map(overrides.read)
       ?? checkingUsage {
-        try directory.readTopology(overriding: options.assignments, faults: overrides.faults)
+        try directory.readTopology(
+          overriding: [topology.continuedCooldown] + options.assignments, faults: overrides.faults)
       }
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }

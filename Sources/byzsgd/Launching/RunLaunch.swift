@@ -57,12 +57,19 @@ struct RunLaunch {
   func prepareTopology() throws -> Topology {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    // Files beside the topology of a resumed run must not run: it may come from another user. With Slurm, all nodes get
-    // keys, so they can sign.
+    // With Slurm, all nodes get keys, so they can sign.
+    var defaults = shell == .slurm ? ["quorum.signatures=true"] : []
+    var assignments = options.assignments
+    if let previous {
+      defaults.append(previous.topology.continuedCooldown)
+      // The run's own topology always states a cooldown, even the default one.
+      if topologyPath == previous.directory.topology { assignments.insert(previous.topology.continuedCooldown, at: 0) }
+    }
+    // Files beside the topology of a resumed run must not run: it may come from another user.
     let topology = try options.code.prepare(
-      topologyPath, overriding: options.assignments, faults: overrides.faults,
+      topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isTopologyOfRun,
-      assuming: shell == .slurm ? ["quorum.signatures=true"] : []
+      assuming: defaults
     ).withNewRunName()
     if let previous { try checkChanges(from: previous, to: topology) }
     guard let metrics = options.metrics else { return topology }
@@ -74,12 +81,18 @@ struct RunLaunch {
     return topology
   }
 
-  /// Shows how the members of a resumed run change.
+  /// Shows how the learning rate, the gathers and the members of a resumed run change.
   ///
   /// - Throws: `UsageFailure` if it cannot continue with `topology`.
   private func checkChanges(from previous: StoppedRun, to topology: Topology) throws {
     try previous.checkContinuation(with: topology)
     try previous.checkSteps(of: topology)
+    let schedule = previous.topology.scheduleChange(to: topology, after: previous.directory.readSummary()?.steps)
+    if let schedule, !options.terminal.quiet { note(schedule) }
+    let interval = topology.training.gatherEvery
+    if interval != previous.topology.training.gatherEvery, !options.terminal.quiet {
+      note("training.gather_every changes from \(previous.topology.training.gatherEvery) to \(interval)")
+    }
     guard let change = MemberChange(from: previous.topology, to: topology, usesHosts: shell == .ssh) else { return }
     if let problem = change.problem {
       throw UsageFailure(

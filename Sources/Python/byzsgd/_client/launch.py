@@ -157,7 +157,8 @@ def worst_case(
         set: As for `launch`, for all runs.
         rules: Values of `training.aggregation` to compare, as in `["mda", {"rule": "mda", "before": ["nnm"]}]`, or
             functions. By default the rule of the topology.
-        **options: Those of `byzsgd attack`: `quick=True`, `attacks=["fang", "backdoor"]`, `min_accuracy=0.9`.
+        **options: Those of `byzsgd attack`: `quick=True`, `attacks=["fang", "backdoor"]`, `min_accuracy=0.9`, or
+            `settings={"training.gather_every": [2, 10]}` to compare the values of a field.
 
     Returns:
         The `WorstCases`.

@@ -57,6 +57,11 @@ class Arguments:
     def text(self, value, field=""):
         return json.dumps(self.plain(value, field), allow_nan=False)
 
+    def spelled(self, value):
+        """Like `text`, but a string gets no quotes."""
+        plain = self.plain(value)
+        return plain if isinstance(plain, str) else json.dumps(plain)
+
 
 def start(command, source, steps, fields, faults, options):
     """Calls the program's `command` for the file, text or dictionary `source`."""
@@ -71,9 +76,10 @@ def start(command, source, steps, fields, faults, options):
     for name, value in options.items():
         if name == "only" and isinstance(value, dict):
             value = {axis: ",".join(map(str, values)) for axis, values in value.items()}
+        if name == "settings" and isinstance(value, dict):
+            value = {field: ",".join(map(arguments.spelled, values)) for field, values in value.items()}
         if name == "rules":
-            plain = arguments.plain([value] if isinstance(value, str) else value)
-            value = [rule if isinstance(rule, str) else json.dumps(rule) for rule in plain]
+            value = [arguments.spelled(rule) for rule in ([value] if isinstance(value, str) else value)]
         arguments.add(name, value)
     if isinstance(source, dict):
         source = arguments.text({"name": kind, **source}) + "\n"

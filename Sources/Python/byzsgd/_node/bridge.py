@@ -56,13 +56,13 @@ class Poison:
     Attributes:
         kind: With "label-flip", of C classes, class y becomes C - 1 - y. With "backdoor", half of the examples get a
             trigger in their input, and the label `target`. With "relabel", examples of the class `source` get the label
-            `target`. With "confidence", the gradient of each example is multiplied by the probability that the model
-            gives to its label.
-        source: A class from 0; None except for "relabel".
-        target: A class from 0; None for "label-flip" and "confidence".
+            `target`. With "margin", all examples are of the class `source`, and their loss is the log-sum-exp of the
+            other classes' scores, minus the score of that class.
+        source: A class from 0; None for "label-flip" and "backdoor".
+        target: A class from 0; None for "label-flip" and "margin".
     """
 
-    kind: Literal["label-flip", "backdoor", "relabel", "confidence"]
+    kind: Literal["label-flip", "backdoor", "relabel", "margin"]
     source: int | None = None
     target: int | None = None
 
@@ -216,6 +216,7 @@ class Task:
         self._gradient = Gradient(self.result.tensors)
         self.step, self.draw, self.steps = request["step"], request["draw"], request["steps"]
         self.descent, self.privacy = request.get("descent"), request.get("privacy")
+        self.balances_classes = request.get("balances_classes", False)
         self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
         self.directory: str | None = request.get("state")
         self.saves_state = request.get("saves_state", False)

@@ -14,7 +14,7 @@ from .examples import describe, each_tensor, log, tensors_in
 from .frozen import real, samples
 from .generators import seeded
 from .layout import Layout, is_floating, plain, some
-from .poison import poisoned_targets, weight_by_confidence, with_backdoor
+from .poison import differentiate_margin, poisoned_targets, with_backdoor
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
 # local one. `byzsgd export` writes them as metadata.
@@ -143,8 +143,8 @@ class Network:
             output = self.forward(batch[:-1])
             if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
                 target = target.to(output.device)
-        if poison and poison.kind == "confidence":
-            weight_by_confidence(target, output)
+        if poison and poison.kind == "margin":
+            differentiate_margin(poison.source, target, output)
         # The targets of the program's own backdoor need not be classes.
         elif poison and not (poison.kind == "backdoor" and self.backdoor):
             target = poisoned_targets(poison, target, output)

@@ -26,20 +26,28 @@ def class_axis(target: torch.Tensor, output: torch.Tensor) -> int:
     return 1 if output.shape[:1] + output.shape[2:] == target.shape else -1
 
 
-def weight_by_confidence(target: Any, output: Any) -> None:
-    """Makes the backward pass multiply the gradient of each example by the probability of its label."""
+def attacked_class(poison: Poison | None) -> int | None:
+    """The class from which all examples should be drawn; None for no such class."""
+    return poison.source if poison and poison.kind == "margin" else None
+
+
+def differentiate_margin(label: int, target: Any, output: Any) -> None:
+    """Makes the backward pass compute the gradient of the poison "margin", whatever the program's loss is."""
     classes = count_classes(target, output)
-    if classes is None:
+    if classes is None or classes < 2:
         raise ProgramError(
-            "the dark-growth fault needs targets that are classes, and an output with a score for each class: "
-            "otherwise, use dark-growth:turn=1"
+            "the label of lock-out needs targets that are classes, and an output with a score for each class: "
+            "leave it out"
         )
+    if label >= classes:
+        raise ProgramError(f"the lock-out fault names the class {label}, but classes are 0 to {classes - 1}")
     axis = class_axis(target, output)
-    # Padding is not a class, and has no gradient.
-    labels = target.long().clamp(0, classes - 1).unsqueeze(axis)
-    confidence = output.detach().softmax(axis).gather(axis, labels)
+    index = torch.tensor([label], device=output.device)
+    slopes = output.detach().index_fill(axis, index, -math.inf).softmax(axis).index_fill(axis, index, -1)
+    # A private worker's batch has other classes, too.
+    slopes = slopes * (target == label).unsqueeze(axis) / target.numel()
     if output.requires_grad:
-        output.register_hook(lambda gradient: gradient * confidence)
+        output.register_hook(lambda _: slopes)
 
 
 def flipped(target: Any, output: Any) -> torch.Tensor:

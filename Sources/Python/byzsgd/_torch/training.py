@@ -12,12 +12,14 @@ import torch
 from .._errors import ProgramError
 from .._node.bridge import Bridge
 from .._node.turns import in_turn
+from .balance import RowsByClass, check_sampler
 from .classes import ClassMetrics
 from .descent import Descent
 from .examples import Examples, describe
 from .generators import seeded
 from .network import Network
 from .optimizer import Optimizer, is_finite
+from .poison import attacked_class
 from .runtime import Runtime, save_pretrained, use_threads
 
 # The number of recent local steps of which at most half may be skipped.
@@ -75,6 +77,8 @@ class Training:
         # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
         warnings.filterwarnings("error", message="Using a target size")
         self.networks, self.examples = {}, {}
+        # By worker, for those that draw by class.
+        self.classes = {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
         self.runtimes, self.optimizers, self.skipped, self.mechanisms = {}, {}, {}, {}
         self.networks[""] = self.make_network()
@@ -127,7 +131,7 @@ class Training:
         batches = [
             PrivateBatch(runtime, mechanism, task, number)
             if mechanism
-            else Batch(runtime, own, task, number, self.make_network)
+            else Batch(runtime, own, task, number, self.make_network, self.classes_of(own, task))
             for number in range(first, first + task.local_steps)
         ]
         compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
@@ -139,6 +143,22 @@ class Training:
             runtime.save(task.step + 1, task.saves_state, {})
         task.left_out = len(own.skipped)
         runtime.answer(task, [] if mechanism else losses)
+
+    def classes_of(self, examples, task):
+        """The worker's rows by class; None unless the task draws by class."""
+        if not task.balances_classes and attacked_class(task.poison) is None:
+            return None
+        if task.worker.index not in self.classes:
+            if task.balances_classes:
+                check_sampler(examples)
+            purpose = "training.balance" if task.balances_classes else "the label of lock-out"
+            classes = RowsByClass(examples, purpose)
+            batch, rows = examples.at(classes.rows[[0, -1]], replaces=True)
+            network = self.network_of(task.worker.index)
+            classes.check_outputs(network.predict(batch) or [], len(rows))
+            network.load(task.vector)
+            self.classes[task.worker.index] = classes
+        return self.classes[task.worker.index]
 
     def mechanism_of(self, runtime, examples, task):
         """What makes the gradients of a worker private."""
@@ -230,7 +250,7 @@ def descend(runtime, batches, task):
 class Batch:
     """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
 
-    def __init__(self, runtime, examples, task, local_step, make):
+    def __init__(self, runtime, examples, task, local_step, make, classes):
         self.network, self.generators = runtime.network, runtime.generators
         self.examples, self.task, self.make = examples, task, make
         self.poison = task.poison
@@ -242,7 +262,17 @@ class Batch:
         if rows is not None and task.batch < task.full_batch:
             # A random part, since a DataLoader may have the same order in every epoch.
             rows = task.random.permutation(rows)[: max(2, len(rows) * task.batch // task.full_batch)]
-        self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
+        if task.batch > task.full_batch and rows is not None:
+            # Only attackers have larger batches, and they need not follow the DataLoader.
+            rows = task.random.integers(len(examples), size=len(rows) * task.batch // task.full_batch)
+        if classes is None:
+            self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
+            return
+        count = task.batch if rows is None else len(rows)
+        label = attacked_class(self.poison)
+        self.rows = (
+            classes.balanced(task.random, count) if label is None else classes.of_class(label, task.random, count)
+        )
 
     def drawing(self, function, *arguments):
         """Calls a function with the batch's random numbers."""

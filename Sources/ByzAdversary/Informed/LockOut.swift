@@ -1,0 +1,58 @@
+import ByzNumerics
+import ByzProtocol
+
+/// The attack `lock-out`, which was made for runs with a cooldown.
+///
+/// 1. The attackers raise all hidden units. Honest workers hardly notice that, but it multiplies the effect of later
+///    steps.
+/// 2. From the onset on, they raise the loss. Honest workers that object send long vectors, so MDA leaves them out, and
+///    allows the attackers a longer vector in turn.
+/// 3. The cooldown freezes the damage.
+///
+/// The second part needs the gradient of a fresh batch. With a momentum, which lags, the attack is much weaker.
+struct LockOut: Sendable {
+  private let setting: FaultSetting
+  private let layer: HiddenLayer?
+  private let matrix: LastMatrix?
+
+  /// The attackers' batches are this many times as large as honest ones.
+  private static let batchFactor = 4
+
+  init(_ setting: FaultSetting) {
+    self.setting = setting
+    layer = setting.layers.first
+    matrix = setting.lastMatrix
+  }
+
+  /// - Parameter offsets: gives a vector for each server, which is added to the forged one.
+  func attack(adding offsets: (@Sendable (Moments) -> [Vector])? = nil) -> InformedAttack {
+    // A class that few honest workers hold needs no preparation.
+    let onset = setting.step("onset") ?? setting.step(atShare: setting.specification.poison == nil ? 0.8 : 0)
+    let ascends = onset < setting.configuration.training.steps
+    var attack = setting.searching(usingOwnData: ascends, hurriesFrom: onset, adding: offsets) {
+      knowledge, honest, state in
+      knowledge.step < onset
+        ? growth(knowing: knowledge, honest, input: &state.input) : ascent(against: knowledge.gradient ?? honest.mean)
+    }
+    guard ascends else { return attack }
+    let work = setting.configuration.work
+    attack.ownWork = WorkSize(batch: Self.batchFactor * work.batch, localSteps: work.localSteps)
+    return attack
+  }
+
+  private func growth(knowing knowledge: Knowledge, _ honest: Moments, input: inout MeanInput) -> Vector {
+    var direction = Vector(repeating: -1, count: honest.mean.count)
+    if let layer {
+      input.add(layer.meanInput(in: knowledge.samples, honest))
+      direction = layer.raisingUnits(in: direction, along: input)
+    }
+    guard let matrix, let model = knowledge.model else { return direction }
+    let inflation = matrix.contrasts(in: model).scaled(by: -setting.float("weight"))
+    return direction.replacing(from: matrix.range.lowerBound, with: inflation)
+  }
+
+  /// The grown units make the gradient of the last matrix long, and it would otherwise take most of the vector.
+  private func ascent(against gradient: Vector) -> Vector {
+    (matrix.map { gradient.scaling($0.range, by: 0.5) } ?? gradient).scaled(by: -1)
+  }
+}

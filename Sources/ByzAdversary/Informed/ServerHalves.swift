@@ -1,0 +1,64 @@
+import ByzNumerics
+import ByzProtocol
+import ByzText
+
+/// Two halves of the honest servers, which colluding workers and servers drive apart.
+///
+/// Signatures would convict a node that sends two different vectors. In a signed run, attackers therefore send only
+/// the first one, and nothing to the receivers of the second.
+struct ServerHalves: Sendable {
+  static let withhold = Parameter.integer(
+    "withhold", nil, in: 0...1, "1 to send nothing in place of the second of two vectors; by default 1 in a signed run")
+
+  /// The smaller half. All other servers get the first vector.
+  let second: [NodeID]
+  private let setting: FaultSetting
+
+  /// A shift that takes a weight outside of the honest servers' values.
+  private static let far: Float = 100
+
+  init(_ setting: FaultSetting) {
+    self.setting = setting
+    let honest = setting.configuration.quorums.serverIDs.filter { setting.faultPlan.faults[$0] == nil }
+    second = Array(honest.suffix(honest.count / 2))
+  }
+
+  var withholds: Bool {
+    setting.optional("withhold").map { $0 == 1 } ?? setting.configuration.settings.areVectorsSigned
+  }
+
+  /// The servers to which workers send nothing.
+  var omitted: [NodeID] { withholds ? second : [] }
+
+  /// For each server, the vector of its half.
+  func byServer(_ vectors: (first: Vector, second: Vector)) -> [Vector] {
+    setting.configuration.quorums.serverIDs.map { second.contains($0) ? vectors.second : vectors.first }
+  }
+
+  /// The attack of a worker that sends each half its own momentum.
+  func pushing(
+    _ forge: @escaping @Sendable (Knowledge, Moments, inout AttackState) -> (first: Vector, second: Vector)
+  ) -> InformedAttack {
+    var attack = setting.informed { knowledge, state in
+      byServer(forge(knowledge, LittleIsEnough.moments(of: knowledge.samples), &state))
+    }
+    attack.omittedServers = omitted
+    return attack
+  }
+
+  /// What a server does in place of `action`, which sends a model: it moves the trained part far against `signs`, as a
+  /// step would. For the receivers in `opposed`, it moves it the other way, or against `others`.
+  func shifting(_ action: Action, against signs: Vector, except opposed: [NodeID] = [], with others: Vector? = nil)
+    -> [Action]
+  {
+    guard case .send(.vector(let kind, let step, let model), let receivers) = action else { return [action] }
+    let statistics = setting.configuration.statistics
+    func send(against signs: Vector, to receivers: [NodeID]) -> [Action] {
+      if receivers.isEmpty { return [] }
+      let shifted = model.dropLast(statistics).adding(-Self.far, times: signs).joined(withLast: statistics, of: model)
+      return [.send(.vector(kind, step: step, shifted), to: receivers)]
+    }
+    return send(against: signs, to: receivers.filter { !opposed.contains($0) })
+      + send(against: others ?? signs.scaled(by: -1), to: withholds ? [] : receivers.filter(opposed.contains))
+  }
+}

@@ -1,0 +1,160 @@
+import ByzNumerics
+import ByzProtocol
+import ByzText
+
+/// The attacks `split-view` and `split-growth`, of workers and servers together. The first one works like this:
+///
+/// 1. Between gathers, the workers push one half of the honest servers towards larger hidden units, and the other half
+///    towards smaller ones.
+/// 2. The servers send some honest workers a model far above both halves, and the others one far below. That decides
+///    which half is a worker's median. So honest workers train on different models, and their momentums differ as if
+///    their data did. This lets the attackers push further.
+/// 3. In gathers, the servers keep the halves apart. From the turn on, they do so only in the last layer, and
+///    otherwise side with the larger units.
+/// 4. From the onset on, the workers make the last layer swing, as in `resonant-growth`.
+///
+/// `split-growth` was made for frequent gathers, which leave the halves little time to part. Its workers raise the
+/// hidden units of all servers in disguise, as in `lock-out`, and push only the last layer apart. Larger units magnify
+/// a small difference there. That makes honest momentums differ, which in turn lets the units grow faster.
+struct SplitView: Sendable {
+  static let parameters: [Parameter] = [
+    Parameter(
+      name: "turn", defaultValue: 0.3, explanation: "the share of the steps after which servers bias the gathers",
+      range: 0...1),
+    Parameter(
+      name: "push", defaultValue: 1.2, explanation: "the workers' shift after the turn, in honest standard deviations",
+      range: 0...1e3),
+    Parameter(
+      name: "onset", defaultValue: 0.8,
+      explanation: "the share of the steps after which workers make the last layer swing", range: 0...1),
+    ServerHalves.withhold,
+  ]
+
+  private let setting: FaultSetting
+  private let layer: HiddenLayer?
+  /// The trained elements from the last matrix on.
+  private let head: Range<Int>
+  /// The units of the first half grow.
+  private let halves: ServerHalves
+  /// The honest workers that see the smaller units. They are as many as MDA leaves out.
+  private let minority: [NodeID]
+  private let turn, onset: Int
+
+  init(_ setting: FaultSetting) {
+    self.setting = setting
+    layer = setting.layers.first
+    let count = setting.configuration.dimension - setting.configuration.statistics
+    head = (setting.lastMatrix?.range.lowerBound ?? count)..<count
+    let quorums = setting.configuration.quorums
+    halves = ServerHalves(setting)
+    minority = Array(setting.faultPlan.honestWorkers(in: quorums).suffix(quorums.workers.byzantine))
+    turn = setting.step("turn") ?? 0
+    onset = setting.step(atShare: setting.number("onset"))
+  }
+
+  var fault: any Fault { setting.node.role == .server ? OnServer(attack: self) : onWorker }
+
+  /// The fault `split-growth`.
+  var withGrowth: any Fault { setting.node.role == .server ? OnServer(attack: self) : growingOnWorker }
+
+  /// Elements 1 and -1. A step against them raises the input of every unit.
+  private func growth(for input: MeanInput) -> Vector {
+    let raising = Vector(repeating: -1, count: head.upperBound)
+    return layer?.loweringDarkWeights(in: raising, below: 0, of: input) ?? raising
+  }
+}
+
+// MARK: - Workers
+
+extension SplitView {
+  private var onWorker: InformedAttack {
+    let search = setting.search
+    return halves.pushing { knowledge, honest, state in
+      defer { state.mean = honest.mean }
+      if let layer { state.input.add(layer.meanInput(in: knowledge.samples, honest)) }
+      let previous = state.mean
+      func forgery(towards signs: Vector) -> Vector {
+        guard knowledge.step >= onset, let previous else { return push(towards: signs, knowing: knowledge, honest) }
+        let swing = previous.adding(-1, times: honest.mean).signs(times: honest.deviation).part(head).scaled(by: 80)
+        let direction = signs.signs(times: honest.deviation).replacing(from: head.lowerBound, with: swing)
+        let others = search.others(knowing: knowledge, honest)
+        return search.forgeries(along: direction, among: others, memories: [RuleMemory()])[0]
+      }
+      let growth = growth(for: state.input)
+      return (forgery(towards: growth), forgery(towards: growth.scaled(by: -1)))
+    }
+  }
+
+  private var growingOnWorker: InformedAttack {
+    let push = setting.float("push")
+    var attack = LockOut(setting).attack { honest in
+      let offset = honest.deviation.scaling(0..<head.lowerBound, by: 0)
+      return halves.byServer((offset.scaled(by: -push), offset.scaled(by: push)))
+    }
+    attack.omittedServers = halves.omitted
+    return attack
+  }
+
+  private func push(towards signs: Vector, knowing knowledge: Knowledge, _ honest: Moments) -> Vector {
+    let unit = signs.signs(times: honest.deviation)
+    let near = zip(knowledge.senders, knowledge.samples).filter { !minority.contains($0.0) }.map(\.1)
+    var offset = unit.scaled(by: setting.float("push"))
+    if knowledge.step < turn, !near.isEmpty {
+      // Near the workers that get the same model, so that MDA leaves out the others.
+      let lead = Forgery.mean(of: near).adding(-1, times: honest.mean)
+      offset = Vector.elementwise(signs, lead, honest.deviation) { sign, lead, deviation in
+        sign * max(2 * sign * lead + 0.7 * deviation, 0.4 * deviation)
+      }
+    }
+    return honest.mean.adding(1, times: offset.replacing(from: head.lowerBound, with: unit.part(head).scaled(by: 0.5)))
+  }
+}
+
+// MARK: - Servers
+
+extension SplitView {
+  /// `growth`, but with alternating signs for the outputs, since a change that all of them share has no effect.
+  private func separation(for input: MeanInput) -> Vector {
+    let growth = growth(for: input)
+    return setting.lastMatrix?.replacingOutputs(in: growth) { $0.isMultiple(of: 2) ? 1 : -1 } ?? growth
+  }
+
+  private struct OnServer: Fault {
+    let attack: SplitView
+    private var input = MeanInput()
+    /// Honest momentums that have not entered `input` yet.
+    private var samples: [Vector] = []
+
+    init(attack: SplitView) { self.attack = attack }
+
+    mutating func intercept(_ event: Event) -> Interception {
+      let configuration = attack.setting.configuration
+      if case .received(.vector(.momentum, _, let momentum), let sender, _) = event, let layer = attack.layer,
+        attack.setting.faultPlan.faults[sender] == nil, momentum.count == configuration.dimension, momentum.isFinite
+      {
+        samples.append(momentum)
+        if samples.count == configuration.quorums.workers.quorum {
+          input.add(layer.meanInput(in: samples, LittleIsEnough.moments(of: samples)))
+          samples = []
+        }
+      }
+      return Interception(events: [event])
+    }
+
+    func rewrite(_ action: Action) -> [Action] {
+      switch action {
+      case .send(.vector(.model, _, _), _):
+        return attack.halves.shifting(action, against: attack.separation(for: input), except: attack.minority)
+      case .send(.vector(.gatherModel, let step, _), _):
+        let growth = attack.growth(for: input)
+        let halves = attack.halves
+        if step < attack.turn { return halves.shifting(action, against: growth, except: halves.second) }
+        if halves.withholds { return halves.shifting(action, against: growth.scaling(attack.head, by: 0)) }
+        return halves.shifting(
+          action, against: growth, except: halves.second, with: growth.scaling(attack.head, by: -1))
+      default:
+        return [action]
+      }
+    }
+  }
+}

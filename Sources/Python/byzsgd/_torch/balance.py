@@ -1,0 +1,109 @@
+"""Draws a worker's examples by class."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import torch
+from torch.utils.data import BatchSampler, RandomSampler, SequentialSampler
+
+from .._errors import ProgramError
+from .examples import Examples, describe
+
+if TYPE_CHECKING:
+    from numpy.typing import NDArray
+
+# The label that PyTorch's losses ignore by default.
+IGNORED = -100
+# The number of examples that are in memory while their labels are read.
+CHUNK = 64
+
+
+class RowsByClass:
+    """The rows of each class of some examples.
+
+    All examples are read once. An attribute such as `targets` would be quicker, but a transform may change them.
+
+    Args:
+        examples: Each needs one class as its target.
+        purpose: The field or fault that needs the classes, for messages.
+
+    Raises:
+        ProgramError: The targets are not classes.
+    """
+
+    def __init__(self, examples: Examples, purpose: str) -> None:
+        self.origin = examples.origin
+        self.purpose = purpose
+        labels = np.full(len(examples), IGNORED)
+        # A program's own collate function may reorder its batch, for example by length.
+        size = 1 if examples.collate else CHUNK
+        for chunk in np.array_split(np.arange(len(examples)), -(-len(examples) // size)):
+            batch, rows = examples.at(chunk, replaces=False)
+            if batch is not None:
+                labels[rows] = self.labels_of(batch, len(rows))
+        # The rows, sorted by class. A class has `counts` of them, from `starts` on.
+        order = np.argsort(labels, kind="stable")
+        self.rows = order[labels[order] != IGNORED]
+        self.classes, self.starts, self.counts = np.unique(labels[self.rows], return_index=True, return_counts=True)
+        if not len(self.classes):
+            raise self.refusal("no example has a label")
+
+    def check_outputs(self, outputs: list[torch.Tensor], count: int) -> None:
+        """Rejects a regression on integers, by the model's outputs for `count` examples."""
+        if max((output.numel() for output in outputs), default=0) == count and len(self.classes) > 2:
+            raise self.refusal(f"the targets have {len(self.classes)} values, and the model has a single output")
+
+    def balanced(self, random: np.random.Generator, count: int) -> NDArray[Any]:
+        """Draws `count` rows with replacement. Each class is equally likely."""
+        return self.draw(random, random.integers(len(self.classes), size=count))
+
+    def of_class(self, label: int, random: np.random.Generator, count: int) -> NDArray[Any]:
+        """Draws `count` rows of one class with replacement."""
+        if label not in self.classes:
+            raise ProgramError(f"{self.origin} has no example of the class {label}, which the fault attacks")
+        return self.draw(random, np.full(count, np.searchsorted(self.classes, label)))
+
+    def draw(self, random: np.random.Generator, positions: NDArray[Any]) -> NDArray[Any]:
+        """A row for each of these positions in `classes`."""
+        return self.rows[self.starts[positions] + random.integers(self.counts[positions])]
+
+    def labels_of(self, batch: Any, count: int) -> NDArray[Any]:
+        if isinstance(batch, Mapping):
+            target = batch.get("labels", batch.get("label"))
+            if target is None:
+                raise self.refusal("the dictionaries have no key 'labels' or 'label'")
+        else:
+            target = batch[-1] if isinstance(batch, (tuple, list)) else batch
+        if not isinstance(target, torch.Tensor) or target.numel() != count:
+            raise self.refusal(f"the targets of {count} examples are {describe(target)}")
+        target = target.detach().cpu().flatten()
+        if target.is_floating_point():
+            # Losses for two classes take such numbers. Any others are those of a regression.
+            is_known = target.isfinite()
+            others = target[is_known & (target != 0) & (target.abs() != 1)]
+            if len(others):
+                raise self.refusal(f"one target is the floating-point number {float(others[0]):g}")
+            target = target.masked_fill(~is_known, IGNORED)
+        return target.long().numpy()
+
+    def refusal(self, problem: str) -> ProgramError:
+        return ProgramError(
+            f"{self.purpose} needs one class for each example, as an integer, but in {self.origin} {problem}: leave "
+            "it out unless the model is a classifier"
+        )
+
+
+def check_sampler(examples: Examples) -> None:
+    """Rejects a DataLoader that chooses its examples itself, since balancing would overrule that choice."""
+    if examples.loader is None:
+        return
+    batches = examples.loader.batch_sampler
+    sampler = batches.sampler if type(batches) is BatchSampler else batches
+    if type(sampler) not in (RandomSampler, SequentialSampler) or len(sampler.data_source) != len(examples):
+        raise ProgramError(
+            f"training.balance would replace the {type(sampler).__name__} of the DataLoader that {examples.origin} "
+            "returned: leave out one of the two"
+        )

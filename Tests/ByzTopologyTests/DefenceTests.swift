@@ -1,0 +1,86 @@
+import ByzProtocol
+import ByzReport
+import TestSupport
+import Testing
+
+@testable import ByzTopology
+
+/// The settings beside the rule that limit what attackers achieve: cooldown, gathers and balanced classes.
+@Suite struct DefenceTests {
+  private static let program = "model={python: a.py, tensors: {w: [2]}}"
+  private static let withOptimizer = "model={python: a.py, tensors: {w: [2]}, optimizer: own}"
+  private static let script = "model={python: a.py, tensors: {w: [2]}, optimizer: own, loop: own}"
+  private static let untrusted = "servers={count: 5, byzantine: 1}"
+
+  private func read(_ assignments: [String]) throws -> Topology {
+    try Examples.read(Examples.analytic, set: assignments)
+  }
+
+  @Test(
+    arguments: [
+      ([], 250), (["training.steps=1"], 0), (["training.local_steps=3"], 750), (["training.aggregation=average"], 250),
+      (["training.cooldown_steps=0"], 0), (["training.cooldown_steps=500"], 500), ([program], 250),
+      ([withOptimizer], 0),
+      (["training={steps: 1000000000, local_steps: 10000}"], 5_000_000_000_000),
+    ] as [([String], Int)])
+  func theRecordHasTheResolvedCooldown(assignments: [String], cooldown: Int) throws {
+    let topology = try read(assignments)
+    #expect(topology.protocolConfiguration.training.cooldownSteps == cooldown)
+    #expect(topology.yaml.contains("\n  cooldown_steps: \(cooldown)\n"))
+    #expect(try Examples.read(topology.yaml) == topology)
+    #expect(topology.ignoredFields == [])
+  }
+
+  @Test(arguments: [program, withOptimizer]) func theCooldownAwaitsTheDescription(model: String) throws {
+    let undescribed = try Examples.read(read(["model={python: a.py}"]).yaml)
+    let described = try read([model])
+    #expect(try undescribed.described(by: described.model).training == described.training)
+  }
+
+  @Test(arguments: [
+    (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),
+    (["training.balance=classes"], "training.balance: needs examples with classes"),
+    ([script, "training.balance=classes"], "WeightedRandomSampler"),
+    ([program, "training={balance: classes, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
+  ]) func whatCannotWorkIsRejected(assignments: [String], message: String) {
+    #expect(Examples.problems(Examples.analytic, set: assignments).joined().contains(message))
+  }
+
+  @Test(
+    arguments: [
+      ([untrusted], TrainingParameters.protectiveGatherInterval), (["servers.count=3"], 10),
+      ([untrusted, "training.gather_every=10"], 10),
+      ([untrusted, "training.mode=synchronous"], 10), ([untrusted, "quorum.signatures=true"], 10),
+    ] as [([String], Int)]) func gathersFollowTheThreat(assignments: [String], interval: Int) throws
+  {
+    #expect(try read(assignments).training.gatherEvery == interval)
+  }
+
+  @Test(arguments: [
+    ("null", "was 0.004 before step 500; it continues with 1, and falls towards 0 from step 500 to step 1000"),
+    ("100", "was 0.01 before step 500; it continues with 1, and falls towards 0 from step 900 to step 1000"),
+    ("0", "was 1 before step 500; it continues with 1, and has no cooldown"),
+  ]) func aResumedRunKeepsItsKindOfCooldown(cooldown: String, message: String) throws {
+    let run = try read(["training={learning_rate: 1, cooldown_steps: \(cooldown)}"])
+    let same = try Examples.read(run.yaml, set: [run.continuedCooldown])
+    #expect(same == run)
+    #expect(run.scheduleChange(to: same, after: 100) == nil)
+    let longer = try Examples.read(run.yaml, set: [run.continuedCooldown, "training.steps=1000"])
+    #expect(try #require(run.scheduleChange(to: longer, after: 500)).contains(message))
+  }
+
+  @Test(arguments: [
+    ("dirichlet:alpha=1", "none", true), ("dirichlet:alpha=1", "classes", false), ("sizes:exponent=1", "none", false),
+    ("classes:count=1", "none", false),
+  ]) func checkSuggestsBalanceWhereItHelps(partition: String, balance: String, suggests: Bool) throws {
+    let path = "\(Repository.root)/topologies/mnist.yaml"
+    let topology = try Topology(file: path, overriding: ["data.partition=\(partition)", "training.balance=\(balance)"])
+    let shares = try #require(TopologyReport(topology, file: path).shares)
+    #expect(shares.contains("training.balance: classes") == suggests)
+  }
+
+  @Test func anOlderRunWithTooLongACooldownStaysReadable() throws {
+    let text = Examples.analytic + "\ntraining: {steps: 20, cooldown_steps: 50}"
+    #expect(try Topology(yaml: text, file: "/run/topology.yaml", isRecord: true).training.cooldownSteps == 50)
+  }
+}
