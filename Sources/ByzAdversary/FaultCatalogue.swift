@@ -135,6 +135,9 @@ public enum FaultCatalogue {
     for part in fault.parts {
       guard let description = named(part.name) else {
         let isJoined = part.name.isEmpty || part.name.contains("+") || part.name.contains(",")
+        if !isJoined, let question = NearestName.question(about: part.name, among: all.map(\.name)) {
+          return "there is no fault '\(part.name)'; \(question)"
+        }
         return "there is no fault '\(part.name)'"
           + (isJoined ? " (join several faults with ' + ', including the spaces)" : "")
           + "; faults for \(node.role.rawValue)s: \(possible)"

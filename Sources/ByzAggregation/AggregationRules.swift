@@ -169,9 +169,12 @@ public enum AggregationRules {
     let name = specification.name
     if let match = known.first(where: { $0.name == name }) { return try match.make(with: specification.parameters) }
     let isStep = kind == "rule" && preAggregations.contains { $0.name == name }
+    let names = known.map(\.name)
+    // By its spelling, "mean" is nearest to the median.
+    let question = NearestName.question(about: name == "mean" ? "average" : name, among: names)
     throw SpecificationError(
       description: isStep
         ? "'\(name)' is a pre-aggregation: write {rule: mda, before: [\(specification)]}"
-        : "there is no \(kind) '\(name)'; there are: \(known.map(\.name).joined(separator: ", "))")
+        : "there is no \(kind) '\(name)'; \(question ?? "there are: \(names.joined(separator: ", "))")")
   }
 }

@@ -169,7 +169,8 @@ package struct Section<Key> {
     entries = field.entries(wanted: "a mapping with the keys \(known.joined(separator: ", "))")
     isParentInvalid = field.value.map { $0.entries == nil } ?? field.isParentInvalid
     for entry in entries where !known.contains(entry.key) {
-      field.member(entry).report(NearestKey.message(about: entry.key, known: known))
+      let question = NearestName.question(about: entry.key, among: known) ?? field.problems.misplacement(of: entry.key)
+      field.member(entry).report("unknown key; \(question ?? "known keys: \(known.joined(separator: ", "))")")
     }
   }
 

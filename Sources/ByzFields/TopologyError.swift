@@ -47,7 +47,19 @@ package final class Problems {
   package private(set) var lines: [String] = []
   private var violations: [String] = []
 
-  package init() {}
+  private let fields: () -> [String]
+
+  /// - Parameter fields: returns the paths of the document's fields, such as `training.steps`.
+  package init(fields: @escaping () -> [String] = { [] }) { self.fields = fields }
+
+  /// Asks whether `key` belongs to another section; nil if no section has a field with such a name.
+  func misplacement(of key: String) -> String? {
+    let paths = Dictionary(grouping: fields()) { String($0.split(separator: ".").last ?? "") }
+    guard let name = NearestName.nearest(to: key, among: paths.keys.sorted()), let meant = paths[name] else {
+      return nil
+    }
+    return "did you mean \(meant.map { "'\($0)'" }.listed(or: "or"))?"
+  }
 
   /// - Parameter violation: the violated inequality, in a sentence, if the line is about one.
   package func add(_ line: String, violation: String? = nil) {

@@ -19,6 +19,7 @@ public struct TopologyReport {
   ///   - path: its file, for commands in the text.
   public init(_ topology: Topology, file path: String) { (self.topology, self.path) = (topology, path) }
 
+  /// Everything that is known of the topology.
   public var text: String {
     // A program must be started to learn its examples.
     let shares = topology.model.sources.isEmpty ? shares : nil
@@ -231,7 +232,10 @@ public struct TopologyReport {
 
   /// The workers' shares of the examples; nil if they are equal, or unknown, as on a host without the data. May start
   /// the user's program.
-  public var shares: String? {
+  public var shares: String? { trainingData.text }
+
+  /// `shares`, and the examples by class of the workers that it lists.
+  private var trainingData: (text: String?, counts: [[Int]]) {
     let shown = topology.quorums.workerIDs.prefix(Self.maxShares)
     var problem: (any Error)?
     var counts: [[Int]] = []
@@ -252,10 +256,10 @@ public struct TopologyReport {
       return "  \(worker): \(total) examples, \(named.joined(separator: ", "))\(others)"
     }
     // Only a user's program may have no lines. Otherwise the data files cannot be read.
-    if lines.isEmpty { return topology.model.sources.isEmpty ? nil : problem.map { "training data: \($0)" } }
+    if lines.isEmpty { return (topology.model.sources.isEmpty ? nil : problem.map { "training data: \($0)" }, []) }
     let hidden = workers.count - shown.count
     let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
-    return (["training data:"] + lines + more + balanceHint(for: counts)).joined(separator: "\n")
+    return ((["training data:"] + lines + more + balanceHint(for: counts)).joined(separator: "\n"), counts)
   }
 
   private func balanceHint(for counts: [[Int]]) -> [String] {
@@ -267,22 +271,34 @@ public struct TopologyReport {
 
   private static let maxShares = 20
 
+  /// The average number of models that gathers add to a step.
+  private var modelsAmongServers: Double {
+    Double(servers.count * (servers.count - 1)) / Double(topology.training.gatherEvery)
+  }
+
+  /// What all nodes together send in an average step.
+  private var bytesPerStep: (models: Double, momentums: Double, gathers: Double) {
+    let encoding = topology.protocolConfiguration.encoding
+    let dimension = topology.model.dimension
+    return (
+      modelsToWorkers * Double(encoding.byteCount(of: .model, to: .worker, elements: dimension)),
+      Double(servers.count * workers.count * encoding.byteCount(of: .momentum, to: .server, elements: dimension)),
+      modelsAmongServers * 4 * Double(dimension)
+    )
+  }
+
   private var costs: String {
     let (n_ps, n_w) = (servers.count, workers.count)
     let vector = 4 * Double(topology.model.dimension)
     let models = modelsToWorkers
-    let gathers = Double(n_ps * (n_ps - 1)) / Double(topology.training.gatherEvery)
-    let (encoding, dimension) = (topology.protocolConfiguration.encoding, topology.model.dimension)
-    let modelBytes = models * Double(encoding.byteCount(of: .model, to: .worker, elements: dimension))
-    let momentumBytes = Double(n_ps * n_w * encoding.byteCount(of: .momentum, to: .server, elements: dimension))
-    let gatherBytes = gathers * vector
+    let (modelBytes, momentumBytes, gatherBytes) = bytesPerStep
     let total = modelBytes + momentumBytes + gatherBytes
     return """
       a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
         models to workers: \(short(models)) messages\(models == models.rounded() ? "" : " on average"), \
       \(byteSize(modelBytes))
         momentums to servers: \(n_ps * n_w) messages, \(byteSize(momentumBytes))
-        models among servers: \(short(gathers)) messages on average, \(byteSize(gatherBytes))
+        models among servers: \(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))
         all \(topology.training.steps) steps: \(byteSize(total * Double(topology.training.steps)))
       \(linkTimes(bytes: total / Double(n_ps)))
       """
@@ -340,6 +356,76 @@ public struct TopologyReport {
   private var warnings: String? {
     let warnings = ([topology.programProblem].compactMap(\.self) + topology.warnings)
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
+  }
+}
+
+// MARK: - Overview
+
+extension TopologyReport {
+  /// What fits a screen. It has all that a site must see before it takes part: code, warnings and the digest.
+  public var overview: String {
+    let hint = topology.model.sources.isEmpty ? balanceHint(for: trainingData.counts).first : nil
+    let more = "--all adds every field, the proven guarantees, and the costs in detail"
+    let parts = [tolerance, sites, briefTraining, briefCosts, code, warnings, hint, digest, more]
+    return parts.compactMap(\.self).joined(separator: "\n\n")
+  }
+
+  /// How many nodes may be Byzantine.
+  public var tolerance: String {
+    // A plain average does not use the bound.
+    let tolerated = topology.rule is Average ? 0 : workers.byzantine
+    let rule = topology.rule is Average ? ", since their momentums are only averaged" : ""
+    let timing = topology.training.mode.isSynchronous ? "\n  if honest messages arrive within quorum.delta_ms" : ""
+    return """
+      tolerated nodes that attack or fail:
+        servers: \(servers.byzantine) of \(servers.count)
+        workers: \(tolerated) of \(workers.count)\(rule)\(timing)
+      """
+  }
+
+  private var briefTraining: String {
+    let training = topology.training
+    let privacy = training.privacy.map { privacy in
+      (privacy.epsilon.map { String(format: "epsilon %g", $0) } ?? "noise \(privacy.noise ?? 0)")
+        + ", delta \(privacy.delta)"
+    }
+    return """
+      training: \(training.steps) steps\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
+        aggregation: \(topology.aggregation)
+        cooldown: \(cooldown)
+        signatures: \(topology.settings.areVectorsSigned ? "on" : "off")
+        privacy: \(privacy ?? "none; servers may infer training examples")
+      """
+  }
+
+  private var cooldown: String {
+    if topology.training.isCooldownUndecided { return "half of the run, unless the program has its own optimizer" }
+    if topology.model.hasOwnOptimizer { return "left to the program's own optimizer" }
+    let gradients = topology.training.cooldownSteps
+    return gradients == 0 ? "none" : "the last \(gradients) of \(topology.training.gradientCount) gradients"
+  }
+
+  private var briefCosts: String? {
+    guard topology.isDescribed else { return nil }
+    let (models, momentums, gathers) = bytesPerStep
+    let bytes = models + momentums + gathers
+    let placement = VectorPlacement(topology)
+    let all = topology.quorums.nodeIDs
+    let needs = placement.needs(of: all, among: all)
+    let steps = Double(topology.training.steps)
+    var lines = [
+      "costs of all nodes together:", "  traffic: \(byteSize(bytes)) in a step, \(byteSize(bytes * steps)) in the run",
+      "  memory on a host like this one: \(byteSize(needs.memory)), beside data and activations",
+    ]
+    if needs.writesPerStep > 0 {
+      lines.append(
+        "  vectors written to the disk: about \(byteSize(needs.writesPerStep)) in a step, "
+          + "\(byteSize(needs.writesPerStep * steps)) in the run")
+    }
+    if let problem = placement.problem(running: all, in: ".") {
+      lines.append("  warning: if all run on this host, \(problem)")
+    }
+    return lines.joined(separator: "\n")
   }
 }
 

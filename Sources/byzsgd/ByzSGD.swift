@@ -1,6 +1,8 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzRecord
+import ByzSystem
+import ByzText
 
 @main
 struct ByzSGD: ParsableCommand {
@@ -30,5 +32,23 @@ struct ByzSGD: ParsableCommand {
         ]),
     ])
 
-  static func main() { runProgram() }
+  /// What other tools call `launch`.
+  private static let synonymsOfLaunch = ["run", "start", "train"]
+
+  static func main() {
+    if let word = programArguments.dropFirst().first, let problem = problem(withCommand: word) {
+      note("byzsgd: \(problem)")
+      exit(withError: ExitCode(ExitStatus.usage))
+    }
+    runProgram()
+  }
+
+  /// Nil if `word` is a command or an option.
+  private static func problem(withCommand word: String) -> String? {
+    let commands = configuration.subcommands.map { $0.configuration }
+    if word.hasPrefix("-") || word == "help" || commands.contains(where: { $0.commandName == word }) { return nil }
+    let names = commands.filter(\.shouldDisplay).compactMap(\.commandName)
+    let question = NearestName.question(about: synonymsOfLaunch.contains(word) ? "launch" : word, among: names)
+    return "there is no command '\(word.shown())'; \(question ?? "byzsgd --help lists all")"
+  }
 }

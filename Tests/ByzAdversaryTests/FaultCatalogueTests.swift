@@ -74,7 +74,7 @@ import Testing
   }
 
   private static let mistakes: [(String, NodeID, [String: Double], String)] = [
-    ("revresed", .server(0), [:], "there is no fault 'revresed'; faults for servers: \(names(.server))"),
+    ("revresed", .server(0), [:], "there is no fault 'revresed'; did you mean 'reversed'?"),
     (
       "", .worker(0), [:],
       """

@@ -108,17 +108,9 @@ import Testing
     "workers.nodes": "says where real nodes run",
   ]
 
-  private static func members(of schema: JSONValue) -> [JSONValue.Member] {
-    if case .object(let members)? = schema["properties"] { members } else { [] }
-  }
-
   /// A new field needs a value above, or a reason here.
   @Test func everyFieldIsListed() {
-    let fields = Self.members(of: Topology.schema).flatMap { section in
-      let fields = Self.members(of: section.value).map { "\(section.name).\($0.name)" }
-      return fields.isEmpty ? [section.name] : fields
-    }
-    #expect(fields.sorted() == (Array(Self.changes.keys) + Array(Self.exceptions.keys)).sorted())
+    #expect(Topology.fieldPaths.sorted() == (Array(Self.changes.keys) + Array(Self.exceptions.keys)).sorted())
   }
 
   private func trace(_ settings: [String]) throws -> String {

@@ -133,13 +133,13 @@ struct Mistake: CustomTestStringConvertible {
       12, "  weight_decay: -1.0e-4", "training.weight_decay: must be a number from 0 to 1000000000, not '-1.0e-4'"),
     Mistake(13, "  gather_every: 0", "training.gather_every: must be an integer from 1 to 1000000000, not '0'"),
     Mistake(
-      14, "  aggregation: mean",
-      "training.aggregation: there is no rule 'mean'; there are: guarded-mda, mda, median, trimmed-mean, "
+      14, "  aggregation: best",
+      "training.aggregation: there is no rule 'best'; there are: guarded-mda, mda, median, trimmed-mean, "
         + "meamed, phocas, krum, "
         + "multi-krum, bulyan, multi-bulyan, geometric-median, cge, centered-clipping, smea, caf, average"),
     Mistake(
       14, "  aggregation: {rule: mda, before: [nmn]}",
-      "training.aggregation: there is no pre-aggregation 'nmn'; there are: nnm, bucketing, clip, arc"),
+      "training.aggregation: there is no pre-aggregation 'nmn'; did you mean 'nnm'?"),
     Mistake(
       14, "  aggregation: {rule: mda, after: [nnm]}",
       "training.aggregation.after: unknown key; known keys: rule, before"),
@@ -193,7 +193,7 @@ struct Mistake: CustomTestStringConvertible {
     ),
     Mistake(
       20, "  server-4: revresed",
-      "faults.server-4: there is no fault 'revresed'; faults for servers: " + Examples.faultsOfServers),
+      "faults.server-4: there is no fault 'revresed'; did you mean 'reversed'?"),
     Mistake(
       20, "  server-4: anti-cge",
       "faults.server-4: 'anti-cge' is not for servers; faults for servers: " + Examples.faultsOfServers),

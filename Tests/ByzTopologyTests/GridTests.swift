@@ -191,7 +191,7 @@ import Testing
       #expect(error.problems.count == 3)
       #expect(error.problems[0] == "grid.yaml:3: training.momentom: unknown key; did you mean 'momentum'?")
       #expect(
-        error.problems[1].hasPrefix("grid.yaml:7: faults.worker-5: there is no fault 'revesred'; faults for workers: "))
+        error.problems[1].hasPrefix("grid.yaml:7: faults.worker-5: there is no fault 'revesred'; did you mean"))
       #expect(
         error.problems[1].hasSuffix(
           " (in 6 of 12 combinations, first: momentom 0.9, aggregation mda, worker-5 revesred, seed 1)"))

@@ -140,7 +140,7 @@ import Testing
 
   @Test(arguments: [
     (["--set", "servers.byzantine=0", "--set", "workers.byzantine=0"], "there is nothing to attack"),
-    (["--attacks", "reverse"], "--attacks: 'reverse' is not one of"),
+    (["--attacks", "reverse"], "there is no attack 'reverse'; did you mean 'reversed'?"),
     (["--rules", "mda,medain"], "medain"),
     (["--settings", "training.batch"], "expected FIELD=VALUE,VALUE"),
     (["--settings", "workers.count=7,8"], "only fields of training and quorum"),

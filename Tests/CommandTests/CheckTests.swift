@@ -6,8 +6,21 @@ import Testing
 @Suite struct CheckTests {
   private let mnist = "\(Repository.root)/topologies/mnist.yaml"
 
+  @Test func theOverviewFitsAScreen() throws {
+    let output = try Program.run("check", mnist, "--set", "faults=null").output
+    #expect(output.hasPrefix("tolerated nodes that attack or fail:\n  servers: 1 of 5\n  workers: 2 of 7\n"))
+    #expect(output.count { $0 == "\n" } < 24)
+    #expect(try Program.run("check", mnist, "--set", "training.aggregation=average").output.contains("workers: 0 of 7"))
+  }
+
+  @Test(arguments: ["lanch", "train"]) func anUnknownCommandGetsTheNearest(name: String) throws {
+    let result = try Program.run(name, mnist)
+    #expect(result.status == 64)
+    #expect(result.errors == "byzsgd: there is no command '\(name)'; did you mean 'launch'?\n")
+  }
+
   @Test func explainsAGoodTopology() throws {
-    let result = try Program.run("check", mnist, "--set", "training.aggregation=mda")
+    let result = try Program.run("check", "--all", mnist, "--set", "training.aggregation=mda")
     #expect(result.status == 0 && result.errors.isEmpty)
     for part in [
       "q_ps = 4", "q_w = 5", "models to workers: 35 messages, 11.1 MB", "worker-6: little-is-enough", "digest: ",
@@ -19,7 +32,7 @@ import Testing
 
   /// The assumptions and messages of synchronous runs, and the guarantees for quorums of less than 2 f + 1.
   @Test func explainsSynchronousTopologies() throws {
-    let filtered = try Program.run("check", mnist, "--set", "training.mode=synchronous")
+    let filtered = try Program.run("check", "--all", mnist, "--set", "training.mode=synchronous")
     for part in [
       "at one server's model that passes both filters",
       "Delta: measured, from 50 to 500 ms; medians and aggregates are safe",
@@ -29,7 +42,8 @@ import Testing
       #expect(filtered.output.contains(part), "'\(part)' is not in:\n\(filtered.output)")
     }
     let certified = try Program.run(
-      "check", mnist, "--set", "training={mode: synchronous, pull: certified, steps: 9}", "--set", "faults={}", "--set",
+      "check", "--all", mnist, "--set", "training={mode: synchronous, pull: certified, steps: 9}", "--set", "faults={}",
+      "--set",
       "quorum={delta_ms: 80, delta_floor_ms: 80}", "--set", "workers={count: 5, byzantine: 2}")
     for part in [
       "at a model that f_ps + 1 = 2 servers have", "Delta: 80 ms; safety depends on it",
@@ -50,7 +64,8 @@ import Testing
       atPath: "\(directory.path)/topologies", withDestinationPath: "\(Repository.root)/topologies")
     try FileManager.default.createDirectory(atPath: "\(here)/topologies", withIntermediateDirectories: true)
     func check() throws -> Program.Result {
-      try Running(["--chdir", here, program, "check", "topologies/quadratic.yaml"], program: "/usr/bin/env").wait()
+      try Running(["--chdir", here, program, "check", "--all", "topologies/quadratic.yaml"], program: "/usr/bin/env")
+        .wait()
     }
     let example = try check()
     #expect(example.status == 0 && example.output.contains("analytic: quadratic"), "\(example.errors)")
@@ -59,7 +74,7 @@ import Testing
   }
 
   @Test func explainsATopologyWithoutData() throws {
-    let result = try Program.run("check", "\(Repository.root)/topologies/quadratic.yaml")
+    let result = try Program.run("check", "--all", "\(Repository.root)/topologies/quadratic.yaml")
     #expect(result.status == 0 && result.errors.isEmpty)
     for part in ["model: {analytic: quadratic, dimension: 10, noise: 1.0}\ntraining:", "d = 10, a vector of 40 B"] {
       #expect(result.output.contains(part), "'\(part)' is not in:\n\(result.output)")
@@ -150,7 +165,7 @@ import Testing
     #expect(!some.output.contains("reversed"))
     let unknown = try Program.run("faults", "mimick")
     #expect(
-      unknown.status == 64 && unknown.errors.contains("there is no fault 'mimick'; there are: reversed, sign-flip"))
+      unknown.status == 64 && unknown.errors.contains("there is no fault 'mimick'; did you mean 'mimic'?"))
   }
 
   /// After a deliberate change: `byzsgd faults --markdown > Documentation/reference/faults.md`, and the same with

@@ -62,7 +62,7 @@ import Testing
         """)
     let text = try content()
     #expect(text.hasSuffix("  # mine"))
-    let check = try Program.run("check", topology)
+    let check = try Program.run("check", "--all", topology)
     #expect(check.status == 0, "\(check.errors)")
     let second = try Program.run("keys", topology)
     #expect(
@@ -167,7 +167,7 @@ import Testing
     let unprotected = try Program.run("launch", path)
     #expect(unprotected.status == 64 && unprotected.errors.contains("make keys with byzsgd keys"))
     #expect(try Program.run("keys", path).status == 0)
-    let check = try Program.run("check", path)
+    let check = try Program.run("check", "--all", path)
     #expect(
       check.status == 0 && check.output.contains("host: \"ada@beta\", address: \"tcp://beta:7001\""), "\(check.errors)")
   }

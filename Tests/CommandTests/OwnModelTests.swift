@@ -121,13 +121,13 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 7, byzantine: 2}
         """, to: "digits.yaml")
-      let unknown = try Program.run("check", topology)
+      let unknown = try Program.run("check", "--all", topology)
       #expect(unknown.status == 0 && unknown.output.contains("digest: not known: "), "\(unknown.errors)")
       let result = try Program.run("describe", topology)
       #expect(
         result.status == 0 && result.output.contains("the description of its program to \(topology): 18378 parameters"),
         "\(result)")
-      let check = try Program.run("check", topology)
+      let check = try Program.run("check", "--all", topology)
       #expect(
         check.status == 0 && check.output.contains("a step with d = 18378") && !check.output.contains("not known"))
       return result.output

@@ -280,7 +280,8 @@ import Testing
       #expect(try run.summary().traceDigest == nil && run.summary(of: "server-0").outcome == .completed)
       // The temporary addresses are removed from the topology.
       #expect(
-        try Program.run("check", "\(run.path)/topology.yaml").output.contains("servers: {count: 5, byzantine: 1}"))
+        try Program.run("check", "--all", "\(run.path)/topology.yaml").output.contains(
+          "servers: {count: 5, byzantine: 1}"))
     }
     // Simulated runs have their own results.
     let simulated = try sweep(path)

@@ -210,7 +210,7 @@ import Testing
       ("evil()\rx = 1\n", true), ("if x:\r\n\ty = 1\r\n", false),
     ] {
       _ = try directory.write(source, to: "post/model.py")
-      let check = try run("check", topology)
+      let check = try run("check", "--all", topology)
       #expect(
         check.status == 0 && check.output.contains("digest: not known: 4 nodes lack a public key"), "\(check.errors)")
       #expect(check.output.contains("SHA-256 ") && check.output.contains("CAN HIDE CODE") == isHidden)

@@ -69,7 +69,8 @@ extension Topology {
 
   /// Reads a topology from its tree. `path` resolves relative paths.
   init(_ tree: Tree, file path: String, isRecord: Bool = false) throws(TopologyError) {
-    let (problems, file) = (Problems(), TopologyFile(path: path))
+    let problems = Problems { Topology.fieldPaths }
+    let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
     let directory = file.directory
     let name = root[.name].runName(defaultValue: file.defaultName)

@@ -8,7 +8,7 @@ extension Topology {
 
     A topology is a YAML file that describes a run: the model, the data, the nodes, and how many of them may be \
     Byzantine. All nodes of a run
-    need the same file. `byzsgd check FILE` prints it with all fields, its guarantees and its costs.
+    need the same file. `byzsgd check --all FILE` prints it with all fields, its guarantees and its costs.
 
     ```yaml
     model: {architecture: mlp}

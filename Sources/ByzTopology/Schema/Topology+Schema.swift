@@ -12,6 +12,12 @@ extension Topology {
     document("A ByzSGD topology: the model, the data and the nodes.", mapping)
   }
 
+  /// The fields of the root and of its sections, such as `seed` and `training.steps`.
+  package static let fieldPaths: [String] = (mapping["properties"]?.members ?? []).flatMap { section in
+    let fields = (section.value["properties"]?.members ?? []).map { "\(section.name).\($0.name)" }
+    return fields.isEmpty ? [section.name] : fields
+  }
+
   fileprivate static func document(_ title: String, _ schema: JSONValue) -> JSONValue {
     let head: JSONValue = ["$schema": "https://json-schema.org/draft/2020-12/schema", "title": .text(title)]
     return .object(head.members + schema.members)

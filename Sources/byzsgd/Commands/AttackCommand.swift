@@ -5,6 +5,7 @@ import ByzRecord
 import ByzReport
 import ByzSweep
 import ByzSystem
+import ByzText
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -133,9 +134,9 @@ struct AttackCommand: Command {
 
   private func chosenAttacks() throws -> [TriedAttack] {
     try Self.items(of: attacks).map { name in
-      try unwrap(
-        TriedAttack(named: name),
-        "--attacks: '\(name)' is not one of \(TriedAttack.all.map(\.name).joined(separator: ", "))")
+      let known = TriedAttack.all.map(\.name)
+      let advice = NearestName.question(about: name, among: known) ?? "there are: \(known.joined(separator: ", "))"
+      return try unwrap(TriedAttack(named: name), "--attacks: there is no attack '\(name)'; \(advice)")
     }
   }
 

@@ -7,14 +7,17 @@ import ByzTopology
 struct CheckCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "check",
-    abstract: "Validate a topology, and print its guarantees and costs.",
+    abstract: "Validate a topology, and print what it tolerates and costs.",
     discussion: """
-      Prints the topology with all its fields, its bounds and quorums, what is not protected, and the memory and \
-      traffic of a step. Never executes code that the topology names, so you can check an untrusted topology. Exit \
-      status: 0 if the topology is valid, 64 if not.
+      Prints how many Byzantine nodes the run tolerates, what it trains, what that costs, and any warnings. Never \
+      executes code that the topology names, so you can check an untrusted topology. Exit status: 0 if the topology is \
+      valid, 64 if not.
       """)
 
   @OptionGroup var options: TopologyOptions
+
+  @Flag(help: "Also print every field, the quorums, the proven guarantees, and the costs in detail.")
+  var all = false
 
   func perform() throws -> Int32 {
     let topology = try read()
@@ -22,7 +25,9 @@ struct CheckCommand: Command {
     let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil }
     let missing = topology.missingData(for: here).map { "\(options.topology): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
-    return try finish(printing: "\(topology.yaml)\n\(TopologyReport(topology, file: options.topology).text)\n")
+    let report = TopologyReport(topology, file: options.topology)
+    return try finish(
+      printing: all ? "\(report.tolerance)\n\n\(topology.yaml)\n\(report.text)\n" : "\(report.overview)\n")
   }
 
   /// Accepts a topology that lacks only keys: organisations check it before they create keys.

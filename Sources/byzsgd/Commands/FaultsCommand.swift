@@ -18,8 +18,9 @@ struct FaultsCommand: Command {
   func perform() throws -> Int32 {
     try require(!markdown || names.isEmpty, "--markdown prints all faults; omit their names")
     let chosen = try names.map { name in
-      let known = FaultCatalogue.all.map(\.name).joined(separator: ", ")
-      return Self.entry(of: try unwrap(FaultCatalogue.named(name), "there is no fault '\(name)'; there are: \(known)"))
+      let known = FaultCatalogue.all.map(\.name)
+      let advice = NearestName.question(about: name, among: known) ?? "there are: \(known.joined(separator: ", "))"
+      return Self.entry(of: try unwrap(FaultCatalogue.named(name), "there is no fault '\(name)'; \(advice)"))
     }
     let list = chosen.isEmpty ? Self.list : chosen.joined(separator: "\n\n")
     return try finish(printing: "\(markdown ? Self.document : list)\n")

@@ -130,7 +130,20 @@ struct RunLaunch {
     if [.interrupted, .stopped].contains(summary.outcome) {
       display.show("to continue: \(continuation(of: topology, in: directory))")
     }
-    return try options.terminal.report(summary, directory)
+    let status = try options.terminal.report(summary, directory)
+    if options.suggestNext, summary.outcome == .completed, !options.terminal.quiet { suggestNext(after: directory) }
+    return status
+  }
+
+  private func suggestNext(after directory: RunDirectory) {
+    let path = "\(directory.path)/report.html"
+    do {
+      try replaceFile(at: path, with: Data(ReportPage([RunHistory(in: directory).updated()]).page.utf8))
+      note("\nTo see charts of this run, open its report in a browser: \(RunDirectory.shown(path))")
+    } catch {
+      note("\nwarning: the run has no report: \(error.inWords)")
+    }
+    note("Next, attack a run yourself, and defend it: Documentation/guides/first-lesson.md")
   }
 
   private func continuation(of topology: Topology, in directory: RunDirectory) -> String {

@@ -19,6 +19,10 @@ struct LaunchOptions: ParsableArguments {
       """)
   var metrics: WebAddress?
 
+  /// Whether to end with a report, and with what to try next. `scripts/run` passes it.
+  @Flag(help: .private)
+  var suggestNext = false
+
   @OptionGroup var terminal: TerminalOptions
 
   @OptionGroup var views: ViewOptions

@@ -27,6 +27,7 @@ extension FuzzTarget {
       throw Finding(description: "\(error)\nfor the topology\n\(yaml)")
     }
     try demand(!TopologyReport(topology, file: "topology.yaml").text.isEmpty, "the report is empty")
+    try demand(!TopologyReport(topology, file: "topology.yaml").overview.isEmpty, "the overview is empty")
   }
 
   /// The text of a grid, always for the same topology.

@@ -1,14 +1,14 @@
-package enum NearestKey {
-  /// An error message for an unknown `key`: names the nearest known key, or all if none is near.
-  package static func message(about key: String, known: [String]) -> String {
-    if let nearest = nearest(to: key, among: known) { return "unknown key; did you mean '\(nearest)'?" }
-    return "unknown key; known keys: \(known.joined(separator: ", "))"
+/// Finds what a user meant by a misspelt command, fault, rule or field.
+package enum NearestName {
+  /// For example `did you mean 'launch'?`; nil if no name in `known` is near.
+  package static func question(about name: String, among known: [String]) -> String? {
+    nearest(to: name, among: known).map { "did you mean '\($0)'?" }
   }
 
-  /// The nearest key in `known`; nil if a typing error does not explain the distance.
-  package static func nearest(to key: String, among known: [String]) -> String? {
-    let characters = Array(key.lowercased())
-    // The cost grows with the product of the lengths, and no known key is this long.
+  /// The nearest name in `known`; nil if a typing error does not explain the distance.
+  package static func nearest(to name: String, among known: [String]) -> String? {
+    let characters = Array(name.lowercased())
+    // The cost grows with the product of the lengths, and no known name is this long.
     guard characters.count <= 64 else { return nil }
     let ranked = known.map { (name: $0, distance: distance(characters, Array($0))) }
     guard let best = ranked.min(by: { $0.distance < $1.distance }) else { return nil }

@@ -1,10 +1,11 @@
 import ByzFields
 import ByzProtocol
+import ByzText
 import Testing
 
 @testable import ByzTopology
 
-@Suite struct NearestKeyTests {
+@Suite struct NearestNameTests {
   static let known = TrainingParameters.fields.map(\.key) + ["aggregation"]
 
   @Test(arguments: [
@@ -13,12 +14,12 @@ import Testing
     ("agregation", "aggregation"), ("evaluate-every", "evaluate_every"),
   ])
   func suggestion(key: String, expected: String) {
-    #expect(NearestKey.nearest(to: key, among: Self.known) == expected)
+    #expect(NearestName.nearest(to: key, among: Self.known) == expected)
   }
 
   @Test(arguments: ["optimizer", "", "x", String(repeating: "steps", count: 100)])
   func nothingNear(key: String) {
-    #expect(NearestKey.nearest(to: key, among: Self.known) == nil)
+    #expect(NearestName.nearest(to: key, among: Self.known) == nil)
   }
 
   @Test(arguments: [
@@ -26,6 +27,14 @@ import Testing
     ("ca", "abc", 3),
   ])
   func distance(left: String, right: String, expected: Int) {
-    #expect(NearestKey.distance(Array(left), Array(right)) == expected)
+    #expect(NearestName.distance(Array(left), Array(right)) == expected)
+  }
+
+  @Test(arguments: [
+    ("steps=10", "'training.steps'"), ("stesp=10", "'training.steps'"), ("training.seed=1", "'seed'"),
+    ("byzantine=1", "'servers.byzantine' or 'workers.byzantine'"), ("training.aggregation=medain", "'median'"),
+    ("training.aggregation=mean", "'average'"), ("faults.worker-0=revesed", "'reversed'"),
+  ]) func errorsSayWhatWasMeant(assignment: String, meant: String) {
+    #expect(Examples.problems(Examples.documented, set: [assignment]).joined().hasSuffix("did you mean \(meant)?"))
   }
 }
