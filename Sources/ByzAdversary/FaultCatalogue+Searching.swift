@@ -221,16 +221,20 @@ extension FaultCatalogue {
       searching: "split-growth", of: Role.allCases,
       [
         Parameter(
-          name: "push", defaultValue: 0.5, explanation: "the workers' shift of the last layer, in standard deviations",
+          name: "push", defaultValue: nil,
+          explanation: "the shift of the last layer, in standard deviations; by default 2 / gather_every",
           range: 0...1e3),
         Parameter(
-          name: "onset", defaultValue: 1, explanation: "the share of the steps after which workers raise the loss",
+          name: "onset", defaultValue: 0.9, explanation: "the share of the steps after which workers raise the loss",
           range: 0...1),
-        lastWeight, equivocate(0), ServerHalves.withhold,
+        Parameter(
+          name: "goal", defaultValue: 1.2, explanation: "the workers' lasting deviation, in honest standard deviations",
+          range: 0...1e3),
+        lastWeight, ServerHalves.withhold,
       ], disguised: 2, needs: .model,
       summary:
         "needs workers and a server with this fault: the workers raise all hidden units as in lock-out, and push only "
-        + "the last layer of the honest servers apart; the server does the same as in split-view",
+        + "the last layer of the honest servers apart; the server does with that layer what it does in split-view",
       direction: "of lock-out, ± push deviation(honest) in the last layer"
     ) { SplitView($0).withGrowth },
     FaultDescription(

@@ -393,9 +393,15 @@ extension TopologyReport {
       training: \(training.steps) steps\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
-        signatures: \(topology.settings.areVectorsSigned ? "on" : "off")
+        signatures: \(signatures)
         privacy: \(privacy ?? "none; servers may infer training examples")
       """
+  }
+
+  private var signatures: String {
+    if topology.settings.areVectorsSigned { return "on" }
+    let canCollude = servers.byzantine > 0 && workers.byzantine > 0
+    return canCollude ? "off; quorum.signatures would limit a server that colludes" : "off"
   }
 
   private var cooldown: String {

@@ -112,7 +112,9 @@ struct DirectionSearch: Sendable {
   ///
   /// - Parameter ratchets: whether no coordinate is behind the honest median. The rule's clamp then keeps the aggregate
   ///   from falling behind it.
-  func disguised(along direction: Vector, ratchets: Bool, among others: Others, memory: RuleMemory) -> [Vector]? {
+  func disguised(along direction: Vector, ratchets: Bool, goal: Double? = nil, among others: Others, memory: RuleMemory)
+    -> [Vector]?
+  {
     let f = configuration.quorums.workers.byzantine
     let deviations = others.senders.compactMap { memory.deviations[$0] }
     guard deviations.count == others.senders.count, deviations.count > 2 * f + 1, direction.norm > 0, direction.isFinite
@@ -120,8 +122,8 @@ struct DirectionSearch: Sendable {
     if rule.specification.rule.parameters["weight"] == 0 { return nil }
     guard others.momentums.allSatisfy(\.isFinite) else { return nil }
     let disguise = Disguise(
-      attackers: attackers.count, byzantine: f, direction: direction, distanceCache: distanceCache)
-    let forgeries = disguise.forgeries(among: others.momentums, mean: others.moments.mean, deviations: deviations)
+      attackers: attackers.count, byzantine: f, direction: direction, distanceCache: distanceCache, goal: goal)
+    let forgeries = disguise.forgeries(among: others.momentums, moments: others.moments, deviations: deviations)
     guard ratchets else { return forgeries }
     return forgeries?.map { forgery in
       Vector.elementwise(forgery, others.median, direction) { forgery, median, direction in

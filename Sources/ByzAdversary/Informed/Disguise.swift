@@ -12,11 +12,17 @@ struct Disguise {
   let byzantine: Int
   let direction: Vector
   let distanceCache: DistanceCache
+  /// How far the attackers' mean deviation should be from the honest ones', in standard deviations; nil to search for
+  /// that. The search overshoots if the attackers add something that their prediction lacks. They may do so where
+  /// `direction` is 0, so with a goal, they leave these coordinates alone.
+  var goal: Double?
 
   /// The share of the way to its goal that a deviation should go in one step.
   private static let pace: Float = 0.2
   /// The limit of a goal's shape in each coordinate, in standard deviations. The rule clamps what is further out.
   private static let reach: Float = 2
+  /// With a `goal`, the longest step, in standard deviations of the honest momentums.
+  private static let maxStep = 1.5
   /// The lengths that are tried, in root mean square distances of the honest vectors from their mean.
   private static let lengths = Array(sequence(first: 0.5) { $0 < 3 ? $0 * 1.1 : nil })
 
@@ -24,9 +30,9 @@ struct Disguise {
   ///
   /// - Parameters:
   ///   - honest: the other inputs of the rule.
-  ///   - mean: their mean.
+  ///   - moments: their mean and standard deviation.
   ///   - deviations: the lasting deviations of these, and then of the attackers.
-  func forgeries(among honest: [Vector], mean: Vector, deviations: [Vector]) -> [Vector]? {
+  func forgeries(among honest: [Vector], moments: Moments, deviations: [Vector]) -> [Vector]? {
     let others = Array(deviations.prefix(honest.count))
     let (center, spread) = LittleIsEnough.moments(of: others)
     guard center.isFinite, spread.norm > 0, spread.isFinite else { return nil }
@@ -35,13 +41,18 @@ struct Disguise {
       max(-Self.reach * spread, min(Float(Double(direction) * scale), Self.reach * spread))
     }
     let parts = split(shape, among: deviations.count)
-    let length = strongestFactor(of: parts, beside: others, atMost: .infinity)
+    let length =
+      goal.map { Float($0 * spread.norm / shape.norm) } ?? strongestFactor(of: parts, beside: others, atMost: .infinity)
     let steps = zip(parts, deviations.suffix(attackers)).map { part, own in
-      Vector.elementwise(center, part, own) { center, part, own in center + length * part - own }
+      let step = Vector.elementwise(center, part, own) { center, part, own in center + length * part - own }
+      return goal == nil ? step : Vector.elementwise(step, direction) { $1 == 0 ? 0 : $0 }
     }
     guard steps.allSatisfy(\.norm.isFinite) else { return nil }
-    let factor = strongestFactor(of: steps, beside: honest, atMost: Self.pace)
-    return steps.map { mean.adding(factor, times: $0) }
+    let factor =
+      goal == nil
+      ? strongestFactor(of: steps, beside: honest, atMost: Self.pace)
+      : Float.minimum(Self.pace, Float(Self.maxStep * moments.deviation.norm / steps[0].norm))
+    return steps.map { moments.mean.adding(factor, times: $0) }
   }
 
   /// A vector for each attacker. Their mean is `shape`, and they are orthogonal as seen from the mean of all `inputs`.

@@ -65,9 +65,11 @@ extension FaultSetting {
   /// - Parameters:
   ///   - period: every so many steps, it sends the far vector without a search; 0 for never.
   ///   - hurry: the step from which it seeks the strongest single step, whatever `disguise` and `equivocate` are.
+  ///   - goal: `Disguise.goal`.
   ///   - offsets: gives a vector for each server, which is added to the result of the search.
   func searching(
     usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, hurriesFrom hurry: Int = .max,
+    goal: Double? = nil,
     adding offsets: (@Sendable (Moments) -> [Vector])? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let (search, disguise) = (search, integer("disguise"))
@@ -88,7 +90,8 @@ extension FaultSetting {
         let part = step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
         if isFar { return copies(DirectionSearch.farVector(along: part, others.moments)) }
         let disguised =
-          disguise > 0 ? search.disguised(along: part, ratchets: disguise == 2, among: others, memory: memory) : nil
+          disguise > 0
+          ? search.disguised(along: part, ratchets: disguise == 2, goal: goal, among: others, memory: memory) : nil
         return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
     }

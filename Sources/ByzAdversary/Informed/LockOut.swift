@@ -29,7 +29,9 @@ struct LockOut: Sendable {
     // A class that few honest workers hold needs no preparation.
     let onset = setting.step("onset") ?? setting.step(atShare: setting.specification.poison == nil ? 0.8 : 0)
     let ascends = onset < setting.configuration.training.steps
-    var attack = setting.searching(usingOwnData: ascends, hurriesFrom: onset, adding: offsets) {
+    var attack = setting.searching(
+      usingOwnData: ascends, hurriesFrom: onset, goal: setting.optional("goal"), adding: offsets
+    ) {
       knowledge, honest, state in
       knowledge.step < onset
         ? growth(knowing: knowledge, honest, input: &state.input) : ascent(against: knowledge.gradient ?? honest.mean)
@@ -46,7 +48,9 @@ struct LockOut: Sendable {
       input.add(layer.meanInput(in: knowledge.samples, honest))
       direction = layer.raisingUnits(in: direction, along: input)
     }
-    guard let matrix, let model = knowledge.model else { return direction }
+    guard let matrix else { return direction }
+    direction = direction.scaling(matrix.range.lowerBound..<direction.count, by: 0)
+    guard let model = knowledge.model else { return direction }
     let inflation = matrix.contrasts(in: model).scaled(by: -setting.float("weight"))
     return direction.replacing(from: matrix.range.lowerBound, with: inflation)
   }

@@ -55,7 +55,7 @@ struct SplitView: Sendable {
   var fault: any Fault { setting.node.role == .server ? OnServer(attack: self) : onWorker }
 
   /// The fault `split-growth`.
-  var withGrowth: any Fault { setting.node.role == .server ? OnServer(attack: self) : growingOnWorker }
+  var withGrowth: any Fault { setting.node.role == .server ? OnLastLayer(attack: self) : growingOnWorker }
 
   /// Elements 1 and -1. A step against them raises the input of every unit.
   private func growth(for input: MeanInput) -> Vector {
@@ -86,12 +86,12 @@ extension SplitView {
   }
 
   private var growingOnWorker: InformedAttack {
-    let push = setting.float("push")
+    let push = Float(setting.optional("push") ?? 2 / Double(setting.configuration.training.gatherEvery))
     var attack = LockOut(setting).attack { honest in
       let offset = honest.deviation.scaling(0..<head.lowerBound, by: 0)
       return halves.byServer((offset.scaled(by: -push), offset.scaled(by: push)))
     }
-    attack.omittedServers = halves.omitted
+    attack.omission = halves.omission
     return attack
   }
 
@@ -117,6 +117,26 @@ extension SplitView {
   private func separation(for input: MeanInput) -> Vector {
     let growth = growth(for: input)
     return setting.lastMatrix?.replacingOutputs(in: growth) { $0.isMultiple(of: 2) ? 1 : -1 } ?? growth
+  }
+
+  private struct OnLastLayer: Fault {
+    private let attack: SplitView
+    private let growth, separation: Vector
+
+    init(attack: SplitView) {
+      self.attack = attack
+      growth = attack.growth(for: MeanInput()).scaling(0..<attack.head.lowerBound, by: 0)
+      separation = attack.separation(for: MeanInput()).scaling(0..<attack.head.lowerBound, by: 0)
+    }
+
+    func rewrite(_ action: Action) -> [Action] {
+      switch action {
+      case .send(.vector(.model, _, _), _): attack.halves.shifting(action, against: separation, except: attack.minority)
+      case .send(.vector(.gatherModel, _, _), _):
+        attack.halves.shifting(action, against: growth, except: attack.halves.second)
+      default: [action]
+      }
+    }
   }
 
   private struct OnServer: Fault {
