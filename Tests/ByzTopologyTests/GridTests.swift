@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzFields
 import ByzProtocol
+import Foundation
 import TestSupport
 import Testing
 
@@ -33,6 +34,14 @@ import Testing
 
   private func topologies(_ text: String, set: [String] = []) throws -> [Topology] {
     try Self.read(text, set: set).combinations().map { try $0.topology.get() }
+  }
+
+  @Test func theExamplesCanBeRead() throws {
+    let directory = "\(Repository.root)/topologies/grids"
+    for name in try FileManager.default.contentsOfDirectory(atPath: directory) where name.hasSuffix(".yaml") {
+      let path = "\(directory)/\(name)"
+      #expect(try !Grid(yaml: String(contentsOfFile: path, encoding: .utf8), file: path).axes.isEmpty)
+    }
   }
 
   @Test func everyForm() throws {

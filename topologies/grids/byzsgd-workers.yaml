@@ -3,11 +3,11 @@
 # Documentation/measurements/papers.md has the table.
 name: byzsgd-workers
 topology: ../mnist.yaml
-set: {training.aggregation: mda, training.cooldown_steps: 0, training.gather_every: 10, faults: {}}
+set: {training.cooldown_steps: 0, training.gather_every: 10, faults: {}}
 axes:
   training:
     plain SGD: {servers: {count: 1}, workers.byzantine: 0, training.aggregation: average}
-    ByzSGD: {servers: {count: 5, byzantine: 1}}
+    ByzSGD: {servers: {count: 5, byzantine: 1}, training.aggregation: mda}
   workers:
     7: {workers.count: 7}
     10: {workers.count: 10}
