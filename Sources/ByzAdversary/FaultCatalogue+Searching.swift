@@ -222,7 +222,8 @@ extension FaultCatalogue {
       [
         Parameter(
           name: "push", defaultValue: nil,
-          explanation: "the shift of the last layer, in standard deviations; by default 2 / gather_every",
+          explanation: "the shift of the last layer, in standard deviations; "
+            + "by default 2 / gather_every, or 1.25 if workers withhold",
           range: 0...1e3),
         Parameter(
           name: "onset", defaultValue: 0.9, explanation: "the share of the steps after which workers raise the loss",
@@ -231,6 +232,7 @@ extension FaultCatalogue {
           name: "goal", defaultValue: 1.2, explanation: "the workers' lasting deviation, in honest standard deviations",
           range: 0...1e3),
         lastWeight, ServerHalves.withhold,
+        .integer("burst", 2, in: 0...1e9, "in how many steps after each gather workers withhold, if they do"),
       ], disguised: 2, needs: .model,
       summary:
         "needs workers and a server with this fault: the workers raise all hidden units as in lock-out, and push only "

@@ -39,7 +39,7 @@ struct Outliers {
     guard hasBegun else { return [] }
     let usual = servers.compactMap(\.distance).filter { $0 <= farthest }
     var sentences = outlyingServers.map {
-      "\($0.name) sent models far from the others: they differ from the median by \(Self.share($0.distance ?? 0)) of "
+      "\($0.name) sent models far from the others: they differ from the median by \(Self.multiple($0.distance ?? 0)) "
         + "its norm, those of the other servers by \(range(of: usual, Self.share))."
     }
     sentences += outlyingWorkers.map { "\($0.sentence)." }
@@ -54,6 +54,11 @@ struct Outliers {
     if !silent.isEmpty { sentences.append("Nothing arrived in time from \(silent.joined(separator: ", ")).") }
     sentences.append("An attacker that stays close to the honest nodes may not stand out.")
     return sentences
+  }
+
+  /// For example `30 % of` and `101 times`.
+  private static func multiple(_ ratio: Double) -> String {
+    ratio < 9 ? "\(share(ratio)) of" : String(format: "%.3g times", ratio)
   }
 
   private static func share(_ ratio: Double) -> String { String(format: "%.3g %%", 100 * ratio) }

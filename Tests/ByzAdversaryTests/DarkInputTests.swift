@@ -117,6 +117,13 @@ struct DarkInputTests {
     #expect(forged[0][8] < forged[2][8])
   }
 
+  @Test(arguments: [(50, [0, 1, 4]), (52, [0, 1, 2, 3, 4])])
+  func splitGrowthWithholdsAfterGathersOfSignedRuns(step: Int, receivers: [Int]) {
+    let forged = sent(play("split-growth", on: .worker(6), events: overheard(at: step), isSigned: true))
+    #expect(forged.flatMap(\.receivers).map(\.index) == receivers)
+    #expect(forged.allSatisfy { $0.vector == forged[0].vector })
+  }
+
   @Test func splitViewShowsWorkersDifferentModels() {
     let momentums = honest.enumerated().map { Event.received(.vector(.momentum, step: 0, $1), from: .worker($0)) }
     let send = Action.send(.vector(.model, step: 1, model), to: (0..<5).map(NodeID.worker))

@@ -73,6 +73,7 @@ def test_a_whole_run_equals_pytorch_alone(command):
     pathlib.Path("all.yaml").write_text(topology)
     source = [EVERYTHING] if command == "try" else ["all.yaml", "--code", EVERYTHING]
     fields = ["training.steps=20", "training.learning_rate=0.1", "training.momentum={at: none}"]
+    fields.append("training.cooldown_steps=0")
     output_of(COMMAND, command, *source, "--run-directory", "run", *(f"--set={field}" for field in fields))
     output_of(COMMAND, "export", "run", "model.safetensors")
     comparison = output_of(sys.executable, "-W", "ignore", EVERYTHING, "model.safetensors")

@@ -5,6 +5,9 @@ extension FaultSetting {
   /// Computes the direction of a step's attack from the honest momentums.
   typealias Direction = @Sendable (Knowledge, Moments, inout AttackState) -> Vector
 
+  /// From a vector for each attacker, computes such vectors for each server, or once for all servers.
+  typealias Split = @Sendable (_ forgeries: [Vector], _ step: Int, Moments) -> [[Vector]]
+
   var layers: [HiddenLayer] { HiddenLayer.all(in: faultPlan.tensors) }
 
   var lastMatrix: LastMatrix? { LastMatrix(in: faultPlan.tensors) }
@@ -66,11 +69,11 @@ extension FaultSetting {
   ///   - period: every so many steps, it sends the far vector without a search; 0 for never.
   ///   - hurry: the step from which it seeks the strongest single step, whatever `disguise` and `equivocate` are.
   ///   - goal: `Disguise.goal`.
-  ///   - offsets: gives a vector for each server, which is added to the result of the search.
+  ///   - split: changes the result of the search for each server. The predicted memory does not include that.
   func searching(
     usingOwnData usesOwnData: Bool = false, farEvery period: Int = 0, hurriesFrom hurry: Int = .max,
     goal: Double? = nil,
-    adding offsets: (@Sendable (Moments) -> [Vector])? = nil, along direction: @escaping Direction
+    splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let (search, disguise) = (search, integer("disguise"))
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
@@ -103,10 +106,7 @@ extension FaultSetting {
       let all = forgeries(along: direction, among: others, state.memories)
       for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
       state.last = knowledge.model.map { ($0, all[0][0]) }
-      guard let offsets else { return Array(all.joined()) }
-      return offsets(moments).enumerated().flatMap { server, offset in
-        all[server % servers].map { $0.adding(1, times: offset) }
-      }
+      return Array((split?(all[0], knowledge.step, moments) ?? all).joined())
     }
   }
 }

@@ -32,8 +32,8 @@ struct InformedAttack: Fault {
   var poison: Poison?
   /// The size of the node's own batches, if the attack uses their gradients.
   var ownWork: WorkSize?
-  /// Servers that get no vector from the node in every `period`-th step.
-  var omission: (servers: [NodeID], period: Int)?
+  /// The servers that get no vector from the node in a step.
+  var omittedServers: @Sendable (_ step: Int) -> [NodeID] = { _ in [] }
   private let node: NodeID
   private let configuration: ProtocolConfiguration
   /// Honest momentums of steps for which no forged vector has been sent yet, in order of arrival.
@@ -217,8 +217,8 @@ extension InformedAttack {
   }
 
   private func transmissions(of vectors: [Vector], step: Int, to servers: [NodeID]) -> [Action] {
-    var servers = servers
-    if let omission, step.isMultiple(of: omission.period) { servers.removeAll(where: omission.servers.contains) }
+    let omitted = omittedServers(step)
+    let servers = servers.filter { !omitted.contains($0) }
     return vectors.count == 1
       ? [.send(.vector(.momentum, step: step, vectors[0]), to: servers)]
       : servers.map { .send(.vector(.momentum, step: step, vectors[$0.index]), to: [$0]) }

@@ -24,13 +24,13 @@ struct LockOut: Sendable {
     matrix = setting.lastMatrix
   }
 
-  /// - Parameter offsets: gives a vector for each server, which is added to the forged one.
-  func attack(adding offsets: (@Sendable (Moments) -> [Vector])? = nil) -> InformedAttack {
+  /// - Parameter split: changes the forged vectors for each server.
+  func attack(splitting split: FaultSetting.Split? = nil) -> InformedAttack {
     // A class that few honest workers hold needs no preparation.
     let onset = setting.step("onset") ?? setting.step(atShare: setting.specification.poison == nil ? 0.8 : 0)
     let ascends = onset < setting.configuration.training.steps
     var attack = setting.searching(
-      usingOwnData: ascends, hurriesFrom: onset, goal: setting.optional("goal"), adding: offsets
+      usingOwnData: ascends, hurriesFrom: onset, goal: setting.optional("goal"), splitting: split
     ) {
       knowledge, honest, state in
       knowledge.step < onset

@@ -8,9 +8,7 @@ import ByzText
 /// the first one, and nothing to the receivers of the second.
 struct ServerHalves: Sendable {
   static let withhold = Parameter.integer(
-    "withhold", nil, in: 0...1e9,
-    "k > 0 never to send two different vectors, but nothing in place of the second, as a worker in every k-th step; "
-      + "by default 1 in a signed run, and otherwise 0")
+    "withhold", nil, in: 0...1, "1 to send nothing in place of the second of two vectors; by default 1 in a signed run")
 
   /// The smaller half. All other servers get the first vector.
   let second: [NodeID]
@@ -25,17 +23,13 @@ struct ServerHalves: Sendable {
     second = Array(honest.suffix(honest.count / 2))
   }
 
-  /// The servers to which workers send nothing, and every how many steps; nil if attackers equivocate instead.
-  var omission: (servers: [NodeID], period: Int)? {
-    let period = setting.optional("withhold") ?? (setting.configuration.settings.areVectorsSigned ? 1 : 0)
-    return period > 0 ? (second, Int(period)) : nil
+  var withholds: Bool {
+    setting.optional("withhold").map { $0 == 1 } ?? setting.configuration.settings.areVectorsSigned
   }
 
-  var withholds: Bool { omission != nil }
-
   /// For each server, the vector of its half.
-  func byServer(_ vectors: (first: Vector, second: Vector)) -> [Vector] {
-    setting.configuration.quorums.serverIDs.map { !withholds && second.contains($0) ? vectors.second : vectors.first }
+  func byServer<Value>(_ vectors: (first: Value, second: Value)) -> [Value] {
+    setting.configuration.quorums.serverIDs.map { second.contains($0) ? vectors.second : vectors.first }
   }
 
   /// The attack of a worker that sends each half its own momentum.
@@ -45,7 +39,7 @@ struct ServerHalves: Sendable {
     var attack = setting.informed { knowledge, state in
       byServer(forge(knowledge, LittleIsEnough.moments(of: knowledge.samples), &state))
     }
-    attack.omission = omission
+    if withholds { attack.omittedServers = { _ in second } }
     return attack
   }
 

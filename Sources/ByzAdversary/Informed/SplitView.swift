@@ -86,13 +86,26 @@ extension SplitView {
   }
 
   private var growingOnWorker: InformedAttack {
-    let push = Float(setting.optional("push") ?? 2 / Double(setting.configuration.training.gatherEvery))
-    var attack = LockOut(setting).attack { honest in
+    let interval = Double(setting.configuration.training.gatherEvery)
+    let push = Float(setting.optional("push") ?? (halves.withholds ? 1.25 : 2 / interval))
+    var attack = LockOut(setting).attack { forgeries, step, honest in
+      guard splits(at: step) else { return [forgeries] }
       let offset = honest.deviation.scaling(0..<head.lowerBound, by: 0)
-      return halves.byServer((offset.scaled(by: -push), offset.scaled(by: push)))
+      func shifted(by factor: Float) -> [Vector] { forgeries.map { $0.adding(factor, times: offset) } }
+      return halves.byServer((shifted(by: -push), shifted(by: push)))
     }
-    attack.omission = halves.omission
+    if halves.withholds { attack.omittedServers = { splits(at: $0) ? halves.second : [] } }
     return attack
+  }
+
+  /// Whether the workers of `split-growth` treat the halves differently in `step`.
+  ///
+  /// A vector that is withheld raises no units. So workers withhold only a few, right after a gather, since the halves
+  /// then stay apart for longest. After three in a row, servers would stop waiting for them.
+  private func splits(at step: Int) -> Bool {
+    guard halves.withholds else { return true }
+    let interval = setting.configuration.training.gatherEvery
+    return step >= interval && step < onset && step % interval < setting.integer("burst")
   }
 
   private func push(towards signs: Vector, knowing knowledge: Knowledge, _ honest: Moments) -> Vector {
