@@ -223,7 +223,7 @@ extension FaultCatalogue {
         Parameter(
           name: "push", defaultValue: nil,
           explanation: "the shift of the last layer, in standard deviations; "
-            + "by default 2 / gather_every, or 1.25 if workers withhold",
+            + "by default 1.5 / gather_every, or 1.25 if workers withhold",
           range: 0...1e3),
         Parameter(
           name: "onset", defaultValue: 0.9, explanation: "the share of the steps after which workers raise the loss",

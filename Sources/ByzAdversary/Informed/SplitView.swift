@@ -87,7 +87,7 @@ extension SplitView {
 
   private var growingOnWorker: InformedAttack {
     let interval = Double(setting.configuration.training.gatherEvery)
-    let push = Float(setting.optional("push") ?? (halves.withholds ? 1.25 : 2 / interval))
+    let push = Float(setting.optional("push") ?? (halves.withholds ? 1.25 : 1.5 / interval))
     var attack = LockOut(setting).attack { forgeries, step, honest in
       guard splits(at: step) else { return [forgeries] }
       let offset = honest.deviation.scaling(0..<head.lowerBound, by: 0)
