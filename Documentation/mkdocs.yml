@@ -7,6 +7,7 @@ watch: [., ../README.md, ../CHANGELOG.md, ../.github]
 exclude_docs: |
   mkdocs.yml
   site_hooks.py
+  pictures.py
   __pycache__/
   !/.github/
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
