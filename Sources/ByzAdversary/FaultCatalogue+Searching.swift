@@ -232,7 +232,9 @@ extension FaultCatalogue {
           name: "goal", defaultValue: 1.2, explanation: "the workers' lasting deviation, in honest standard deviations",
           range: 0...1e3),
         lastWeight, ServerHalves.withhold,
-        .integer("burst", 2, in: 0...1e9, "in how many steps after each gather workers withhold, if they do"),
+        .integer(
+          "burst", nil, in: 0...1e9,
+          "in how many steps after each gather workers withhold; by default 2, but at most half of them"),
       ], disguised: 2, needs: .model,
       summary:
         "needs workers and a server with this fault: the workers raise all hidden units as in lock-out, and push only "

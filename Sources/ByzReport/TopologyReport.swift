@@ -37,7 +37,15 @@ public struct TopologyReport {
       + "the description"
   }
 
+  /// The digest, and the faults, which it does not cover.
   private var digest: String {
+    let faulty = topology.faults.keys.sorted().map(\.description).joined(separator: ", ")
+    if faulty.isEmpty { return digestAlone }
+    return "\(digestAlone)\n  the digest does not cover faults, and these nodes have one: \(faulty)"
+      + (topology.training.privacy == nil ? "" : "\n  privacy is not promised for a worker with a fault")
+  }
+
+  private var digestAlone: String {
     guard topology.isDescribed else { return "digest: not known: \(Self.howToDescribe(path))" }
     let keyless = topology.security == .curve ? topology.quorums.nodeIDs.count - topology.publicKeys.count : 0
     guard keyless == 0 else {
@@ -45,11 +53,9 @@ public struct TopologyReport {
         "digest: not known: \(keyless == 1 ? "a node lacks" : "\(keyless) nodes lack") a public key, which byzsgd keys "
         + "makes on the node's host"
     }
-    let faulty = topology.faults.keys.sorted().map(\.description).joined(separator: ", ")
     return """
       digest: \(topology.digestText)
-        covers all that nodes must agree on, but not the contents of data files\
-      \(faulty.isEmpty ? "" : "\n  the digest does not cover faults, and these nodes have one: \(faulty)")
+        covers all that nodes must agree on, but not the contents of data files
       """
   }
 
@@ -362,10 +368,10 @@ public struct TopologyReport {
 // MARK: - Overview
 
 extension TopologyReport {
-  /// What fits a screen. It has all that a site must see before it takes part: code, warnings and the digest.
+  /// What fits a screen. It omits most fields, so it is not enough to judge another organisation's topology.
   public var overview: String {
     let hint = topology.model.sources.isEmpty ? balanceHint(for: trainingData.counts).first : nil
-    let more = "--all adds every field, the proven guarantees, and the costs in detail"
+    let more = "--all adds every field, guarantee and cost; read it if others wrote this file"
     let parts = [tolerance, sites, briefTraining, briefCosts, code, warnings, hint, digest, more]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
@@ -374,12 +380,19 @@ extension TopologyReport {
   public var tolerance: String {
     // A plain average does not use the bound.
     let tolerated = topology.rule is Average ? 0 : workers.byzantine
-    let rule = topology.rule is Average ? ", since their momentums are only averaged" : ""
+    let caveat =
+      if topology.rule is Average {
+        ", since their momentums are only averaged"
+      } else if tolerated > 0, topology.guarantee(of: workers.count).lambda == nil {
+        " are declared, but nothing is proven of this rule"
+      } else {
+        workers.count - workers.quorum < tolerated ? ", but silent ones can stall the run" : ""
+      }
     let timing = topology.training.mode.isSynchronous ? "\n  if honest messages arrive within quorum.delta_ms" : ""
     return """
       tolerated nodes that attack or fail:
         servers: \(servers.byzantine) of \(servers.count)
-        workers: \(tolerated) of \(workers.count)\(rule)\(timing)
+        workers: \(tolerated) of \(workers.count)\(caveat)\(timing)
       """
   }
 
@@ -393,6 +406,7 @@ extension TopologyReport {
       training: \(training.steps) steps\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
+        gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)
         signatures: \(signatures)
         privacy: \(privacy ?? "none; servers may infer training examples")
       """
@@ -437,7 +451,7 @@ extension TopologyReport {
 
 extension Topology {
   fileprivate func guarantee(of count: Int) -> Guarantee {
-    rule.guarantee(inputs: count, tolerating: quorums.tolerance(of: count), dimension: model.dimension)
+    rule.guarantee(inputs: count, tolerating: quorums.tolerance(of: count), dimension: max(1, model.dimension))
   }
 
   /// The lowest bound on the variance to norm, over all numbers of momentums that a server may get; infinite without a

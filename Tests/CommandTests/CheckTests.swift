@@ -13,6 +13,15 @@ import Testing
     #expect(try Program.run("check", mnist, "--set", "training.aggregation=average").output.contains("workers: 0 of 7"))
   }
 
+  @Test(arguments: [
+    (["training.aggregation={rule: average, before: [{clip: 1e30}]}"], "2 of 7 are declared, but nothing is proven"),
+    (["faults=null", "servers={count: 1}"], "2 of 7, but silent ones can stall the run"),
+    (["model={python: digits.py}", "data=null"], "these nodes have one: server-4"),
+  ]) func theOverviewHasItsCaveats(assignments: [String], caveat: String) throws {
+    let result = try Running(["check", mnist] + assignments.flatMap { ["--set", $0] }).wait()
+    #expect(result.output.contains(caveat), "\(result.errors)")
+  }
+
   @Test(arguments: ["lanch", "train"]) func anUnknownCommandGetsTheNearest(name: String) throws {
     let result = try Program.run(name, mnist)
     #expect(result.status == 64)

@@ -105,7 +105,8 @@ extension SplitView {
   private func splits(at step: Int) -> Bool {
     guard halves.withholds else { return true }
     let interval = setting.configuration.training.gatherEvery
-    return step >= interval && step < onset && step % interval < setting.integer("burst")
+    let burst = setting.optional("burst").map { Int($0) } ?? min(2, interval / 2)
+    return step >= interval && step < onset && step % interval < burst
   }
 
   private func push(towards signs: Vector, knowing knowledge: Knowledge, _ honest: Moments) -> Vector {
