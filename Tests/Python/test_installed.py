@@ -1,6 +1,8 @@
 """What `pip install` gives: the command, the library and the package, without any variable BYZSGD_*."""
 
 import importlib.metadata
+import json
+import math
 import os
 import pathlib
 import subprocess
@@ -13,6 +15,7 @@ import byzsgd
 
 COMMAND = pathlib.Path(sysconfig.get_path("scripts"), "byzsgd")
 EVERYTHING = pathlib.Path(__file__).resolve().with_name("everything.py")
+SMALL = "model: {analytic: quadratic}\ntraining: {steps: 20}\nservers: {count: 1}\nworkers: {count: 1}\n"
 
 
 @pytest.fixture(autouse=True)
@@ -78,3 +81,38 @@ def test_a_whole_run_equals_pytorch_alone(command):
     output_of(COMMAND, "export", "run", "model.safetensors")
     comparison = output_of(sys.executable, "-W", "ignore", EVERYTHING, "model.safetensors")
     assert comparison == "146 tensors of 29 modules are equal to those of PyTorch alone\n"
+
+
+def test_balance_reaches_a_program():
+    """Inputs say nothing, so the model learns the frequencies that it sees. One example in 20 has the class 1."""
+    pathlib.Path("rare.py").write_text(
+        "import byzsgd, torch\n"
+        "examples = torch.zeros(20, 1), torch.tensor([1] + 19 * [0])\n"
+        "loss = torch.nn.CrossEntropyLoss()\n"
+        "byzsgd.train(lambda: torch.nn.Linear(1, 2), loss, lambda worker: examples, lambda server: examples)\n"
+    )
+    fields = ["--set=training.steps=200", "--set=training.balance=classes"]
+    summary = json.loads(output_of(COMMAND, "try", "rare.py", "--json", *fields))
+    # Without balancing, the loss would be 0.2.
+    assert summary["loss"] == pytest.approx(math.log(2), abs=0.1)
+
+
+@pytest.mark.parametrize("source", [[], ["--topology", "small.yaml"]])
+@pytest.mark.parametrize(("cooldown", "resumed"), [("null", 20), ("0", 0)])
+def test_a_resumed_run_keeps_its_kind_of_cooldown(source, cooldown, resumed):
+    pathlib.Path("small.yaml").write_text(SMALL)
+    output_of(COMMAND, "launch", "small.yaml", "--run-directory=run", f"--set=training.cooldown_steps={cooldown}")
+    command = [COMMAND, "resume", "run", *source, "--set=training.steps=40"]
+    result = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert f"(training.cooldown_steps: {resumed})" in result.stderr
+    assert f"  cooldown_steps: {resumed}\n" in pathlib.Path("run/topology.yaml").read_text()
+
+
+def test_a_first_run_names_its_report_and_the_lesson():
+    """scripts/run passes this option."""
+    pathlib.Path("small.yaml").write_text(SMALL)
+    command = [COMMAND, "launch", "small.yaml", "--run-directory=run", "--suggest-next"]
+    lines = subprocess.run(command, capture_output=True, text=True, check=True).stderr.splitlines()
+    report, lesson = (line.split()[-1] for line in lines[-2:])
+    assert "completed: 20 steps" in pathlib.Path(report).read_text()
+    assert (EVERYTHING.parents[2] / lesson).is_file()
