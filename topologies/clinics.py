@@ -13,7 +13,8 @@ import numpy as np
 
 import byzsgd
 
-SLOWDOWN, RARE = float(os.environ.get("SLOWDOWN", 1)), os.environ.get("RARE") == "1"
+SLOWDOWN = float(os.environ.get("SLOWDOWN", 1))
+RARE = os.environ.get("RARE") == "1"
 # Each site keeps this many of its examples for validation.
 HELD_OUT = 500
 
@@ -48,7 +49,8 @@ def measure(model, images, labels):
 
 shares = {}
 for task in byzsgd.tasks({"weight": np.zeros((784, 10)), "bias": np.zeros(10)}, loss="cross_entropy"):
-    model, worker = task.parameters, task.worker
+    model = task.parameters
+    worker = task.worker
     if task.server:
         images, labels = read(task.server.path, "t10k")
         task.answer(
@@ -66,7 +68,8 @@ for task in byzsgd.tasks({"weight": np.zeros((784, 10)), "bias": np.zeros(10)}, 
     targets = np.eye(10)[9 - labels[batch] if task.flips_labels else labels[batch]]
     logs = log_probabilities(model, images[batch])
     errors = (np.exp(logs) - targets) / task.batch
-    task.gradient["weight"][...], task.gradient["bias"][...] = images[batch].T @ errors / 255, errors.sum(0)
+    task.gradient["weight"][...] = images[batch].T @ errors / 255
+    task.gradient["bias"][...] = errors.sum(0)
     # The simulator has its own clock, and does not set this variable.
     if "BYZSGD_NODE" in os.environ:
         time.sleep(0.1 * task.batch / task.full_batch * (SLOWDOWN if worker.index == worker.count - 1 else 1))

@@ -15,7 +15,8 @@ from transformers import AutoModelForCausalLM, AutoTokenizer
 
 import byzsgd
 
-BASE, LENGTH = "distilbert/distilgpt2", 32
+BASE = "distilbert/distilgpt2"
+LENGTH = 32
 
 
 def whole_model():

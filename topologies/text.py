@@ -13,13 +13,15 @@ from torch import nn
 import byzsgd
 
 LETTERS = "\n !$&',-.3:;?ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-LENGTH, WIDTH = 32, 64
+LENGTH = 32
+WIDTH = 64
 
 
 class Writer(nn.Module):
     def __init__(self):
         super().__init__()
-        self.letters, self.places = nn.Embedding(len(LETTERS), WIDTH), nn.Embedding(LENGTH, WIDTH)
+        self.letters = nn.Embedding(len(LETTERS), WIDTH)
+        self.places = nn.Embedding(LENGTH, WIDTH)
         layer = nn.TransformerEncoderLayer(WIDTH, 4, 4 * WIDTH, dropout=0.0, batch_first=True, norm_first=True)
         self.layers = nn.TransformerEncoder(layer, 2, enable_nested_tensor=False)
         self.output = nn.Sequential(nn.LayerNorm(WIDTH), nn.Linear(WIDTH, len(LETTERS)))
@@ -43,7 +45,8 @@ def loss(output, target):
 
 if __name__ == "__main__":
     if len(sys.argv) > 1:
-        writer, text = byzsgd.load(Writer(), sys.argv[1]).eval(), [0]
+        writer = byzsgd.load(Writer(), sys.argv[1]).eval()
+        text = [0]
         while len(text) < 500:
             chances = writer(torch.tensor([text[-LENGTH:]]))[0, -1].softmax(0)
             text.append(int(chances.multinomial(1)))

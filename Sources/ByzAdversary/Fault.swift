@@ -25,13 +25,15 @@ extension Fault {
 /// Measures how long steps take. Other nodes' grace periods are proportional to that.
 struct StepClock {
   var now = Duration.zero
-  private var (newest, began) = (-1, Duration.zero)
+  private var newest = -1
+  private var began = Duration.zero
   private(set) var milliseconds = 0
 
   mutating func reach(_ step: Int) {
     guard step > newest else { return }
     if newest >= 0 { milliseconds = Int((now - began) / .milliseconds(1)) / (step - newest) }
-    (newest, began) = (step, now)
+    newest = step
+    began = now
   }
 }
 

@@ -85,7 +85,9 @@ public struct Round: Sendable {
   package var distanceCache: DistanceCache?
 
   public init(seed: UInt64 = 0, previous: Vector? = nil, threads: Int = 1) {
-    (self.seed, self.previous, self.threads) = (seed, previous, threads)
+    self.seed = seed
+    self.previous = previous
+    self.threads = threads
   }
 }
 

@@ -9,7 +9,8 @@ public struct AggregationSpecification: Hashable, Sendable {
 
   /// The specification of `rule` after `preAggregations`.
   public init(rule: Specification, preAggregations: [Specification] = []) {
-    (self.rule, self.preAggregations) = (rule, preAggregations)
+    self.rule = rule
+    self.preAggregations = preAggregations
   }
 
   /// A rule without pre-aggregations.

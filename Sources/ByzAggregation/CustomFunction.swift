@@ -23,7 +23,11 @@ public struct CustomFunction: Hashable, Sendable {
     /// Nil for a rule.
     public var attack: AttackFacts?
 
-    public init(n: Int, f: Int, seed: UInt64) { (self.n, self.f, self.seed) = (n, f, seed) }
+    public init(n: Int, f: Int, seed: UInt64) {
+      self.n = n
+      self.f = f
+      self.seed = seed
+    }
   }
 
   /// What only an attack can get. Vectors have the length of the other vectors.
@@ -47,8 +51,15 @@ public struct CustomFunction: Hashable, Sendable {
       step: Int, steps: Int, rate: Double, rule: String, receiver: String? = nil, tensors: [ParameterShape] = [],
       model: Vector? = nil, own: Vector? = nil, deviations: [Vector] = []
     ) {
-      (self.step, self.steps, self.rate, self.rule, self.receiver) = (step, steps, rate, rule, receiver)
-      (self.tensors, self.model, self.own, self.deviations) = (tensors, model, own, deviations)
+      self.step = step
+      self.steps = steps
+      self.rate = rate
+      self.rule = rule
+      self.receiver = receiver
+      self.tensors = tensors
+      self.model = model
+      self.own = own
+      self.deviations = deviations
     }
   }
 
@@ -67,7 +78,8 @@ public struct CustomFunction: Hashable, Sendable {
     guard specification.name.hasPrefix("\(Self.prefix):"), let colon = rest.lastIndex(of: ":"),
       colon > rest.startIndex, rest.index(after: colon) < rest.endIndex
     else { return nil }
-    (location, name) = (String(rest[..<colon]), String(rest[rest.index(after: colon)...]))
+    location = String(rest[..<colon])
+    name = String(rest[rest.index(after: colon)...])
     parameters = specification.parameters
     guard isInFile || location == Self.module else { return nil }
   }

@@ -13,7 +13,8 @@ struct BareLoop {
 
   /// Seconds per frame, without the first frames, which wait for the connection.
   func secondsPerFrame(_ count: Int) throws -> Double {
-    let (sending, receiving) = (try Socket(ZMQ_PUSH), try Socket(ZMQ_PULL))
+    let sending = try Socket(ZMQ_PUSH)
+    let receiving = try Socket(ZMQ_PULL)
     // Frames take microseconds. The timeout turns a hang into an error.
     zmq_setsockopt(receiving.raw, ZMQ_RCVTIMEO, [10_000 as Int32], MemoryLayout<Int32>.size)
     guard zmq_bind(sending.raw, address) == 0 else { throw libzmqFailure("listen on \(address)") }
@@ -57,7 +58,8 @@ struct BareLoop {
         zmq_ctx_term(context)
         throw libzmqFailure("create a socket")
       }
-      (self.context, self.raw) = (context, raw)
+      self.context = context
+      self.raw = raw
     }
 
     deinit {

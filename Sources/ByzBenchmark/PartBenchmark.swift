@@ -29,7 +29,8 @@ extension PartBenchmark {
 
   /// Computations on vectors, compared with copying their inputs.
   static func kernels(of topology: Topology) -> [PartBenchmark] {
-    let (servers, workers) = (topology.quorums.servers, topology.quorums.workers)
+    let servers = topology.quorums.servers
+    let workers = topology.quorums.workers
     let dimension = topology.model.dimension
     var estimator = MomentumEstimator(topology.protocolConfiguration.training)
     func kernel(_ name: String, of inputs: Int, _ compute: @escaping ([Vector]) -> Void) -> PartBenchmark {
@@ -57,7 +58,8 @@ extension PartBenchmark {
     return PartBenchmark(
       "header of a vector, written and read", bytes: 4 * dimension, beside: "copying the vector"
     ) {
-      let (writing, reading) = (topology.codec(of: .worker(0)), topology.codec(of: .server(0)))
+      let writing = topology.codec(of: .worker(0))
+      let reading = topology.codec(of: .server(0))
       let vector = drawnVector(0, dimension: dimension)
       let message = Message.vector(.momentum, step: 0, vector)
       let room = CopyBuffer(for: [vector])

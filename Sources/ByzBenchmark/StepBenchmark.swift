@@ -21,7 +21,9 @@ public enum StepBenchmark {
   ) throws -> StepReport {
     let topology = topology.varied(name: topology.name)
     let gradient = PartBenchmark.gradient(of: topology)
-    var (bare, gradients, evaluations) = ([Double](), [Double](), [Double]())
+    var bare = [Double]()
+    var gradients = [Double]()
+    var evaluations = [Double]()
     var runs: [ModeReport.Links: StepReport.Runs] = [:]
     var modes: [ModeReport.Links: [ModeReport.Mode: [RunSummary]]] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []
@@ -89,17 +91,23 @@ extension Topology {
   /// This run in another mode with default quorums; nil if its bounds do not permit that.
   fileprivate func varied(name: String, in mode: ModeReport.Mode) -> Topology? {
     let mode = mode.training(training.mode.pull?.lipschitzBatch ?? .own)
-    let (servers, workers) = (quorums.servers, quorums.workers)
+    let servers = quorums.servers
+    let workers = quorums.workers
     let defaultValue = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: mode)
     guard defaultValue.violations(under: rule, in: mode).isEmpty else { return nil }
-    return varied(name: name) { ($0.training.mode, $0.quorums) = (mode, defaultValue) }
+    return varied(name: name) {
+      $0.training.mode = mode
+      $0.quorums = defaultValue
+    }
   }
 
   /// This run on one host, without faults, after `change`.
   package func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
     onOneHost.with {
-      ($0.name, $0.faults, $0.security) = (name, [:], .none)
+      $0.name = name
+      $0.faults = [:]
+      $0.security = .none
       change(&$0)
     }
   }

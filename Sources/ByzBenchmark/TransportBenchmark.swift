@@ -93,13 +93,17 @@ struct TransportBenchmark {
     func send(_ total: Int) throws {
       let vector = drawnVector(0, dimension: topology.model.dimension)
       let window = min(topology.settings.retainedSteps, topology.training.steps)
-      var (sent, known, knownAt) = (0, 0, Timing.now)
+      var sent = 0
+      var known = 0
+      var knownAt = Timing.now
       while acknowledged.load(ordering: .acquiring) < total {
         if acknowledged.load(ordering: .acquiring) > known {
-          (known, knownAt) = (acknowledged.load(ordering: .acquiring), Timing.now)
+          known = acknowledged.load(ordering: .acquiring)
+          knownAt = Timing.now
         } else if Timing.now - knownAt > 3 {
           // On a busy host, a link may close for a moment, and vectors in flight are lost.
-          (sent, knownAt) = (known, Timing.now)
+          sent = known
+          knownAt = Timing.now
         }
         while sent < min(total, acknowledged.load(ordering: .acquiring) + window) {
           try links.send(.vector(.momentum, step: sent % topology.training.steps, vector), to: [.server(0)])

@@ -8,7 +8,9 @@ package struct Tree: Sendable {
     package var value: Tree
 
     package init(key: String, origin: Origin, value: Tree) {
-      (self.key, self.origin, self.value) = (key, origin, value)
+      self.key = key
+      self.origin = origin
+      self.value = value
     }
   }
 

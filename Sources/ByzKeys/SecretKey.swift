@@ -26,7 +26,10 @@ public struct SecretKey: Sendable {
     guard crypto_sign_seed_keypair(&publicBytes, &signingKey, seed) == 0,
       crypto_sign_ed25519_sk_to_curve25519(&linkSecret, signingKey) == 0, let publicKey = PublicKey(bytes: publicBytes)
     else { return nil }
-    (self.seed, self.publicKey, self.linkSecret, self.signingKey) = (seed, publicKey, linkSecret, signingKey)
+    self.seed = seed
+    self.publicKey = publicKey
+    self.linkSecret = linkSecret
+    self.signingKey = signingKey
   }
 
   package init?(_ text: String) {

@@ -75,7 +75,10 @@ final class NodeProcesses {
       bootEnd = reboot.map { MonotonicTime(milliseconds: $0.milliseconds + Self.bootTime) }
     }
 
-    mutating func begin(at now: MonotonicTime = .now) { (startedAt, nextStart) = (now, nil) }
+    mutating func begin(at now: MonotonicTime = .now) {
+      startedAt = now
+      nextStart = nil
+    }
 
     /// Schedules the next start after 0.5 s, 1 s, 2 s, ... and at most 30 s.
     ///

@@ -88,7 +88,8 @@ struct RunWatch {
     }
     let completed = nodeOutcomes.filter { topology.faults[$0.key] == nil && $0.value.state == .completed }.keys
     if completion == nil && !topology.weakQuorums(in: completed).isEmpty {
-      (completion, stepMilliseconds) = (now, directory.stepMilliseconds(of: Array(completed), in: topology))
+      completion = now
+      stepMilliseconds = directory.stepMilliseconds(of: Array(completed), in: topology)
     }
     messages += giveUpLateNodes(finished: finished, transferring: transferring, unreachable: unreachable, at: now)
     noteDesertion(at: now)

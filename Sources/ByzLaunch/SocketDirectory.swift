@@ -22,7 +22,8 @@ package final class SocketDirectory {
       guard let directory = PrivateDirectory(path),
         flock(directory.descriptor, LOCK_EX) == 0 || (try? directory.claims.take()) == true
       else { return nil }
-      (self.path, self.directory) = (path, directory)
+      self.path = path
+      self.directory = directory
     }
   }
 

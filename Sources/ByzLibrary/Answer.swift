@@ -21,7 +21,10 @@ func answer(
   Forks.delaying {
     let reply: String
     var status: Int32 = 0
-    do { reply = try function() } catch { (reply, status) = ("\(error)", 1) }
+    do { reply = try function() } catch {
+      reply = "\(error)"
+      status = 1
+    }
     // The caller's other vectors may have other lengths.
     MemoryPool.shrink()
     guard let text, capacity > 0 else { return reply.isEmpty ? status : 2 }
@@ -47,7 +50,8 @@ extension Specification {
   ///   - name: an example of it, with one of its parameters.
   init(spelled text: some StringProtocol, as kind: String, example name: String, _ parameter: String) throws {
     let origin = Origin.option(kind, String(text))
-    let (problems, tree) = (Problems(), Tree(content: .scalar(String(text), isPlain: true), origin: origin))
+    let problems = Problems()
+    let tree = Tree(content: .scalar(String(text), isPlain: true), origin: origin)
     let field = Field(path: "", origin: origin, value: tree, problems: problems)
     let specification = field.required("a name, such as \(name)").specification(called: kind, example: name, parameter)
     try problems.throwIfAny()

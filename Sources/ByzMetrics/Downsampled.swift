@@ -12,7 +12,10 @@ package struct Downsampled<Value: Sendable>: Sendable {
   /// - Parameters:
   ///   - unit: the smallest distance between two steps.
   ///   - maxCount: the largest number of values.
-  package init(unit: Int = 1, maxCount: Int = 1024) { (stride, self.maxCount) = (max(1, unit), maxCount) }
+  package init(unit: Int = 1, maxCount: Int = 1024) {
+    stride = max(1, unit)
+    self.maxCount = maxCount
+  }
 
   /// Whether a value of `step` would be kept. If not, the caller need not read it.
   package func keeps(_ step: Int) -> Bool { step % stride == 0 }
@@ -41,7 +44,8 @@ extension Downsampled<Tally> {
     merge(tally, at: step)
     guard values.count > maxCount else { return }
     let previous = values
-    (stride, values) = (min(2 * stride, Self.maxStride), [:])
+    stride = min(2 * stride, Self.maxStride)
+    values = [:]
     for (step, tally) in previous { merge(tally, at: step) }
   }
 

@@ -9,7 +9,9 @@ public struct Fallbacks: Equatable, Sendable {
 
   /// None by default.
   public init(nonfinite: Int = 0, unusableExamples: Int = 0, resets: Int = 0) {
-    (self.nonfinite, self.unusableExamples, self.resets) = (nonfinite, unusableExamples, resets)
+    self.nonfinite = nonfinite
+    self.unusableExamples = unusableExamples
+    self.resets = resets
   }
 
   var arePlausible: Bool { [nonfinite, unusableExamples, resets].allSatisfy(Plausible.isCount) }

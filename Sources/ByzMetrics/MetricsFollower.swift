@@ -11,7 +11,8 @@ package struct MetricsFollower: Sendable {
   package let steps: ClosedRange<Int>
   package private(set) var processes = ProcessHistory()
   /// The node's last step according to each file.
-  private var (keptStep, recentStep) = (0, 0)
+  private var keptStep = 0
+  private var recentStep = 0
   package var step: Int { max(keptStep, recentStep) }
   package var problem: ReadFailure? { lines.problem }
 
@@ -20,7 +21,8 @@ package struct MetricsFollower: Sendable {
   ///   - recent: the reader of the node's `recent.jsonl`, which has the last step of a long run.
   ///   - steps: the number of steps of the run.
   package init(_ lines: TailReader, recent: TailReader? = nil, steps: Int = .max) {
-    (self.lines, self.recent) = (lines, recent)
+    self.lines = lines
+    self.recent = recent
     self.steps = 0...steps
   }
 

@@ -34,7 +34,8 @@ extension MetricsLine {
   /// The step and the topic of a line as nodes write it; nil if it has none. Readers skip most lines of a long run by
   /// these, without parsing them.
   package static func step(of line: some Collection<UInt8>) -> (step: Int, topic: Topic)? {
-    let (comma, brace) = (UInt8(ascii: ","), UInt8(ascii: "}"))
+    let comma = UInt8(ascii: ",")
+    let brace = UInt8(ascii: "}")
     let afterTime = line.drop { $0 != comma }.dropFirst()
     guard let (topic, key) = topicKeys.first(where: { afterTime.starts(with: $0.key) }) else { return nil }
     let value = afterTime.dropFirst(key.count)

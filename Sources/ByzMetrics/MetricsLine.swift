@@ -9,7 +9,10 @@ public struct MetricsLine: Equatable, Sendable {
   public var seconds: Double
   public var event: MetricsEvent
 
-  package init(seconds: Double, event: MetricsEvent) { (self.seconds, self.event) = (seconds, event) }
+  package init(seconds: Double, event: MetricsEvent) {
+    self.seconds = seconds
+    self.event = event
+  }
 }
 
 /// Steps are numbers of completed steps.

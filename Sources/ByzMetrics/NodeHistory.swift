@@ -71,9 +71,12 @@ package struct NodeHistory: Sendable {
 
   /// - Parameter metrics: the reader of the file, which has not read anything yet.
   package init(of role: Role, in quorums: Quorums, _ training: TrainingParameters, reading metrics: MetricsFollower) {
-    (self.role, self.quorums, self.metrics) = (role, quorums, metrics)
+    self.role = role
+    self.quorums = quorums
+    self.metrics = metrics
     evaluateEvery = training.evaluateEvery
-    let (maxCount, gatherEvery) = (quorums.maxKeptSteps, training.gatherEvery)
+    let maxCount = quorums.maxKeptSteps
+    let gatherEvery = training.gatherEvery
     steps = Downsampled(maxCount: maxCount)
     evaluations = Downsampled(unit: evaluateEvery)
     needed = Downsampled(unit: gatherEvery, maxCount: maxCount)
@@ -102,7 +105,9 @@ package struct NodeHistory: Sendable {
   private mutating func note(_ event: MetricsEvent, at time: Double) {
     switch event {
     case .started: hasStarted = true
-    case .continued where !hasStarted: (hasStarted, joinedAt) = (true, .max)
+    case .continued where !hasStarted:
+      hasStarted = true
+      joinedAt = .max
     case .continued: generations = [:]
     case .entered(let generation, let step, let claimants) where Plausible.isCount(generation) && metrics.steps ~= step:
       generations[generation] = Entry(step: step, claimants: Set(claimants.filter(quorums.contains)))

@@ -34,8 +34,10 @@ package struct ProcessHistory: Sendable {
     case .started(let time), .continued(let time):
       guard Plausible.isTime(time) else { return }
       isReady = false
-      (began, started) = (began ?? time, time)
-      (previouslySent, lastSent) = (sent, [:])
+      began = began ?? time
+      started = time
+      previouslySent = sent
+      lastSent = [:]
       if case .continued = event { starts = 1 } else { starts += 1 }
     case .ready: isReady = true
     case .fellBack(let counts) where counts.arePlausible: fallbacks = counts

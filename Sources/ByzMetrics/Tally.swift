@@ -10,7 +10,9 @@ public struct Tally: Equatable, Sendable {
   public var used: [Int] = []
 
   package init(steps: Int = 0, arrived: [Int] = [], used: [Int] = []) {
-    (self.steps, self.arrived, self.used) = (steps, arrived, used)
+    self.steps = steps
+    self.arrived = arrived
+    self.used = used
   }
 }
 

@@ -12,7 +12,10 @@ final class BestModelWriter: Sendable {
   private let isQueued = Atomic(false)
   private let isFailing = Atomic(false)
 
-  init(_ models: BestModels, logger: Logger) { (self.models, self.logger) = (models, logger) }
+  init(_ models: BestModels, logger: Logger) {
+    self.models = models
+    self.logger = logger
+  }
 
   func note(_ result: Evaluation, of model: Vector, step: Int) {
     models.note(result, of: model, step: step)

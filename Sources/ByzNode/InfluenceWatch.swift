@@ -23,7 +23,8 @@ struct InfluenceWatch {
     let steps = counts.steps - start.steps
     guard steps >= length else { return nil }
     self.start = counts
-    let (inTime, used) = (max(0, counts.inTime - start.inTime), max(0, counts.used - start.used))
+    let inTime = max(0, counts.inTime - start.inTime)
+    let used = max(0, counts.used - start.used)
     // The aggregation rule can only use momentums that arrived in time.
     let usual = Double(max(0, counts.medianUsed - start.medianUsed)) * Double(inTime) / Double(steps)
     let sentence: String
@@ -44,7 +45,8 @@ struct InfluenceWatch {
   /// A summary of the run for the log; nil if servers have sent no counts.
   var conclusion: String? {
     guard latest.steps > 0 else { return nil }
-    let (inTime, used) = (Double(latest.inTime), Double(latest.used))
+    let inTime = Double(latest.inTime)
+    let used = Double(latest.used)
     let steps = Double(latest.steps)
     return
       "this worker's momentums arrived in time in \(percent(inTime / steps)) of the steps, and the rule used them in "
@@ -55,7 +57,8 @@ struct InfluenceWatch {
     func milliseconds(_ time: Int) -> String {
       String(format: time < 10_000 ? "%.1f ms" : "%.0f ms", Double(time) / 1000)
     }
-    let (needed, allowed) = (counts.neededMicroseconds, counts.allowedMicroseconds)
+    let needed = counts.neededMicroseconds
+    let allowed = counts.allowedMicroseconds
     return needed > allowed
       ? "it needs \(milliseconds(needed)) from a model to its momentum, and servers wait for \(milliseconds(allowed))"
       : "for a while none arrived"

@@ -28,13 +28,20 @@ struct LocalSteps: GradientSource {
     var clipping = MomentumEstimator(single, statistics: statistics)
     let count = work?.localSteps ?? training.localSteps
     let rate = Float(descent.rate)
-    var (position, sum, loss, skippedExamples) = (parameters, nil as Vector?, 0.0, 0)
-    var (validation, ignoresWork, warnings, epsilon) = (nil as Evaluation?, false, [String](), nil as Double?)
+    var position = parameters
+    var sum = nil as Vector?
+    var loss = 0.0
+    var skippedExamples = 0
+    var validation = nil as Evaluation?
+    var ignoresWork = false
+    var warnings = [String]()
+    var epsilon = nil as Double?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
         ignoresWork: ignoresWork)
-      (result.warnings, result.epsilon) = (warnings, epsilon)
+      result.warnings = warnings
+      result.epsilon = epsilon
       return result
     }
     for local in 0..<count {

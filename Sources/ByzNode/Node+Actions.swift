@@ -87,7 +87,8 @@ extension Node {
       enters generation \(generation) at step \(record.step): the run has made no step since nodes were restarted, and \
       continues from its checkpoints\(names.isEmpty ? "" : "; restarts were claimed by \(names)")
       """)
-    (self.generation, departure) = (generation, nil)
+    self.generation = generation
+    departure = nil
     links.enter(generation: generation)
     timers.cancelAllButFaults()
     checkpoints.saveAndWait(retained)

@@ -68,7 +68,8 @@ struct PeerWatch {
 
   /// Log lines about what has changed since the last check.
   mutating func changes(silent current: [NodeID], in topology: Topology) -> [String] {
-    let (lost, back) = (Set(current).subtracting(silent).sorted(), silent.subtracting(current).sorted())
+    let lost = Set(current).subtracting(silent).sorted()
+    let back = silent.subtracting(current).sorted()
     silent = Set(current)
     var lines: [String] = []
     if !lost.isEmpty {
@@ -98,7 +99,8 @@ extension Topology {
 
   /// Says that `peers` have never connected to `server`, what follows from it, and what to do.
   func unconnectedMessage(of server: NodeID, _ peers: [NodeID]) -> String {
-    let (placement, workers) = (nodes[server], quorums.workers)
+    let placement = nodes[server]
+    let workers = quorums.workers
     let listening = placement?.bind.map { ", for which it listens at \($0)" } ?? ""
     let reaching = workers.count - peers.count { $0.role == .worker }
     let consequence =

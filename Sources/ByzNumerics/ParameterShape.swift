@@ -7,7 +7,11 @@ public struct ParameterShape: Hashable, Sendable {
   /// The number of inputs of each output of the layer. It determines the range of the initial values.
   public let fanIn: Int
 
-  public init(name: String, shape: [Int], fanIn: Int) { (self.name, self.shape, self.fanIn) = (name, shape, fanIn) }
+  public init(name: String, shape: [Int], fanIn: Int) {
+    self.name = name
+    self.shape = shape
+    self.fanIn = fanIn
+  }
 
   /// The number of elements.
   public var count: Int { shape.reduce(1, *) }

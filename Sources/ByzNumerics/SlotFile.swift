@@ -29,7 +29,10 @@ package final class SlotFile: Sendable {
     fileprivate let file: SlotFile
     fileprivate let slot: Slot
 
-    fileprivate init(_ slot: Slot, in file: SlotFile) { (self.file, self.slot) = (file, slot) }
+    fileprivate init(_ slot: Slot, in file: SlotFile) {
+      self.file = file
+      self.slot = slot
+    }
 
     var base: UnsafeMutableRawPointer { slot.base }
 

@@ -32,7 +32,9 @@ extension Vector {
     for other in [second, third].compactMap(\.self) {
       precondition(count == other.count, "a norm needs vectors of one length, not \(count) and \(other.count)")
     }
-    let (first, second, third) = (decoded, second?.decoded, third?.decoded)
+    let first = decoded
+    let second = second?.decoded
+    let third = third?.decoded
     return withExtendedLifetime((first, second, third)) {
       let sum = byz_sum(
         first: first.withUnsafeBufferPointer(\.baseAddress), second: second?.withUnsafeBufferPointer(\.baseAddress),

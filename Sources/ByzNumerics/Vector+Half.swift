@@ -68,7 +68,8 @@ extension Vector {
   }
 
   fileprivate func decode(_ range: Range<Int>, to target: UnsafeMutablePointer<Float>) {
-    let (short, long) = (range.clamped(to: 0..<halves), range.clamped(to: halves..<count))
+    let short = range.clamped(to: 0..<halves)
+    let long = range.clamped(to: halves..<count)
     byz_read_half(byz_best_instructions(), base + 2 * short.lowerBound, short.count, target)
     UnsafeMutableRawPointer(target + short.count)
       .copyMemory(from: base + 4 * long.lowerBound - 2 * halves, byteCount: 4 * long.count)

@@ -39,7 +39,8 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
     let buffer = UnsafeMutableBufferPointer(start: memory.bindMemory(to: Float.self, capacity: count), count: count)
     if fillsWithNaNs { buffer.initialize(repeating: .nan) }
     self.count = count
-    (base, halves) = (UnsafeRawPointer(memory), 0)
+    base = UnsafeRawPointer(memory)
+    halves = 0
     owner = file as AnyObject? ?? lease
     try body(buffer)
   }
@@ -50,7 +51,10 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   }
 
   init(borrowing base: UnsafeRawPointer, count: Int, halves: Int, owner: AnyObject) {
-    (self.count, self.base, self.halves, self.owner) = (count, base, halves, owner)
+    self.count = count
+    self.base = base
+    self.halves = halves
+    self.owner = owner
   }
 
   public convenience init(_ elements: some Collection<Float>) {

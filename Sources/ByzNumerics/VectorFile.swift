@@ -52,7 +52,8 @@ package final class VectorFile: @unchecked Sendable {  // Safe: written only bef
 
   /// The serial number of an open file; nil unless it has a vector of this size.
   package static func serial(of descriptor: Int32, byteCount: Int) -> UInt64? {
-    var (status, serial) = (stat(), UInt64(0))
+    var status = stat()
+    var serial = UInt64(0)
     guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
       status.st_size - serialBytes == byteCount, pread(descriptor, &serial, serialBytes, byteCount) == serialBytes
     else { return nil }

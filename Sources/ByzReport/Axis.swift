@@ -24,19 +24,25 @@ struct Axis {
     self.scale = scale
     switch scale {
     case .linear:
-      var (low, high) = (max(values.min() ?? 0, -Self.largest), min(values.max() ?? 1, Self.largest))
+      var low = max(values.min() ?? 0, -Self.largest)
+      var high = min(values.max() ?? 1, Self.largest)
       // Large numbers that are almost equal leave no room for ticks between them.
       let size = max(abs(low), abs(high))
       let step = Self.step(over: high > low ? max(high - low, size * 1e-6) : max(size, 1))
       low = (low / step).rounded(.down) * step
       high = (high / step).rounded(.up) * step
-      if let bounds { (low, high) = (max(low, bounds.lowerBound), min(high, bounds.upperBound)) }
+      if let bounds {
+        low = max(low, bounds.lowerBound)
+        high = min(high, bounds.upperBound)
+      }
       // If all values are at the upper bound, the axis extends below it.
       (first, last) = high > low ? (low, high) : low == bounds?.upperBound ? (low - step, low) : (low, low + step)
     case .logarithmic:
       let logarithms = values.filter { $0 > 0 }.map { log10($0) }
-      let (low, high) = ((logarithms.min() ?? -1).rounded(.down), (logarithms.max() ?? 0).rounded(.up))
-      (first, last) = (low, max(high, low + 1))
+      let low = (logarithms.min() ?? -1).rounded(.down)
+      let high = (logarithms.max() ?? 0).rounded(.up)
+      first = low
+      last = max(high, low + 1)
     }
   }
 

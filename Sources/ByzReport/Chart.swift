@@ -13,7 +13,10 @@ struct Chart {
   /// Positions of short strokes on the x axis.
   var marks: [Double] = []
 
-  private static let (left, right, top, bottom) = (50.0, 10.0, 8.0, 38.0)
+  private static let left = 50.0
+  private static let right = 10.0
+  private static let top = 8.0
+  private static let bottom = 38.0
   private static let lineHeight = 17.0
   private static let plotHeight = 190.0
   private static let letterWidth = 6.5
@@ -55,11 +58,15 @@ struct Chart {
 
   /// The legend, and its number of rows.
   private var key: (Markup, rows: Int) {
-    var (position, row) = (Self.left, 0)
+    var position = Self.left
+    var row = 0
     let names = lines.compactMap { line in line.name.map { (text: $0, tint: line.tint.name) } }
     let markup = names.map { name -> Markup in
       let width = 24 + Self.letterWidth * Double(name.text.count)
-      if position + width > SVGDrawing.width && position > Self.left { (position, row) = (Self.left, row + 1) }
+      if position + width > SVGDrawing.width && position > Self.left {
+        position = Self.left
+        row = row + 1
+      }
       defer { position += width + 8 }
       let baseline = Self.top + Double(row) * Self.lineHeight + 8
       return """

@@ -36,7 +36,8 @@ public struct EventFiles: Sendable {
     run.update()
     let metrics = run.metricNames.sorted()
     for (id, server) in run.honestServers {
-      let (began, evaluations) = (server.processes.began ?? 0, server.evaluations.sorted)
+      let began = server.processes.began ?? 0
+      let evaluations = server.evaluations.sorted
       try add("accuracy", of: id, evaluations.map { ($0.step, began + $0.value.time, $0.value.accuracy) })
       try add("loss", of: id, evaluations.map { ($0.step, began + $0.value.time, $0.value.loss) })
       for name in metrics {
@@ -55,7 +56,8 @@ public struct EventFiles: Sendable {
   ///   - body: the work to follow.
   ///   - failed: is called at the end if the files could not be written.
   public func following<Value>(_ body: () throws -> Value, failed: (any Error) -> Void) rethrows -> Value {
-    let (isOver, isWritten) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+    let isOver = DispatchSemaphore(value: 0)
+    let isWritten = DispatchSemaphore(value: 0)
     let failure = Mutex<(any Error)?>(nil)
     let thread = Thread {
       var files = self

@@ -212,7 +212,8 @@ struct Figures {
     let kinds = run.sent.sorted { ($0.value.bytes, $1.key) > ($1.value.bytes, $0.key) }
     guard let maximum = kinds.first.map({ Double($0.value.bytes) }) else { return nil }
     let rows = kinds.enumerated().map { index, kind -> Markup in
-      let (top, width) = (8 + 22 * Double(index), 140 * Double(kind.value.bytes) / max(maximum, 1))
+      let top = 8 + 22 * Double(index)
+      let width = 140 * Double(kind.value.bytes) / max(maximum, 1)
       let text = "\(Self.bytes(kind.value.bytes)), \(kind.value.messages) messages"
       return """
         <text x="130" y="\(top + 12)" text-anchor="end">\(kind.key)</text>\
@@ -229,8 +230,12 @@ struct Figures {
 
   static func bytes(_ count: Int) -> String {
     let units = ["bytes", "kB", "MB", "GB", "TB", "PB"]
-    var (value, unit) = (Double(count), 0)
-    while value >= 1000, unit < units.count - 1 { (value, unit) = (value / 1000, unit + 1) }
+    var value = Double(count)
+    var unit = 0
+    while value >= 1000, unit < units.count - 1 {
+      value = value / 1000
+      unit = unit + 1
+    }
     return String(format: unit == 0 ? "%.0f " : "%.3g ", value) + units[unit]
   }
 }
@@ -280,7 +285,8 @@ extension RunHistory {
     let steps = honestServers.map(\.history).sorted { $0.step < $1.step }.middle?.steps.sorted ?? []
     let part = max(1, steps.count / 50)
     return stride(from: part, to: steps.count, by: part).compactMap { index in
-      let (from, to) = (steps[index - part], steps[index])
+      let from = steps[index - part]
+      let to = steps[index]
       let seconds = to.value.time - from.value.time
       // Times that a faulty server reports may be almost equal.
       return seconds > 1e-9 ? (Double(to.step), Double(to.step - from.step) / seconds) : nil

@@ -96,7 +96,10 @@ public final class LivePage: Sendable {
     state.run.update()
     state.updated = .now
     let fragments = ReportPage([state.run]).fragments
-    if fragments != state.fragments { (state.fragments, state.version) = (fragments, state.version + 1) }
+    if fragments != state.fragments {
+      state.fragments = fragments
+      state.version = state.version + 1
+    }
   }
 
   /// Waits until browsers have shown the end of the run, three seconds at most, and closes the page.

@@ -41,6 +41,7 @@ extension Sequence<Markup> {
 private func shortened(_ number: Double) -> String {
   guard number.isFinite, abs(number) < 1e9 else { return "0" }
   let tenths = Int((number * 10).rounded())
-  let (whole, rest) = (abs(tenths) / 10, abs(tenths) % 10)
+  let whole = abs(tenths) / 10
+  let rest = abs(tenths) % 10
   return (tenths < 0 ? "-" : "") + "\(whole)" + (rest == 0 ? "" : ".\(rest)")
 }

@@ -3,7 +3,8 @@ import ByzRecord
 
 /// A diagram of all nodes, in which lines show how often each worker's momentums arrived in time.
 enum NodeDiagram {
-  private static let (columns, rowHeight) = (8, 62.0)
+  private static let columns = 8
+  private static let rowHeight = 62.0
 
   static func figure(of run: RunHistory) -> Figure {
     let quorums = run.topology.quorums
@@ -39,7 +40,8 @@ enum NodeDiagram {
     let rows = (ids.count + columns - 1) / columns
     let perRow = (ids.count + rows - 1) / max(rows, 1)
     return ids.enumerated().map { index, id -> (x: Double, y: Double, drawing: Markup) in
-      let (row, name) = (index / perRow, "\(id)")
+      let row = index / perRow
+      let name = "\(id)"
       let x = SVGDrawing.width * (Double(index % perRow) + 0.5) / Double(min(perRow, ids.count - row * perRow))
       let y = top + rowHeight * Double(row)
       let fault = run.topology.faults[id]?.description

@@ -10,10 +10,16 @@ public struct ReportPage {
   private static let maxCurves = 8
 
   /// - Parameter runs: at least one run, after its `update()`.
-  public init(_ runs: [RunHistory]) { (self.runs, sweep) = (runs.distinctlyNamed, nil) }
+  public init(_ runs: [RunHistory]) {
+    self.runs = runs.distinctlyNamed
+    sweep = nil
+  }
 
   /// A report about a sweep and all its runs.
-  public init(_ sweep: SweepHistory) { (runs, self.sweep) = (sweep.runs, sweep) }
+  public init(_ sweep: SweepHistory) {
+    runs = sweep.runs
+    self.sweep = sweep
+  }
 
   private var title: String { sweep?.title ?? runs.map(\.name).joined(separator: ", ") }
 

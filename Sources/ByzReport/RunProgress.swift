@@ -60,7 +60,8 @@ package struct RunProgress {
   /// For example `starting: 5 of 12 nodes are ready (20 s)`. The time increases in steps of 10 s, so that logs stay
   /// short.
   private var startingText: String {
-    let (ready, count) = (run.nodes.values.count(where: \.processes.isReady), run.topology.quorums.nodeIDs.count)
+    let ready = run.nodes.values.count(where: \.processes.isReady)
+    let count = run.topology.quorums.nodeIDs.count
     let seconds = (MonotonicTime.now.milliseconds - created.milliseconds) / 10_000 * 10
     return
       (ready < count

@@ -17,7 +17,9 @@ package struct RunStall {
     ///   - down: nodes that have ended, or wait for their restart.
     ///   - unreachable: nodes whose hosts the launcher does not see.
     package init(launchedAt: Double, down: Set<NodeID>, unreachable: Set<NodeID>) {
-      (self.launchedAt, self.down, self.unreachable) = (launchedAt, down, unreachable)
+      self.launchedAt = launchedAt
+      self.down = down
+      self.unreachable = unreachable
     }
   }
 

@@ -29,7 +29,11 @@ enum Style {
 
   private static func paint(_ value: ((name: Markup, light: Markup, dark: Markup)) -> Markup) -> Markup {
     let values = colours.map(value)
-    let (paper, ink, faint, rule, lane) = (values[0], values[1], values[2], values[3], values[4])
+    let paper = values[0]
+    let ink = values[1]
+    let faint = values[2]
+    let rule = values[3]
+    let lane = values[4]
     return """
       svg .paper{fill:\(paper)}svg text{fill:\(faint)}svg .title{fill:\(ink)}svg .rule{stroke:\(rule)}\
       svg .axis,svg .link{stroke:\(faint)}svg .lane{fill:\(lane)}

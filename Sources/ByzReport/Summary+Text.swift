@@ -89,7 +89,8 @@ extension RunSummary {
 
   /// For example `worker-5    step 500    Byzantine (reversed): selected in 0 % of the steps, arrived in time in 98 %`.
   private func row(_ node: Node) -> String {
-    let (name, steps) = (column(node.id), column("step \(node.step)"))
+    let name = column(node.id)
+    let steps = column("step \(node.step)")
     let again = node.restarts == 1 ? "restarted once" : "restarted \(node.restarts) times"
     let state = (lost.contains(node.id) ? ["lost"] : node.metricTexts) + (node.restarts == 0 ? [] : [again])
     let fault = node.fault.map { "Byzantine (\($0))" + (state.isEmpty ? "" : ": ") }

@@ -32,7 +32,8 @@ public struct SweepHistory: Sendable {
     // Skipping other lines also bounds the time that a very long header costs.
     let results = lined.filter { $0.count == columns.count }
     guard let axes = columns.firstIndex(of: "made"), let caseIndex = columns.firstIndex(of: "case") else {
-      (runs, heads) = ([], 0)
+      runs = []
+      heads = 0
       return
     }
     // One axis is across the table, and the seed is averaged.

@@ -17,7 +17,10 @@ public struct TopologyReport {
   /// - Parameters:
   ///   - topology: the topology to report on.
   ///   - path: its file, for commands in the text.
-  public init(_ topology: Topology, file path: String) { (self.topology, self.path) = (topology, path) }
+  public init(_ topology: Topology, file path: String) {
+    self.topology = topology
+    self.path = path
+  }
 
   /// Everything that is known of the topology.
   public var text: String {
@@ -224,7 +227,8 @@ public struct TopologyReport {
     let more = unknown.count > 5 ? " and \(unknown.count - 5) more" : ""
     let rest = unknown.isEmpty ? [] : ["  not counted, since they have no site or host: \(names)\(more)"]
     let lines = nodes.map { site, nodes in
-      let (ownServers, ownWorkers) = (nodes.count { $0.role == .server }, nodes.count { $0.role == .worker })
+      let ownServers = nodes.count { $0.role == .server }
+      let ownWorkers = nodes.count { $0.role == .worker }
       let isTolerated =
         ownServers <= servers.byzantine && ownWorkers <= (topology.rule is Average ? 0 : workers.byzantine)
       let isNeeded = servers.count - ownServers < servers.quorum || workers.count - ownWorkers < workers.quorum
@@ -294,7 +298,8 @@ public struct TopologyReport {
   }
 
   private var costs: String {
-    let (n_ps, n_w) = (servers.count, workers.count)
+    let n_ps = servers.count
+    let n_w = workers.count
     let vector = 4 * Double(topology.model.dimension)
     let models = modelsToWorkers
     let (modelBytes, momentumBytes, gatherBytes) = bytesPerStep
@@ -353,7 +358,8 @@ public struct TopologyReport {
 
   /// The number of models that servers send to workers in a step: the average without attacks.
   private var modelsToWorkers: Double {
-    let (count, workers) = (Double(servers.count), Double(workers.count))
+    let count = Double(servers.count)
+    let workers = Double(workers.count)
     guard let pull = topology.training.mode.pull else { return workers * count }
     if pull.isCertified { return workers }
     return workers * (1 + (count - 1) / Double(topology.training.gatherEvery) + Double(servers.byzantine) / count)

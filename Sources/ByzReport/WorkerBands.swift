@@ -2,7 +2,9 @@ import ByzRecord
 
 enum WorkerBands {
   private static let parts = 100
-  private static let (left, rowHeight, gap) = (74.0, 14.0, 4.0)
+  private static let left = 74.0
+  private static let rowHeight = 14.0
+  private static let gap = 4.0
 
   static func drawing(of run: RunHistory) -> SVGDrawing {
     let workers = run.topology.quorums.workerIDs

@@ -114,7 +114,8 @@ public final class SimulatedRun {
         }
         try source.awaitEnd { interruption.isRaised }
       } catch {
-        (ends[node], gradientFailures[node]) = (.crashed, "after its training loop: \(error)")
+        ends[node] = .crashed
+        gradientFailures[node] = "after its training loop: \(error)"
         display.show("\(node) failed after its training loop: \("\(error)".harmless)")
       }
     }
@@ -165,14 +166,25 @@ public final class SimulatedRun {
     let (outcome, reason): (Outcome, String?)
     switch nodeOutcome(of: node) {
     case .lost(nil): return
-    case .lost(let failure): (outcome, reason) = (.failed, failure)
-    case .diverged(let divergence): (outcome, reason) = (.diverged, divergence)
-    case .completed: (outcome, reason) = (.completed, nil)
-    case .left(let why): (outcome, reason) = (.left, why)
-    case .stopped(let why): (outcome, reason) = (.stopped, why)
+    case .lost(let failure):
+      outcome = .failed
+      reason = failure
+    case .diverged(let divergence):
+      outcome = .diverged
+      reason = divergence
+    case .completed:
+      outcome = .completed
+      reason = nil
+    case .left(let why):
+      outcome = .left
+      reason = why
+    case .stopped(let why):
+      outcome = .stopped
+      reason = why
     // The run ends with the honest nodes. Others may not have finished.
     case .running, .interrupted:
-      (outcome, reason) = (hasFinished ? .completed : .interrupted, nil)
+      outcome = hasFinished ? .completed : .interrupted
+      reason = nil
     }
     _ = try record.finish(
       outcome, reason: reason, traffic: traffic[node] ?? TrafficCounters(),
@@ -212,7 +224,8 @@ extension SimulatedRun {
       ends[node] = end
       if end != .finished { try judge(node) }
     case .event(.start):
-      (ends[node], notices[node]) = (nil, nil)
+      ends[node] = nil
+      notices[node] = nil
       // The record has noted the first start itself.
       if !hasStarted.insert(node).inserted {
         records[node]?.noteRestart(after: traffic[node] ?? TrafficCounters())

@@ -25,7 +25,8 @@ final class PythonSources {
     if let digests = known[directory] { return digests }
     var lines: [String] = []
     var words: Set<Data> = []
-    var (next, others): (String?, [String]) = (directory, [])
+    var next: String? = directory
+    var others: [String] = []
     // Links may form cycles.
     var seen: Set<String> = []
     while let path = next {

@@ -217,7 +217,8 @@ extension Sweep {
       } else if isInterrupted {
         directory.discard(run)
       } else {
-        let (log, exitText) = (directory.log(of: run), "its process \(process) without a result")
+        let log = directory.log(of: run)
+        let exitText = "its process \(process) without a result"
         let lines = lastLines(ofLog: log)
         display.show("\(text(of: run)): \(exitText); the last lines of \(log):\(lines)")
         let last = lines.split(separator: "\n").last.map { ": \($0.trimmingCharacters(in: .whitespaces))" }

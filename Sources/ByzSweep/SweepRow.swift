@@ -36,8 +36,12 @@ struct SweepRow {
   init(_ combination: Grid.Combination, as kind: RunKind, by program: String, importing sources: PythonSources) {
     labels = combination.labels
     switch combination.topology {
-    case .success(let topology): (run, state) = (SweptRun(topology, as: kind, by: program, importing: sources), .open)
-    case .failure(let error): (run, state) = (nil, .invalid(error.violations.joined(separator: "; ")))
+    case .success(let topology):
+      run = SweptRun(topology, as: kind, by: program, importing: sources)
+      state = .open
+    case .failure(let error):
+      run = nil
+      state = .invalid(error.violations.joined(separator: "; "))
     }
   }
 

@@ -7,7 +7,10 @@ package struct HostLimits: Sendable, Equatable {
   /// A quota counts as whole processors, rounded up.
   package var processors: Int
 
-  package init(memoryBytes: Int, processors: Int) { (self.memoryBytes, self.processors) = (memoryBytes, processors) }
+  package init(memoryBytes: Int, processors: Int) {
+    self.memoryBytes = memoryBytes
+    self.processors = processors
+  }
 
   package static let current = HostLimits(
     memoryBytes: Int(ProcessInfo.processInfo.physicalMemory), processors: ProcessInfo.processInfo.activeProcessorCount
@@ -106,11 +109,15 @@ package struct FileSystem: Sendable {
   /// Whether its files take memory that the kernel cannot reclaim, as with tmpfs.
   package var isInMemory: Bool
 
-  package init(freeBytes: Int, isInMemory: Bool) { (self.freeBytes, self.isInMemory) = (freeBytes, isInMemory) }
+  package init(freeBytes: Int, isInMemory: Bool) {
+    self.freeBytes = freeBytes
+    self.isInMemory = isInMemory
+  }
 
   /// The file system of the absolute `path`, or of its nearest ancestor if it does not exist yet.
   package init(of path: String) {
-    var (url, status) = (URL(filePath: path), statvfs())
+    var url = URL(filePath: path)
+    var status = statvfs()
     while statvfs(url.path, &status) != 0, url.path.count > 1 { url.deleteLastPathComponent() }
     self.init(freeBytes: Int(clamping: status.f_bavail * status.f_frsize), isInMemory: byz_is_in_memory(url.path) != 0)
   }

@@ -7,8 +7,10 @@ package enum CSV {
   /// Parses the result of `text(_:)`.
   package static func rows(_ text: String) -> [[String]] {
     var rows: [[String]] = []
-    var (row, field): ([String], String.UnicodeScalarView) = ([], .init())
-    var (isQuoted, isQuoteBefore) = (false, false)
+    var row: [String] = []
+    var field: String.UnicodeScalarView = .init()
+    var isQuoted = false
+    var isQuoteBefore = false
     for scalar in text.unicodeScalars {
       // A quote in quotes ends them, unless another follows.
       if scalar == "\"" {
@@ -24,7 +26,8 @@ package enum CSV {
         field = .init()
       case "\n" where !isQuoted:
         rows.append(row + [String(field)])
-        (row, field) = ([], .init())
+        row = []
+        field = .init()
       default:
         field.append(scalar)
       }

@@ -4,7 +4,10 @@ public struct Specification: Hashable, Sendable {
   /// The given parameters, by name.
   public let parameters: [String: Double]
 
-  public init(name: String, parameters: [String: Double] = [:]) { (self.name, self.parameters) = (name, parameters) }
+  public init(name: String, parameters: [String: Double] = [:]) {
+    self.name = name
+    self.parameters = parameters
+  }
 }
 
 extension Specification: CustomStringConvertible {
@@ -31,8 +34,12 @@ public struct Parameter: Sendable {
     range: ClosedRange<Double>,
     isInteger: Bool = false
   ) {
-    (self.name, self.defaultValue, self.isRequired) = (name, defaultValue, isRequired)
-    (self.explanation, self.range, self.isInteger) = (explanation, range, isInteger)
+    self.name = name
+    self.defaultValue = defaultValue
+    self.isRequired = isRequired
+    self.explanation = explanation
+    self.range = range
+    self.isInteger = isInteger
   }
 
   /// `defaultValue` as text.
@@ -73,7 +80,8 @@ extension Parameter {
       return "'\(name)' of '\(owner)' must be \(wanted), not \(value.asParameter)"
     }
     guard range.contains(value) else {
-      let (low, high) = (range.lowerBound.asParameter, range.upperBound.asParameter)
+      let low = range.lowerBound.asParameter
+      let high = range.upperBound.asParameter
       return "'\(name)' of '\(owner)' must be from \(low) to \(high), not \(value.asParameter)"
     }
     return nil

@@ -21,10 +21,15 @@ package struct GradientPlan {
   package init(_ training: TrainingParameters, on model: any Workload) {
     var left = training
     if model.hasOwnOptimizer {
-      (left.localSteps, left.learningRate) = (1, LearningRate(initial: 1))
-      (left.warmupSteps, left.cooldownSteps) = (0, 0)
+      left.localSteps = 1
+      left.learningRate = LearningRate(initial: 1)
+      left.warmupSteps = 0
+      left.cooldownSteps = 0
     }
-    if model.hasOwnOptimizer || training.localSteps > 1 { (left.weightDecay, left.gradientClip) = (0, nil) }
+    if model.hasOwnOptimizer || training.localSteps > 1 {
+      left.weightDecay = 0
+      left.gradientClip = nil
+    }
     machineTraining = left
     full = WorkSize(batch: model.hasOwnLoop ? 1 : training.batch, localSteps: training.localSteps)
     (calls, gradientsPerCall) = model.hasOwnOptimizer ? (1, training.localSteps) : (training.localSteps, 1)

@@ -16,7 +16,8 @@ package struct MemberChange {
   ///
   /// - Parameter usesHosts: whether nodes run on the hosts that the topologies name.
   package init?(from previous: Topology, to next: Topology, usesHosts: Bool) {
-    (self.previous, self.next) = (previous, next)
+    self.previous = previous
+    self.next = next
     joining = next.quorums.nodeIDs.filter { !previous.quorums.contains($0) }
     leaving = previous.quorums.nodeIDs.filter { !next.quorums.contains($0) }
     let staying = next.quorums.nodeIDs.filter(previous.quorums.contains)
@@ -32,7 +33,8 @@ package struct MemberChange {
 
   /// Why the new servers may be unable to get the model; nil if they can.
   package var problem: String? {
-    let (servers, needed) = (next.quorums.servers, next.quorums.fewestRemainingServers)
+    let servers = next.quorums.servers
+    let needed = next.quorums.fewestRemainingServers
     let remaining = servers.count - Set(newcomers + moving).count { $0.role == .server }
     if remaining >= min(needed, servers.count) { return nil }
     return
@@ -48,7 +50,8 @@ package struct MemberChange {
     ]
     let nodes = lists.filter { !$1.isEmpty }.map { "\($0): \($1.map(\.description).joined(separator: ", "))" }
     let groups = [("servers", \Quorums.servers), ("workers", \Quorums.workers)].compactMap { name, path -> String? in
-      let (old, new) = (previous.quorums[keyPath: path], next.quorums[keyPath: path])
+      let old = previous.quorums[keyPath: path]
+      let new = next.quorums[keyPath: path]
       return old == new ? nil : "\(name): from \(old.text) to \(new.text)"
     }
     return nodes + groups

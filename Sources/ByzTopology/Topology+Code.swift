@@ -149,7 +149,8 @@ public struct CodeConsent: Sendable {
 
   private func isBeside(_ path: String) -> Bool {
     guard case .beside(let topology) = location else { return false }
-    let (own, other) = (TopologyFile(path: topology).directory, parentDirectory(of: path))
+    let own = TopologyFile(path: topology).directory
+    let other = parentDirectory(of: path)
     let directory = Self.resolved(own) ?? own
     guard (Self.resolved(other) ?? other) == directory else { return false }
     // Missing files are reported when they are opened.

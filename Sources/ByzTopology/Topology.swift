@@ -255,7 +255,8 @@ extension Topology {
     exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
       + ignoredFields
       + weakQuorums(in: faults.keys).map { quorum in
-        let (faulty, role) = (quorum.nodes.count, quorum.role.rawValue)
+        let faulty = quorum.nodes.count
+        let role = quorum.role.rawValue
         return "\(faulty) \(role)\(faulty == 1 ? " has a fault" : "s have faults") but \(role)s.byzantine is "
           + "\(quorum.bound): this run exceeds the bounds, and nothing is guaranteed"
       }

@@ -3,7 +3,8 @@ import ByzProtocol
 extension TrafficCounters {
   /// Counts a message to one peer.
   public mutating func countSent(_ message: Message, payloadBytes: Int) {
-    let (kind, bytes) = (message.kindName, WireFormat.headerLength + payloadBytes)
+    let kind = message.kindName
+    let bytes = WireFormat.headerLength + payloadBytes
     sent[kind] = (sent[kind] ?? Sent()) + Sent(messages: 1, bytes: bytes)
   }
 }

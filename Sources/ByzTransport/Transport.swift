@@ -213,7 +213,8 @@ extension Transport {
   private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Int) throws -> OutgoingMessage {
     var codec = codec
     codec.generation = envelope.generation
-    let (message, signature) = (envelope.message, envelope.signed?.signature ?? [])
+    let message = envelope.message
+    let signature = envelope.signed?.signature ?? []
     if encoding.isShared, let reference = reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot) {
       return try OutgoingMessage(
         header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
@@ -358,10 +359,12 @@ extension Transport {
     for _ in 0..<Connections.messagesPerTurn {
       guard let frames = try socket.receive(atMost: 3) else { return }
       defer { withExtendedLifetime(frames) {} }
-      var (bytes, memory) = (frames.map(\.bytes), frames.last as AnyObject?)
+      var bytes = frames.map(\.bytes)
+      var memory = frames.last as AnyObject?
       if let (header, position) = piece(in: bytes) {
         guard case .complete(let vector) = assemble(bytes[1], at: position, of: header, in: inlet) else { continue }
-        (bytes, memory) = ([header, vector.bytes], vector.keeper)
+        bytes = [header, vector.bytes]
+        memory = vector.keeper
       }
       let frame = memory.flatMap { try? codec.decode(bytes, owner: $0) }
       if case .message(let message, let sender)? = frame {
@@ -391,11 +394,14 @@ extension Transport {
       countDropped(from: peer, "frameCount")
       return nil
     }
-    var (bytes, memory) = (frames.map(\.bytes), last as AnyObject)
+    var bytes = frames.map(\.bytes)
+    var memory = last as AnyObject
     defer { withExtendedLifetime(frames) {} }
     switch try vector(in: &bytes, over: connection, handle) {
     case .inFrames: break
-    case .copied(let vector): (bytes[1], memory) = (vector.bytes, vector.keeper)
+    case .copied(let vector):
+      bytes[1] = vector.bytes
+      memory = vector.keeper
     case .absent(let sender): return sender
     }
     var signature: [UInt8] = []

@@ -24,7 +24,10 @@ package final class WebServer: Sendable {
     package let type: String
     package let body: Data
 
-    package init(_ body: String, type: String) { (self.body, self.type) = (Data(body.utf8), type) }
+    package init(_ body: String, type: String) {
+      self.body = Data(body.utf8)
+      self.type = type
+    }
 
     fileprivate init(error status: String, _ body: String) {
       self.init("\(body)\n", type: "text/plain; charset=utf-8")

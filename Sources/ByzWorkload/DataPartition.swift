@@ -51,7 +51,10 @@ public struct DataPartition: Hashable, Sendable {
   public let value: Double
 
   /// A method with its parameter.
-  public init(_ kind: Kind, _ value: Double = 0) { (self.kind, self.value) = (kind, value) }
+  public init(_ kind: Kind, _ value: Double = 0) {
+    self.kind = kind
+    self.value = value
+  }
 
   /// Equal shares.
   public static let equal = DataPartition(.equal)
@@ -114,7 +117,8 @@ public struct DataPartition: Hashable, Sendable {
   /// Divides `order` into parts with sizes in proportion to `weights`.
   private static func cut(_ order: [Int], by weights: [Double]) -> [[Int]] {
     let total = weights.reduce(0, +)
-    var (start, sum) = (0, 0.0)
+    var start = 0
+    var sum = 0.0
     return weights.indices.map { index in
       sum += weights[index]
       let end = index == weights.count - 1 ? order.count : min(order.count, Int(sum / total * Double(order.count)))

@@ -173,7 +173,10 @@ public struct WorkloadRun: Sendable {
     public let every: Int
 
     /// The directory at `path`, in which the state is saved after every `every` gradients.
-    public init(path: String, every: Int) { (self.path, self.every) = (path, every) }
+    public init(path: String, every: Int) {
+      self.path = path
+      self.every = every
+    }
   }
 
   /// The settings of one node's run.
@@ -181,9 +184,15 @@ public struct WorkloadRun: Sendable {
     seed: UInt64, workers: Int, batch: Int, dataPath: String? = nil, localSteps: Int = 1, steps: Int = 1,
     threads: Int = 1, state: StateDirectory? = nil, common: CommonExamples? = nil
   ) {
-    (self.seed, self.workers, self.batch, self.dataPath) = (seed, workers, batch, dataPath)
-    (self.localSteps, self.steps, self.threads) = (localSteps, steps, threads)
-    (self.state, self.common) = (state, common)
+    self.seed = seed
+    self.workers = workers
+    self.batch = batch
+    self.dataPath = dataPath
+    self.localSteps = localSteps
+    self.steps = steps
+    self.threads = threads
+    self.state = state
+    self.common = common
   }
 }
 
@@ -265,8 +274,12 @@ public struct GradientSample: Sendable {
     gradient: Vector, loss: Double, skippedExamples: Int = 0, hasLeft: Bool = false, validation: Evaluation? = nil,
     ignoresWork: Bool = false
   ) {
-    (self.validation, self.ignoresWork) = (validation, ignoresWork)
-    (self.gradient, self.loss, self.skippedExamples, self.hasLeft) = (gradient, loss, skippedExamples, hasLeft)
+    self.validation = validation
+    self.ignoresWork = ignoresWork
+    self.gradient = gradient
+    self.loss = loss
+    self.skippedExamples = skippedExamples
+    self.hasLeft = hasLeft
   }
 }
 
@@ -322,7 +335,11 @@ package struct Descent: Encodable, Equatable {
   /// The norm to which each gradient is clipped; nil for none.
   package let clip: Double?
 
-  package init(rate: Double, decay: Double, clip: Double?) { (self.rate, self.decay, self.clip) = (rate, decay, clip) }
+  package init(rate: Double, decay: Double, clip: Double?) {
+    self.rate = rate
+    self.decay = decay
+    self.clip = clip
+  }
 }
 
 /// A source that may take all local steps of a step itself, which saves copying a model and a gradient for each.
@@ -361,7 +378,9 @@ public struct Evaluation: Equatable, Sendable {
 
   /// The result of a measurement.
   public init(accuracy: Double? = nil, loss: Double, metrics: [String: Double] = [:]) {
-    (self.accuracy, self.loss, self.metrics) = (accuracy, loss, metrics)
+    self.accuracy = accuracy
+    self.loss = loss
+    self.metrics = metrics
   }
 }
 

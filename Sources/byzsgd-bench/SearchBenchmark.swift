@@ -64,7 +64,8 @@ enum SearchBenchmark {
     var degrees = Array(repeating: 0, count: count)
     var isJoined = Set<[Int]>()
     for _ in 0..<20 * degree * joined {
-      let (first, second) = (vertices[generator.index(below: joined)], vertices[generator.index(below: joined)])
+      let first = vertices[generator.index(below: joined)]
+      let second = vertices[generator.index(below: joined)]
       guard first != second, degrees[first] < degree, degrees[second] < degree,
         isJoined.insert([min(first, second), max(first, second)]).inserted
       else { continue }

@@ -41,7 +41,8 @@ enum SimulationBenchmark {
   static func run(_ topology: Topology, runs rounds: Int, showing progress: ProgressBar) throws -> Results {
     let common = CommonExamples()
     let gradient = PartBenchmark.gradient(of: topology)
-    var (steps, gradients): ([Double], [Double]) = ([], [])
+    var steps: [Double] = []
+    var gradients: [Double] = []
     try progress.repeating(rounds, [topology], name: \.name) { topology in
       let simulation = try Simulation(
         of: topology, observer: { _ in if progress.isInterrupted() { throw Interrupted() } },

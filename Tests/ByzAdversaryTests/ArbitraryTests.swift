@@ -44,7 +44,8 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
 
   /// A displaced message sometimes keeps its step by chance.
   @Test(arguments: [0.1, 0.5, 1]) func tampersWithItsShare(share: Double) {
-    let (message, count) = (Message.vector(.momentum, step: 50, vector), 20_000)
+    let message = Message.vector(.momentum, step: 50, vector)
+    let count = 20_000
     let found = outcomes(of: message, by: .worker(1), to: .server(0), share: share, count: count)
     let tampered = Double(found.count { $0 != [message] }) / Double(count)
     let sixDeviations = 6 * (share * (1 - share) / Double(count)).squareRoot()

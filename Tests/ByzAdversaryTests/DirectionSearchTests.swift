@@ -66,7 +66,8 @@ import Testing
   @Test func predictsTheMemoryOfTheServers() {
     let rule = GuardedMinimumDiameterAveraging()
     let search = search(rule, dimension: 8)
-    var (predicted, deviations) = (RuleMemory(), [Vector?]())
+    var predicted = RuleMemory()
+    var deviations = [Vector?]()
     for step in 0..<5 {
       let vectors = drawn(6, of: 8, seed: UInt64(step))
       let order = (0..<5).map { ($0 + step) % 5 }
@@ -83,8 +84,10 @@ import Testing
   /// How far the sum of 200 aggregates of the default rule is along a constant direction, beyond the honest means.
   private func lastingShift() -> Double {
     let rule = GuardedMinimumDiameterAveraging()
-    let (search, direction) = (search(rule, dimension: 500), Vector(repeating: 1, count: 500))
-    var (memory, shift) = (RuleMemory(), 0.0)
+    let search = search(rule, dimension: 500)
+    let direction = Vector(repeating: 1, count: 500)
+    var memory = RuleMemory()
+    var shift = 0.0
     for step in 0..<200 {
       let knowledge = Knowledge(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
       let moments = LittleIsEnough.moments(of: knowledge.samples)
@@ -111,9 +114,8 @@ import Testing
   @Test func aRatchetIsNeverBehindTheHonestMedian() throws {
     let search = search(GuardedMinimumDiameterAveraging(), dimension: 100)
     let vectors = drawn(7, of: 100, seed: 1)
-    let (knowledge, direction) = (
-      Knowledge(step: 1, samples: drawn(5, of: 100, seed: 2)), vectors[5].adding(-1, times: vectors[6])
-    )
+    let knowledge = Knowledge(step: 1, samples: drawn(5, of: 100, seed: 2))
+    let direction = vectors[5].adding(-1, times: vectors[6])
     let moments = LittleIsEnough.moments(of: knowledge.samples)
     var memory = RuleMemory()
     let first = search.others(knowing: Knowledge(step: 0, samples: vectors), moments)

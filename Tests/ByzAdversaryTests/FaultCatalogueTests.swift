@@ -16,7 +16,8 @@ import Testing
   @Test func everyEntryCanBePlayedByItsRoles() {
     for description in FaultCatalogue.all {
       for role in Role.allCases {
-        let (node, fault) = (NodeID(role, 1), smallest(description))
+        let node = NodeID(role, 1)
+        let fault = smallest(description)
         let violation = FaultCatalogue.violation(of: fault, on: node)
         guard description.roles.contains(role) else {
           #expect(violation != nil, "\(fault) on \(node)")
@@ -39,7 +40,8 @@ import Testing
       for parameter in description.parameters where spelledOut[parameter.name] == nil {
         spelledOut[parameter.name] = parameter.defaultValue
       }
-      let (short, long) = (smallest(description), FaultSpecification(name: description.name, parameters: spelledOut))
+      let short = smallest(description)
+      let long = FaultSpecification(name: description.name, parameters: spelledOut)
       for role in description.roles {
         // Servers reject parameters for workers.
         if description.usesHonestMomentums, role == .server { continue }

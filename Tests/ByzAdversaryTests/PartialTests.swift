@@ -57,7 +57,8 @@ import Testing
   }
 
   @Test func allNodesWithTheFaultFavourTheSame() {
-    let (model, momentum) = (Message.vector(.model, step: 0, vector), Message.vector(.momentum, step: 0, vector))
+    let model = Message.vector(.model, step: 0, vector)
+    let momentum = Message.vector(.momentum, step: 0, vector)
     let favoured = receivers(of: [model], by: partial(share: 0.5), on: .server(1))
     #expect(receivers(of: [model], by: partial(share: 0.5), on: .server(4)) == favoured)
     #expect(receivers(of: [momentum], by: partial(share: 0.5), on: .worker(2)) == favoured)

@@ -140,8 +140,10 @@ func naiveMedian(of inputs: [Vector]) -> Vector {
   }
 
   private func apply(_ comparator: byz_comparator, to values: inout [Int]) {
-    let (low, high) = (Int(comparator.low), Int(comparator.high))
-    let (left, right) = (values[low], values[high])
+    let low = Int(comparator.low)
+    let high = Int(comparator.high)
+    let left = values[low]
+    let right = values[high]
     // Overwrites unread values, to show that they are not read.
     values[low] = comparator.is_low_read ? min(left, right) : 7
     values[high] = comparator.is_high_read ? max(left, right) : 7

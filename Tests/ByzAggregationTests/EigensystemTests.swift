@@ -83,7 +83,8 @@ import Testing
   @Test func equalMatricesHaveEqualEigenvectors() {
     var generator = SeededGenerator(seed: 2)
     let matrix = matrix(.lowRank, 20, &generator)
-    let (first, second) = (Eigensystem(matrix), Eigensystem(matrix))
+    let first = Eigensystem(matrix)
+    let second = Eigensystem(matrix)
     #expect(first.values == second.values && first.vectors == second.vectors)
   }
 

@@ -18,7 +18,8 @@ private func weightedMean(_ points: [[Double]], _ weights: [Double], pull: [Doub
 private func naiveSteps(_ points: [[Double]], from start: [Double], smoothing: Double, steps: Int) -> [Double] {
   let scale = points.map { naiveDistance($0, start) }.sorted()[points.count / 2]
   if scale == 0 { return start }
-  var (center, power) = (start, 1.0)
+  var center = start
+  var power = 1.0
   for step in 0..<steps {
     let weights = points.map { 1 / max(scale * max(power, smoothing), naiveDistance($0, center)) }
     center = weightedMean(points, weights)

@@ -32,7 +32,8 @@ import Testing
     let deviations = (0..<n).map { $0 == 1 ? nil : drawn(10) }
     let center = MinimumDiameterAveraging().aggregate(inputs, tolerating: f).vector
     let lasting = deviations.map { $0 ?? Vector(repeating: 0, count: d) }
-    let (u, v) = (weights(inputs, f: f), weights(lasting, f: f))
+    let u = weights(inputs, f: f)
+    let v = weights(lasting, f: f)
     func clamped(_ value: Float, to vectors: [Vector], _ k: Int) -> Float {
       let sorted = vectors.map { $0[k] }.sorted()
       return min(max(value, sorted[f]), sorted[n - 1 - f])
@@ -101,7 +102,9 @@ import Testing
 
   @Test func aMoveOfTheModelLeavesDeviationsFinite() {
     let huge = Float.greatestFiniteMagnitude
-    let (deviation, start, end) = (Vector([1, 1, huge]), Vector([2, 3, -huge]), Vector([3, 3, huge]))
+    let deviation = Vector([1, 1, huge])
+    let start = Vector([2, 3, -huge])
+    let end = Vector([3, 3, huge])
     #expect(
       GuardedMinimumDiameterAveraging.deviation(deviation, adding: 2, timesMoveFrom: start, to: end)
         == Vector([3, 1, huge]))
@@ -140,7 +143,8 @@ import Testing
   @Test func mostOfARepeatedShiftIsCorrected() {
     var generator = SeededGenerator(seed: 2)
     var deviations: [Vector?] = []
-    var (guarded, plain) = (Float(0), Float(0))
+    var guarded = Float(0)
+    var plain = Float(0)
     let shifted = Vector(repeating: 0.8, count: 64)
     for _ in 0..<500 {
       let inputs = (0..<5).map { _ in Vector((0..<64).map { _ in generator.normal() }) } + [shifted, shifted]

@@ -10,7 +10,8 @@ struct HalfTests {
     let below = Float(bitPattern: element.bitPattern & 0xFFFF_0000)
     let above = Float(bitPattern: (element.bitPattern & 0xFFFF_0000) &+ 0x1_0000)
     if element == below || above.isInfinite { return below }
-    let (down, up) = (abs(Double(element) - Double(below)), abs(Double(above) - Double(element)))
+    let down = abs(Double(element) - Double(below))
+    let up = abs(Double(above) - Double(element))
     if down == up { return below.bitPattern & 0x1_0000 == 0 ? below : above }
     return down < up ? below : above
   }

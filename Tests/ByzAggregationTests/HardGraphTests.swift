@@ -11,7 +11,8 @@ private struct Graph {
   private(set) var isConnected: [Bool]
 
   init(_ name: String, _ count: Int, where areConnected: (Int, Int) -> Bool = { _, _ in false }) {
-    (self.name, self.count) = (name, count)
+    self.name = name
+    self.count = count
     isConnected = Array(repeating: false, count: count * count)
     for second in 0..<count {
       for first in 0..<second where areConnected(first, second) { connect(first, second) }
@@ -59,7 +60,8 @@ private struct Graph {
     var result = Graph("drawn \(count) of degree \(degree)", count)
     var degrees = Array(repeating: 0, count: count)
     for _ in 0..<20 * degree * count {
-      let (first, second) = (generator.index(below: count), generator.index(below: count))
+      let first = generator.index(below: count)
+      let second = generator.index(below: count)
       guard first != second, degrees[first] < degree, degrees[second] < degree, !result.areConnected(first, second)
       else {
         continue

@@ -12,7 +12,8 @@ private let lengths = [0, 1, 7, 8, 9, 15, 16, 17, 33, 127, 128, 129, 130, 1000]
 @Suite struct KernelTests {
   /// The squared distance in the kernel's documented order of summation.
   private func squaredDistance(_ left: Vector, _ right: Vector) -> Double {
-    let (left, right) = (left.elements, right.elements)
+    let left = left.elements
+    let right = right.elements
     var total = 0.0
     for start in stride(from: 0, to: left.count, by: byz_distance_block) {
       var sums = [Double](repeating: 0, count: 8)
@@ -250,7 +251,10 @@ private let lengths = [0, 1, 7, 8, 9, 15, 16, 17, 33, 127, 128, 129, 130, 1000]
     for length in lengths {
       var generator = SeededGenerator(seed: UInt64(length))
       let vectors = misaligned(generator.vectors(3, length: length, .normal))
-      let (decay, scale, kept, added): (Float, Float, Float, Float) = (1e-4, 0.7, 0.9, 0.1)
+      let decay: Float = 1e-4
+      let scale: Float = 0.7
+      let kept: Float = 0.9
+      let added: Float = 0.1
       let decayed = decays ? vectors[0].adding(decay, times: vectors[1]) : vectors[0]
       let scaled = decayed.scaled(by: scale)
       let expected =

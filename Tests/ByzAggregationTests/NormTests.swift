@@ -30,7 +30,8 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
   @Test(arguments: Elements.allCases) func centeredClippingEqualsMovingAPoint(kind: Elements) {
     forEachCase(kind, seeds: 1500) { inputs, f, label in
       var generator = SeededGenerator(seed: UInt64(inputs.count), path: [UInt64(f), 99])
-      let (radius, steps) = (Double([0.01, 1, 1e7, 1e38][generator.index(below: 4)]), 1 + generator.index(below: 4))
+      let radius = Double([0.01, 1, 1e7, 1e38][generator.index(below: 4)])
+      let steps = 1 + generator.index(below: 4)
       let previous = generator.index(below: 2) == 0 ? nil : generator.vectors(1, length: inputs[0].count, kind)[0]
       var center = previous?.doubles ?? inputs[0].elements.map { _ in 0 }
       for _ in 0..<steps {

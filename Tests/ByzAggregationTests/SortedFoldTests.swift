@@ -100,9 +100,8 @@ private let rules: [(rule: any AggregationRule, fold: byz_fold)] = [
       let shuffled = generator.permutation(of: inputs.count).map { inputs[$0] }
       let f = generator.tolerated(of: inputs.count)
       for (rule, _) in rules {
-        let (vector, other) = (
-          rule.aggregate(inputs, tolerating: f).vector, rule.aggregate(shuffled, tolerating: f).vector
-        )
+        let vector = rule.aggregate(inputs, tolerating: f).vector
+        let other = rule.aggregate(shuffled, tolerating: f).vector
         #expect(vector == other, "\(rule.name), f = \(f), seed \(seed)")
       }
     }

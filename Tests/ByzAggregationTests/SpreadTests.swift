@@ -11,7 +11,8 @@ private struct NaiveCovariance {
 
   init(_ points: [[Double]], _ weights: [Double]) {
     let sum = weights.reduce(0, +)
-    let (origin, isPlane) = (points[0], points[0].count == 2)
+    let origin = points[0]
+    let isPlane = points[0].count == 2
     // With one of the points as the origin, a large common offset costs no precision.
     let offset = origin.indices.map { index in
       zip(points, weights).reduce(0) { $0 + ($1.0[index] - origin[index]) * $1.1 } / sum
@@ -23,7 +24,9 @@ private struct NaiveCovariance {
       } / sum
     }
     mean = zip(origin, offset).map { $0 + $1 }
-    let (a, b, d) = (moment(0, 0), isPlane ? moment(0, 1) : 0, isPlane ? moment(1, 1) : 0)
+    let a = moment(0, 0)
+    let b = isPlane ? moment(0, 1) : 0
+    let d = isPlane ? moment(1, 1) : 0
     let root = (((a - d) / 2) * ((a - d) / 2) + b * b).squareRoot()
     values = ((a + d) / 2 + root, (a + d) / 2 - root)
     // Both (first value - d, b) and (b, first value - a) are eigenvectors. One of them has no cancellation.
@@ -36,7 +39,9 @@ private struct NaiveCovariance {
 /// The filter's result, and whether rounding could change it.
 private func naiveFilter(_ points: [[Double]], _ f: Int) -> (mean: [Double], isDoubtful: Bool) {
   var weights = [Double](repeating: 1, count: points.count)
-  var (best, mean, isDoubtful) = (Double.infinity, points[0], false)
+  var best = Double.infinity
+  var mean = points[0]
+  var isDoubtful = false
   while true {
     let left = weights.reduce(0, +) - Double(points.count - 2 * f)
     if abs(left) < 1e-6 { isDoubtful = true }
@@ -44,7 +49,10 @@ private func naiveFilter(_ points: [[Double]], _ f: Int) -> (mean: [Double], isD
     let covariance = NaiveCovariance(points, weights)
     let value = covariance.values.0
     if abs(value - best) < 1e-6 * value || covariance.values.1 > (1 - 1e-4) * value { isDoubtful = true }
-    if value < best { (best, mean) = (value, covariance.mean) }
+    if value < best {
+      best = value
+      mean = covariance.mean
+    }
     let squares = points.map { point in
       let along = covariance.vector.indices.reduce(0) {
         $0 + covariance.vector[$1] * (point[$1] - covariance.mean[$1])
@@ -121,7 +129,8 @@ private func naiveFilter(_ points: [[Double]], _ f: Int) -> (mean: [Double], isD
   }
 
   @Test(arguments: Elements.allCases) func filterEqualsTheNaiveOne(kind: Elements) {
-    var (compared, total) = (0, 0)
+    var compared = 0
+    var total = 0
     forEachCase(kind, seeds: 1700) { inputs, f, label in
       let points = inputs.map { Array($0.doubles.prefix(2)) }
       let inputs = points.map { Vector($0.map { Float($0) }) }
@@ -158,7 +167,9 @@ private func naiveFilter(_ points: [[Double]], _ f: Int) -> (mean: [Double], isD
     #expect(smea.aggregate(inputs, tolerating: 1).selected == [0, 1, 2])
     #expect(smea.aggregate(inputs, tolerating: 1).vector == Vector([1]))
     let filtered = CovarianceFilter().aggregate(inputs, tolerating: 1)
-    let (first, second, third) = (3 / 4.0, 8 / 9.0, 35 / 36.0)
+    let first = 3 / 4.0
+    let second = 8 / 9.0
+    let third = 35 / 36.0
     #expect(filtered.vector.isClose(to: [(second + 2 * third) / (first + second + third)]))
     #expect(filtered.selected == [0, 1, 2])
   }

@@ -22,13 +22,15 @@ import Testing
     let full = half.map(\.decoded)
     for entry in AggregationRules.all {
       let rule = try entry.make()
-      let (found, expected) = (rule.aggregate(half, tolerating: 1), rule.aggregate(full, tolerating: 1))
+      let found = rule.aggregate(half, tolerating: 1)
+      let expected = rule.aggregate(full, tolerating: 1)
       #expect(found.vector == expected.vector && found.deviations == expected.deviations, "\(entry.name)")
     }
   }
 
   @Test func onlyDeviationsThatTheRoundOwnsAreOverwritten() throws {
-    let (rule, inputs) = (GuardedMinimumDiameterAveraging(), try inputs())
+    let rule = GuardedMinimumDiameterAveraging()
+    let inputs = try inputs()
     let first = rule.aggregate(inputs, tolerating: 2).deviations
     let norms = first.map(\.norm)
     var round = Round(threads: 2)

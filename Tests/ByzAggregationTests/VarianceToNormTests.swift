@@ -21,9 +21,11 @@ import Testing
   /// A bound for a fixed set of honest vectors would permit that. But an attacker that controls delays chooses the set
   /// after the values are known.
   @Test func delaysAffectTheBound() throws {
-    let (low, f) = (Float(-0.07), 20)
+    let low = Float(-0.07)
+    let f = 20
     let ratio = Double((1 - low) / (1 + low))
-    let (kappa, fixed) = (0.5, 60.0)
+    let kappa = 0.5
+    let fixed = 60.0
     #expect(ratio < 1 / ((kappa * (fixed - 1) / fixed).squareRoot() + 1 / fixed.squareRoot()))
     #expect(ratio > (try bound(TrimmedMean(), inputs: 80, f, honest: 80)))
     var generator = SeededGenerator(seed: 1)
@@ -46,7 +48,9 @@ import Testing
 
   /// For any missing ones of 11 honest vectors, every rule stays as close to the mean of all as the bound requires.
   @Test func holdsForAnyArrivingVectors() throws {
-    let (f, honestCount, arriving) = (2, 11, 9)
+    let f = 2
+    let honestCount = 11
+    let arriving = 9
     let rules =
       AggregationRules.all.compactMap { try? $0.make() }
       + [PreAggregatedRule([NearestNeighbourMixing()], before: TrimmedMean())]
@@ -74,8 +78,10 @@ import Testing
 
   /// The published bound for MDA, (n - f) / (sqrt(8) f), is too large.
   @Test func rareLargeDeviationsReverseMinimumDiameterAveraging() throws {
-    let (n, f) = (50, 10)
-    let (base, share) = (0.0875, 1.0 / 40)
+    let n = 50
+    let f = 10
+    let base = 0.0875
+    let share = 1.0 / 40
     let ratio = (share * (1 - share)).squareRoot() / (base + share)
     #expect(ratio < Double(n - f) / (8.0.squareRoot() * Double(f)))
     #expect(ratio > (try bound(MinimumDiameterAveraging(), inputs: n, f, honest: n - f)))

@@ -19,7 +19,8 @@ import Testing
       "92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da"
         + "085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00")
     #expect(second.sign([0x72]) == signature)
-    let (key, other) = (second.publicKey, first.publicKey)
+    let key = second.publicKey
+    let other = first.publicKey
     #expect(key.isValidSignature(signature, for: [0x72]))
     #expect(!key.isValidSignature(signature, for: [0x73]) && !other.isValidSignature(signature, for: [0x72]))
     #expect(!key.isValidSignature([], for: [0x72]) && !key.isValidSignature(signature + [0], for: [0x72]))
@@ -88,7 +89,8 @@ import Testing
   }
 
   @Test func secretsAreDifferentAndDoNotShow() {
-    let (one, other) = (SecretKey(), SecretKey())
+    let one = SecretKey()
+    let other = SecretKey()
     #expect(one.seed != other.seed && one.publicKey != other.publicKey)
     var dumped = ""
     dump((one, [one]), to: &dumped)

@@ -69,7 +69,8 @@ import Testing
   }
 
   @Test func existingSecretsAreUsedAndOtherOwnersNodesSkipped() throws {
-    let (mine, theirs) = (try keys.makeSecretKey(of: "worker-0"), SecretKey())
+    let mine = try keys.makeSecretKey(of: "worker-0")
+    let theirs = SecretKey()
     try Self.text.replacingOccurrences(of: "id: server-1", with: "id: server-1, public_key: \"\(theirs.publicKey)\"")
       .write(toFile: path, atomically: true, encoding: .utf8)
     let assignment = try KeyAssignment(file: path, directory: keys)
@@ -81,7 +82,8 @@ import Testing
   }
 
   @Test func aSecretOfAnotherKeyIsAnError() throws {
-    let (mine, listed) = (try keys.makeSecretKey(of: "server-1").publicKey, SecretKey().publicKey)
+    let mine = try keys.makeSecretKey(of: "server-1").publicKey
+    let listed = SecretKey().publicKey
     let text = Self.text.replacingOccurrences(of: "id: server-1", with: "id: server-1, public_key: \"\(listed)\"")
     try text.write(toFile: path, atomically: true, encoding: .utf8)
     let failure = #expect(throws: Failure.self) { try KeyAssignment(file: path, directory: keys) }

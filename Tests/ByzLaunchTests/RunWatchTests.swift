@@ -172,7 +172,8 @@ import Testing
   /// Also if the launcher has seen only the last steps, since the run was resumed or is followed.
   @Test func slowStepsExtendTheTimeout() throws {
     let topology = try topology()
-    var (watch, time) = (RunWatch(of: topology, in: directory), 0.0)
+    var watch = RunWatch(of: topology, in: directory)
+    var time = 0.0
     for server in servers.dropLast() {
       let record = try NodeRecord(of: server, in: topology, directory: directory, clock: .virtual { time })
       for step in 1...3 {

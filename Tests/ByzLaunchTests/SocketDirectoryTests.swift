@@ -21,7 +21,8 @@ import Testing
     init(in parent: String = parents[0], named prefix: String = "byzsgd-sockets-1-", vectors count: Int = 1) throws {
       let path = "\(parent)/\(prefix)\(UUID().uuidString.prefix(6))"
       try #require(mkdir(path, 0o700) == 0)
-      (self.path, lock) = (path, open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC))
+      self.path = path
+      lock = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
       vectors = (0..<count).map { "\(path)/vectors/worker-\($0)" }
       // Now it does not look like an orphan.
       try #require(flock(lock, LOCK_EX) == 0 && mkdir("\(path)/vectors", 0o700) == 0)
@@ -59,7 +60,8 @@ import Testing
   }
 
   @Test func isRemovedWithItsContent() throws {
-    let (directory, other) = (try SocketDirectory(), try SocketDirectory())
+    let directory = try SocketDirectory()
+    let other = try SocketDirectory()
     defer { other.remove() }
     #expect(directory.path != other.path)
     try #require(mknod("\(directory.path)/server-0", S_IFSOCK | 0o600, 0) == 0)
@@ -72,7 +74,8 @@ import Testing
   // MARK: - Orphans
 
   @Test(arguments: parents) func orphansAreRemoved(parent: String) throws {
-    let (orphan, other) = (try Directory(in: parent), try Directory(in: parent, named: "byzsgd-1-"))
+    let orphan = try Directory(in: parent)
+    let other = try Directory(in: parent, named: "byzsgd-1-")
     for directory in [orphan, other] { directory.unlock() }
     // Another test may be removing it.
     let isRemoved = try (0..<1_000).contains { _ in
@@ -118,7 +121,8 @@ import Testing
 
   /// An attacker replaces a directory by a link while it is removed.
   @Test func nothingIsRemovedBehindALink() throws {
-    let (bait, victim) = (try Directory(vectors: 5_000), try Directory(named: "byzsgd-1-", vectors: 5_000))
+    let bait = try Directory(vectors: 5_000)
+    let victim = try Directory(named: "byzsgd-1-", vectors: 5_000)
     let isOver = DispatchSemaphore(value: 0)
     Thread.detachNewThread {
       while exists(bait.vectors[0]) && exists(bait.vectors[4_999]) {}

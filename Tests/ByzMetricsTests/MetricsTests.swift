@@ -34,7 +34,9 @@ import Testing
   /// Changes of the time of day must not change a run's speed.
   @Test func timesOfAProcessFollowItsOwnClock() {
     let clock = NodeClock.starting(at: 1000)
-    let (first, time, last) = (clock.elapsed(), clock.time(), clock.elapsed())
+    let first = clock.elapsed()
+    let time = clock.time()
+    let last = clock.elapsed()
     #expect((1000 + first)...(1000 + last) ~= time)
   }
 

@@ -9,10 +9,13 @@ import Testing
 
   private static func counts(_ steps: Int, inTime: Int, used: Int, usual: Int) -> MomentumCounts {
     var counts = MomentumCounts()
-    (counts.steps, counts.early, counts.late, counts.used, counts.medianUsed) = (
-      steps, inTime, steps - inTime, used, usual
-    )
-    (counts.neededMicroseconds, counts.allowedMicroseconds) = (240_000, 9_900)
+    counts.steps = steps
+    counts.early = inTime
+    counts.late = steps - inTime
+    counts.used = used
+    counts.medianUsed = usual
+    counts.neededMicroseconds = 240_000
+    counts.allowedMicroseconds = 9_900
     return counts
   }
 

@@ -99,7 +99,8 @@ import Testing
   }
 
   @Test(arguments: [true, false]) func aFullDiskEndsNoNode(hasRoomForTheLog: Bool) throws {
-    let (metrics, log) = (directory.metrics(of: .server(0)), directory.log(of: .server(0)))
+    let metrics = directory.metrics(of: .server(0))
+    let log = directory.log(of: .server(0))
     for path in hasRoomForTheLog ? [metrics] : [metrics, log] { try makeFullFile(at: path) }
     let summary = try serve { try finish() }
     // The start, that it is ready, the step, what was sent until then, what became of the momentums, the step's
@@ -114,7 +115,8 @@ import Testing
 /// Makes a file at `path` that is as long as files can be: it takes no more, as on a full disk.
 private func makeFullFile(at path: String) throws {
   try Data().write(to: URL(filePath: path))
-  var (maxLength, tooLong) = (off_t(0), off_t.max)
+  var maxLength = off_t(0)
+  var tooLong = off_t.max
   while tooLong - maxLength > 1 {
     let length = maxLength + (tooLong - maxLength) / 2
     if truncate(path, length) == 0 { maxLength = length } else { tooLong = length }

@@ -48,7 +48,10 @@ import Testing
   @Test func normalNumbersHaveTheMomentsOfNormalNumbers() {
     var generator = SeededGenerator(seed: 13)
     let count = 50_000.0
-    var (sum, squares, cubes, fourths) = (0.0, 0.0, 0.0, 0.0)
+    var sum = 0.0
+    var squares = 0.0
+    var cubes = 0.0
+    var fourths = 0.0
     for _ in 0..<Int(count) {
       let number = Double(generator.normal())
       sum += number

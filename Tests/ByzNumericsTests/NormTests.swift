@@ -38,7 +38,9 @@ import Testing
         var generator = SeededGenerator(seed: seed, path: [UInt64(count)])
         let parts = (0..<3).map { _ in generator.elements(count, ofSizes: sizes) }
         let factor = 8 * generator.normal()
-        let (first, second, third) = (Vector(parts[0]), Vector(parts[1]), Vector(parts[2]))
+        let first = Vector(parts[0])
+        let second = Vector(parts[1])
+        let third = Vector(parts[2])
         let label = "\(count) elements of \(sizes), seed \(seed)"
         #expect(isClose(first.norm, naiveNorm(parts[0])), "\(label)")
         #expect(

@@ -14,7 +14,8 @@ import Testing
   @Test(arguments: lengths) func normAndDistance(count: Int) {
     for seed in 0..<20 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [UInt64(count)])
-      let (left, right) = (generator.elements(count), generator.elements(count))
+      let left = generator.elements(count)
+      let right = generator.elements(count)
       let norm = Vector(left).norm
       #expect(isClose(norm, naiveNorm(left.map(Double.init))), "seed \(seed)")
       let distance = Vector(left).distance(to: Vector(right))
@@ -26,7 +27,8 @@ import Testing
   @Test(arguments: lengths) func productsAreRoundedOnce(count: Int) {
     for seed in 0..<20 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [UInt64(count)])
-      let (elements, factor) = (generator.elements(count), generator.normal())
+      let elements = generator.elements(count)
+      let factor = generator.normal()
       // The product of two floats is exact in Double.
       let expected = elements.map { Float(Double(factor) * Double($0)) }
       #expect(Vector(elements).scaled(by: factor) == Vector(expected), "seed \(seed)")
@@ -36,13 +38,16 @@ import Testing
   @Test(arguments: lengths) func sums(count: Int) {
     for seed in 0..<20 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [UInt64(count)])
-      let (left, right) = (generator.elements(count), generator.elements(count))
-      let (own, factor) = (generator.normal(), generator.normal())
+      let left = generator.elements(count)
+      let right = generator.elements(count)
+      let own = generator.normal()
+      let factor = generator.normal()
       let both = Vector(left).scaled(by: own, adding: factor, times: Vector(right))
       let one = Vector(left).adding(factor, times: Vector(right))
       #expect(both.count == count && one.count == count)
       for index in 0..<count {
-        let (x, y) = (Double(left[index]), Double(factor) * Double(right[index]))
+        let x = Double(left[index])
+        let y = Double(factor) * Double(right[index])
         // The two products and the sum have an error of at most half a unit in the last place each, 2^-24 of their
         // size.
         let tolerance = 0x1p-22 * (abs(Double(own) * x) + abs(x) + abs(y))
@@ -53,7 +58,8 @@ import Testing
   }
 
   @Test func operandsStayAsTheyAre() {
-    let (left, right) = (Vector([1, 2]), Vector([3, 4]))
+    let left = Vector([1, 2])
+    let right = Vector([3, 4])
     _ = left.scaled(by: 2, adding: 3, times: right)
     _ = left.scaled(by: -1)
     #expect(left == Vector([1, 2]) && right == Vector([3, 4]))
@@ -79,7 +85,8 @@ import Testing
 
   @Test(arguments: 1..<10) func hugeNumbersDoNotOverflow(count: Int) {
     let root = Double(count).squareRoot()
-    let (huge, opposite) = (Vector(repeating: 3e38, count: count), Vector(repeating: -3e38, count: count))
+    let huge = Vector(repeating: 3e38, count: count)
+    let opposite = Vector(repeating: -3e38, count: count)
     #expect(isClose(huge.norm, Double(Float(3e38)) * root))
     #expect(isClose(huge.distance(to: opposite), 2 * Double(Float(3e38)) * root))
   }

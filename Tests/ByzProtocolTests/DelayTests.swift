@@ -188,7 +188,8 @@ import Testing
   // MARK: Suspected peers
 
   @Test func inASynchronousRunAllNodesWaitAgainInTheSameRounds() {
-    let (here, silent) = (NodeID.worker(0), NodeID.worker(1))
+    let here = NodeID.worker(0)
+    let silent = NodeID.worker(1)
     var failureDetector = FailureDetector(of: [here, silent], in: .synchronous(.filtered(.own)))
     for round in 1...3 {
       #expect(failureDetector.expectsMore(than: [here], in: round))
@@ -206,7 +207,8 @@ import Testing
 
   /// A peer that needs the grace period in the other rounds is worth waiting for.
   @Test(arguments: [true, false]) func aPeerThatMissesEverySecondRound(isEarly: Bool) {
-    let (here, other) = (NodeID.worker(0), NodeID.worker(1))
+    let here = NodeID.worker(0)
+    let other = NodeID.worker(1)
     var failureDetector = FailureDetector(of: [here, other], in: .asynchronous)
     var waits = 0
     for _ in 1...200 {
@@ -218,7 +220,8 @@ import Testing
   }
 
   @Test func inAnAsynchronousRunTheRoundDoesNotMatter() {
-    let (here, silent) = (NodeID.worker(0), NodeID.worker(1))
+    let here = NodeID.worker(0)
+    let silent = NodeID.worker(1)
     var failureDetector = FailureDetector(of: [here, silent], in: .asynchronous)
     var waited: [Int] = []
     for round in 1...200 {

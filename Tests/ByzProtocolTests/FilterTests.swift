@@ -43,7 +43,8 @@ import Testing
   @Test func modelsRejectedWithoutAGradientCountInsteadOfHonestOnes() {
     var generator = SeededGenerator(seed: 3, path: [1])
     var filter = LipschitzFilter(servers: 5, byzantine: 1)
-    var (rejected, seen) = (0, 0)
+    var rejected = 0
+    var seen = 0
     for round in 0..<20_000 {
       if round % 5 == 0 {
         filter.note(.infinity)

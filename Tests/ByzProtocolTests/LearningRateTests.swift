@@ -12,7 +12,9 @@ import Testing
 
   @Test func theCooldownCountsGradientsAndEndsWithTheRun() {
     var training = TrainingParameters()
-    (training.learningRate, training.steps, training.cooldownSteps) = (LearningRate(initial: 1), 6, 4)
+    training.learningRate = LearningRate(initial: 1)
+    training.steps = 6
+    training.cooldownSteps = 4
     #expect((0..<6).map(training.rate) == [1, 1, 1, 0.75, 0.5, 0.25])
     training.localSteps = 2
     #expect((0..<6).map(training.rate) == [2, 2, 2, 2, 2, 1])

@@ -56,7 +56,10 @@ import Testing
 @Suite struct ReceivedCountsTests {
   private func counts(_ steps: Int, early: Int, late: Int = 0, used: Int = 0) -> MomentumCounts {
     var counts = MomentumCounts()
-    (counts.steps, counts.early, counts.late, counts.used) = (steps, early, late, used)
+    counts.steps = steps
+    counts.early = early
+    counts.late = late
+    counts.used = used
     return counts
   }
 

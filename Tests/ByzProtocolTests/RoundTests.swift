@@ -40,7 +40,9 @@ private struct RevealingRule: AggregationRule {
   }
 
   @Test func seedsFollowFromTheRunAndTheStep() {
-    let (first, again, other) = (models(seed: 1), models(seed: 1), models(seed: 2))
+    let first = models(seed: 1)
+    let again = models(seed: 1)
+    let other = models(seed: 2)
     #expect(first == again && first != other)
     let seeds = zip(first, [Vector([0, 0])] + first).map { $1[1] - $0[1] }
     #expect(Set(seeds).count == 3)

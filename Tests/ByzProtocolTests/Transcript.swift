@@ -200,7 +200,8 @@ extension Transcript {
         isWaiting: flags.contains("waiting"))
       return .received(.generation(vote), from: try words.sender())
     case "vote":
-      let (saved, ready) = (try words.next(steps), try words.next(steps))
+      let saved = try words.next(steps)
+      let ready = try words.next(steps)
       let isWaiting = try words.next() == "waiting"
       return .received(
         .resumption(ResumeVote(saved: saved, ready: ready, isWaiting: isWaiting)), from: try words.sender())

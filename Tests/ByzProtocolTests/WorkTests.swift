@@ -132,7 +132,8 @@ import Testing
   }
 
   @Test func timeOnTheLinkIsNotAvailable() {
-    var (near, far) = (Worker(), Worker())
+    var near = Worker()
+    var far = Worker()
     _ = near.batch(after: 8, late, link: 30)
     #expect(near.batch(after: 1, early) == 20)
     #expect(far.batch(after: 16, late, link: 200) == 100)

@@ -146,7 +146,8 @@ import Testing
   @Test func aMissingMetricIsAWarning() throws {
     let topology = try topology("training.best_by=max:f2")
     for index in 0..<5 { try run(index, [5, 1, 2, 3, 4, 5], in: topology) }
-    let (found, summary) = (try directory.bestModel(in: topology), try directory.summarize(topology))
+    let found = try directory.bestModel(in: topology)
+    let summary = try directory.summarize(topology)
     #expect(found.ranked == nil && found.model.step == 6 && summary.best == nil)
     #expect(found.warnings.first?.hasPrefix("this is the last model, not the best") == true)
     #expect(summary.warnings.contains { $0.contains("not measured 'f2'") && $0.hasSuffix("they measure loss, f1") })
@@ -155,7 +156,8 @@ import Testing
   @Test func aCollectedRunHasThem() throws {
     let topology = try topology("training.best_by=max:f1")
     for index in 0..<5 { try run(index, [1, 2, 7, 3, 4, 5], in: topology) }
-    let (collected, display) = (RunDirectory(path: "\(root)/all"), Display(isQuiet: true, output: .nullDevice))
+    let collected = RunDirectory(path: "\(root)/all")
+    let display = Display(isQuiet: true, output: .nullDevice)
     let summary = try RunCollection(topology, from: [directory.path], into: collected, display: display).run()
     #expect(summary.text(directory: collected).contains("step 3, with f1 7: byzsgd export --best writes it"))
     #expect(try collected.bestModel(in: topology).model.parameters.elements == [3])

@@ -63,7 +63,8 @@ import Testing
     func steps(_ topology: Topology) throws -> [Int] {
       try directory.checkpoints(of: .server(0), in: topology).found.map(\.step)
     }
-    let (long, short) = (try topology(steps: 100), try topology(steps: 20))
+    let long = try topology(steps: 100)
+    let short = try topology(steps: 20)
     try directory.makeDirectory(of: .server(0))
     for step in [30, 40] {
       try directory.write(Checkpoint(step: step, model: Vector([Float(step)])), of: .server(0), in: long)

@@ -60,7 +60,8 @@ import Testing
 
   /// Files are never written or deleted outside of the run directory.
   @Test func linksOutOfTheRunAreRejected() throws {
-    let (node, elsewhere) = (directory.nodeDirectory(of: .worker(1)), "\(rootPath)/elsewhere")
+    let node = directory.nodeDirectory(of: .worker(1))
+    let elsewhere = "\(rootPath)/elsewhere"
     try FileManager.default.moveItem(atPath: node, toPath: elsewhere)
     for name in ["summary.json", "ending", "checkpoint-3.safetensors"] {
       try Data("precious".utf8).write(to: URL(filePath: "\(elsewhere)/\(name)"))

@@ -81,7 +81,8 @@ import Testing
 /// Makes a file at `path` of the largest possible size, so that appending fails as on a full disk.
 private func makeFullFile(at path: String) throws {
   try Data().write(to: URL(filePath: path))
-  var (maxLength, tooLong) = (off_t(0), off_t.max)
+  var maxLength = off_t(0)
+  var tooLong = off_t.max
   while tooLong - maxLength > 1 {
     let length = maxLength + (tooLong - maxLength) / 2
     if truncate(path, length) == 0 { maxLength = length } else { tooLong = length }

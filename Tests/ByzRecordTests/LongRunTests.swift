@@ -36,7 +36,8 @@ import Testing
   }
 
   private func steps(_ topic: MetricsLine.Topic, in path: String) -> [Int] {
-    var (reader, steps) = (TailReader(path: path), [Int]())
+    var reader = TailReader(path: path)
+    var steps = [Int]()
     reader.read { if let found = MetricsLine.step(of: $0), found.topic == topic { steps.append(found.step) } }
     return steps
   }
@@ -110,7 +111,8 @@ import Testing
 
   @Test func filesStayWithinTheirBounds() throws {
     try directory.makeDirectory(of: .server(0))
-    let (full, trimmed) = (directory.metrics(of: .server(0)), directory.recent(of: .server(0)))
+    let full = directory.metrics(of: .server(0))
+    let trimmed = directory.recent(of: .server(0))
     let logs = [
       try MetricsLog(path: full, bound: .limit(2_000)), try MetricsLog(path: trimmed, bound: .trimmed(above: 2_000)),
     ]

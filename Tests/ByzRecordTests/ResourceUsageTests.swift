@@ -7,7 +7,8 @@ import Testing
 @Suite struct ResourceUsageTests {
   /// The child process starts another one, which keeps 50 MB after a second of work.
   @Test func processesThatTheNodeStartedCount() throws {
-    let (input, output) = (Pipe(), Pipe())
+    let input = Pipe()
+    let output = Pipe()
     let inner = """
       i=0; while [ $i -lt 300000 ]; do i=$((i+1)); done; x=$(head -c 50000000 /dev/zero | tr '\\0' x); echo ready; \
       read y; echo $x > /dev/null

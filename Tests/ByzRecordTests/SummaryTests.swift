@@ -132,7 +132,8 @@ import Testing
       for report in reports { record.note(report) }
       return try record.finish(.completed, reason: nil, traffic: TrafficCounters())
     }
-    let (honest, attacker) = ((0..<3).map { NodeID.worker($0) }, NodeID.worker(3))
+    let honest = (0..<3).map { NodeID.worker($0) }
+    let attacker = NodeID.worker(3)
     for (server, arrived) in [(0, 2), (1, 3), (4, 4)] {
       let summary = try record(
         .server(server),
@@ -288,7 +289,8 @@ import Testing
   /// Two workers have diverged at step 2, and all others were stopped then. Server-0 was just starting again.
   @Test func stepsOfADivergedRun() throws {
     defer { try? FileManager.default.removeItem(atPath: rootPath) }
-    let (topology, directory) = (try shortRun(), RunDirectory(path: rootPath))
+    let topology = try shortRun()
+    let directory = RunDirectory(path: rootPath)
     func end(_ node: NodeID, _ outcome: Outcome, after steps: Int) throws {
       let record = try NodeRecord(of: node, in: topology, directory: directory)
       for step in 0..<steps {
@@ -309,7 +311,8 @@ import Testing
   /// No server has a summary, but their metrics show the step.
   @Test func stepsOfARunThatLostAllServers() throws {
     defer { try? FileManager.default.removeItem(atPath: rootPath) }
-    let (topology, directory) = (try shortRun(), RunDirectory(path: rootPath))
+    let topology = try shortRun()
+    let directory = RunDirectory(path: rootPath)
     for server in 0..<5 {
       let record = try NodeRecord(of: .server(server), in: topology, directory: directory)
       record.note(
@@ -350,7 +353,8 @@ import Testing
     for step in 0..<2 {
       let record = try NodeRecord(of: .worker(1), in: topology, directory: directory, isContinued: step > 0)
       var sample = GradientSample(gradient: Vector([0]), loss: 0, skippedExamples: 5 - step)
-      (sample.resets, sample.warnings) = (2, ["a\u{1B}[2J", "a\u{1B}[2J"])
+      sample.resets = 2
+      sample.warnings = ["a\u{1B}[2J", "a\u{1B}[2J"]
       record.note(fallbacksOf: sample)
       record.note(.nonFinite(step: step))
       record.note(.estimated(step: step, loss: .nan, contributors: []))

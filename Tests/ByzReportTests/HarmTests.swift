@@ -28,7 +28,8 @@ import Testing
       workers: {count: 4, byzantine: 1}
       """
     let fixture = try TemporaryRunDirectory(Topology(yaml: yaml, file: "harm.yaml", overriding: settings))
-    let (topology, directory) = (fixture.topology, fixture.directory)
+    let topology = fixture.topology
+    let directory = fixture.directory
     let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
     for step in 1...40 {
       let vectors = inputs(step).map { Vector($0) }

@@ -155,10 +155,10 @@ import Testing
   }
 
   @Test func severalRunsHaveALineEach() throws {
-    var (first, second) = (
-      try TemporaryRunDirectory.withAttackers().history(), try TemporaryRunDirectory.withAttackers().history()
-    )
-    (first.name, second.name) = ("with, comma", "other")
+    var first = try TemporaryRunDirectory.withAttackers().history()
+    var second = try TemporaryRunDirectory.withAttackers().history()
+    first.name = "with, comma"
+    second.name = "other"
     let report = ReportPage([first, second])
     #expect(Set(report.points.map(\.of)) == ["with, comma", "other"])
     #expect(report.page.contains(">with, comma</text>"))
@@ -208,7 +208,8 @@ import Testing
   @Test func aRunHasOneAccuracyWhereverItIsShown() throws {
     let fixture = try TemporaryRunDirectory(
       Topology(yaml: TemporaryRunDirectory.text() + "\nfaults: {server-4: reversed}", file: "drawn.yaml"))
-    let (topology, directory) = (fixture.topology, fixture.directory)
+    let topology = fixture.topology
+    let directory = fixture.directory
     for (server, accuracy) in zip(topology.quorums.serverIDs, [0.75, 0.5, 0.875, 0.625, 1]) {
       try fixture.write(
         [

@@ -37,8 +37,10 @@ import Testing
       var naive = NaiveQueue()
       var tickets: [EventQueue<Int>.Ticket] = []
       // The queue mostly grows, mostly shrinks, or stays nearly empty, with few or many distinct times.
-      let (inserting, times) = (2 + generator.index(below: 5), [3, 1000][generator.index(below: 2)])
-      var (found, expected) = ([Int?](), [Int?]())
+      let inserting = 2 + generator.index(below: 5)
+      let times = [3, 1000][generator.index(below: 2)]
+      var found = [Int?]()
+      var expected = [Int?]()
       for value in 0..<400 {
         switch generator.index(below: 10) {
         case 0..<inserting:
@@ -50,7 +52,8 @@ import Testing
           found.append(queue.replace(tickets[number], with: value))
           expected.append(naive.replace(number, with: value))
         default:
-          let (next, naiveNext) = (queue.next(), naive.next())
+          let next = queue.next()
+          let naiveNext = naive.next()
           found += [next?.time.microseconds, next?.event]
           expected += [naiveNext?.time, naiveNext?.value]
         }

@@ -70,7 +70,8 @@ import Testing
 
   /// They request 21 times as often, and receive a few more vectors.
   @Test func greedyNodesGainLittle() {
-    let (usual, greedy) = (vectorsSent(nil), vectorsSent(FaultSpecification(name: "greedy")))
+    let usual = vectorsSent(nil)
+    let greedy = vectorsSent(FaultSpecification(name: "greedy"))
     #expect(greedy > usual && greedy < 4 * usual, "\(greedy) vectors instead of \(usual)")
   }
 }

@@ -119,7 +119,8 @@ import Testing
 
   @Test(arguments: changes.keys.sorted()) func hasAnEffect(field: String) throws {
     let change = try #require(Self.changes[field])
-    let (assignment, others) = ("\(field)=\(change[0])", Array(change.dropFirst()))
+    let assignment = "\(field)=\(change[0])"
+    let others = Array(change.dropFirst())
     #expect(try trace(others) != trace(others + [assignment]), "\(assignment) changes nothing")
   }
 }

@@ -12,9 +12,12 @@ import Testing
   private func run(stoppedAt time: Double? = nil) -> [TraceEvent] {
     let outages = time.map { [Schedule.Outage(at: $0, after: 0, isOrderly: true)] } ?? []
     let draft = quadratic(steps: 40, schedule: Schedule(delay: 1...1, outages: outages))
-    var (training, settings) = (draft.training, draft.settings)
+    var training = draft.training
+    var settings = draft.settings
     training.momentum = Momentum(coefficient: 0.9, form: .dampened)
-    (settings.graceMilliseconds, settings.startGraceMilliseconds, settings.checkpointEvery) = (1_000, 1_000, 5)
+    settings.graceMilliseconds = 1_000
+    settings.startGraceMilliseconds = 1_000
+    settings.checkpointEvery = 5
     let (result, occurrences) = watch(
       Topology(
         name: "outage", seed: 1, model: draft.model, training: training, quorums: draft.quorums, settings: settings,
@@ -41,7 +44,8 @@ import Testing
       mode: mode, steps: 20, gatherEvery: 5, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
       evaluateEvery: 20)
     var settings = draft.settings
-    (settings.checkpointEvery, settings.signatures) = (3, signatures)
+    settings.checkpointEvery = 3
+    settings.signatures = signatures
     settings.delay = DelayBound(milliseconds: 50, floorMilliseconds: 50)
     let (result, occurrences) = watch(
       Topology(

@@ -9,7 +9,8 @@ import Testing
     for seed in 0..<100 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [1])
       let bound = [1, 63, 64, 65, 128, 129, 201][generator.index(below: 7)]
-      var (set, naive) = (NodeSet(), Set<Int>())
+      var set = NodeSet()
+      var naive = Set<Int>()
       for _ in 0..<generator.index(below: 2 * bound + 1) {
         let index = generator.index(below: bound)
         set.insert(index)
@@ -113,7 +114,8 @@ import Testing
       [0, 0], [0, 1], [1, 0], [1, 1], [-0.0, 0], [0, -0.0], [1, Float(1).nextUp], [.nan, 1], [.infinity, 1],
     ]
     #expect(Set(vectors.map { TraceDigest.of(Vector($0)) }).count == vectors.count)
-    let (one, same) = (Vector([1, 2]), Vector([1, 2]))
+    let one = Vector([1, 2])
+    let same = Vector([1, 2])
     #expect(TraceDigest.of(one) == TraceDigest.of(same))
     #expect(digest { $0.add(one) } == TraceDigest.of(one))
   }
@@ -158,9 +160,12 @@ import Testing
     var fullLinks = 0
     for seed in 0..<100 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed, path: [1])
-      let (capacity, slotCount) = (generator.index(below: 5), 1 + generator.index(below: 4))
-      var (queue, links) = (EventQueue<Int>(), LinkQueues<Int>(nodes: 2, capacity: capacity))
-      var (inFlight, maxCount) = (0, 0)
+      let capacity = generator.index(below: 5)
+      let slotCount = 1 + generator.index(below: 4)
+      var queue = EventQueue<Int>()
+      var links = LinkQueues<Int>(nodes: 2, capacity: capacity)
+      var inFlight = 0
+      var maxCount = 0
       for now in 0..<500 {
         if generator.index(below: 3) == 0, queue.next() != nil {
           links.arrive(from: 0, at: 1)

@@ -79,9 +79,8 @@ import Testing
     func end(_ fields: String...) throws -> Double {
       try Self.run("worker-wants-a-forgotten-step", set: ["faults={}"] + fields).1.end.seconds
     }
-    let (one, five) = try (
-      end("simulation.gradient_ms=100"), end("simulation.gradient_ms=100", "training.local_steps=5")
-    )
+    let one = try end("simulation.gradient_ms=100")
+    let five = try end("simulation.gradient_ms=100", "training.local_steps=5")
     #expect(4 * one < five && five < 6 * one, "\(one) s and \(five) s")
   }
 

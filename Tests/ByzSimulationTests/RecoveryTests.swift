@@ -16,7 +16,8 @@ import Testing
   ) -> Topology {
     let faults = faults.mapValues { FaultSpecification($0.map { Specification(name: $0) }) }
     return quadratic(faults: faults, schedule: Schedule(delay: 0.5...1, gradient: gradient, restarts: restarts)).with {
-      ($0.settings.signatures, $0.settings.checkpointEvery) = (signatures, 10)
+      $0.settings.signatures = signatures
+      $0.settings.checkpointEvery = 10
     }
   }
 
@@ -116,7 +117,8 @@ import Testing
   /// the whole run, which takes longer than they would wait.
   @Test func workersWaitForServersThatRestartInTheLastStep() throws {
     var run = topology(signatures: nil, gradient: 100)
-    (run.settings.lingerMilliseconds, run.settings.checkpointEvery) = (20, 0)
+    run.settings.lingerMilliseconds = 20
+    run.settings.checkpointEvery = 0
     let last = try time(in: run) { if case .event(.gradient) = $0 { true } else { false } }
     run.schedule.restarts = restarts(of: Array(Self.all.prefix(5)), at: last + 0.1, after: 900)
     let repeated = (1...20).filter { seed in
@@ -157,7 +159,8 @@ import Testing
   @Test(arguments: Array(stride(from: -12.0, through: 3, by: 1))) func scriptsGetTheFinalModel(offset: Double) throws {
     var run = topology(signatures: "true")
     run.faults = [.server(4): FaultSpecification(name: "crash", parameters: ["step": 5])]
-    (run.schedule.leaves, run.settings.lingerMilliseconds) = ([.worker(0): 60], 100)
+    run.schedule.leaves = [.worker(0): 60]
+    run.settings.lingerMilliseconds = 100
     run.schedule.restarts = restarts(of: [.server(3)], at: 5, after: 1)
     let last = try time(in: run) { if case .reported(.updated) = $0 { true } else { false } }
     run.schedule.restarts += restarts(of: [.server(3)], at: last + offset, after: 30)

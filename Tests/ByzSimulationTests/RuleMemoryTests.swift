@@ -12,7 +12,8 @@ import Testing
 @Suite struct RuleMemoryTests {
   /// The largest distance between two servers' models in the step before each gather.
   private func spreads(workers: Int, grace: Int, faults: [NodeID: FaultSpecification] = [:]) -> [Double] {
-    let (steps, period) = (1_000, 25)
+    let steps = 1_000
+    let period = 25
     let topology = Topology(
       name: "quadratic", seed: 1, model: AnalyticProblem.quadratic(dimension: 50, noise: 1),
       training: TrainingParameters(

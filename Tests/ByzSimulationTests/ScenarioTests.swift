@@ -43,7 +43,8 @@ import Testing
 
   @Test func allSizesOccur() {
     func values(_ value: (Topology) -> Int) -> Set<Int> { Set(Self.scenarios.map(value)) }
-    let (servers, workers) = (values { $0.quorums.servers.count }, values { $0.quorums.workers.count })
+    let servers = values { $0.quorums.servers.count }
+    let workers = values { $0.quorums.workers.count }
     #expect(servers == Set([1] + (2...14)))
     #expect(workers == Set(1...20))
     #expect(values { $0.quorums.servers.byzantine } == Set(0...4))

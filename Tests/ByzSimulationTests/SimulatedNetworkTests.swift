@@ -185,7 +185,8 @@ import Testing
       var network = network(schedule, seed: seed)
       for _ in 0..<100 {
         let sent = VirtualTime(milliseconds: milliseconds() * 2)
-        let (sender, receiver) = (generator.index(below: 5), generator.index(below: 5))
+        let sender = generator.index(below: 5)
+        let receiver = generator.index(below: 5)
         if let time = network.arrival(from: sender, to: receiver, at: sent, hold: milliseconds()) {
           #expect(time >= sent + VirtualTime(milliseconds: minDelay), "seed \(seed)")
         }

@@ -77,7 +77,8 @@ private let rough = Schedule(
 @Suite struct SimulationDeterminismTests {
   @Test func theSameTopologyGivesTheSameRun() {
     let topology = quadratic(faults: [.server(4): arbitrary, .worker(3): arbitrary], schedule: rough)
-    let (one, other) = (watch(topology), watch(topology))
+    let one = watch(topology)
+    let other = watch(topology)
     #expect(one.result.digest == other.result.digest)
     #expect(one.occurrences.map(\.description) == other.occurrences.map(\.description))
     #expect((one.result.end, one.result.events) == (other.result.end, other.result.events))
@@ -189,7 +190,8 @@ private let rough = Schedule(
   @Test func aFullLinkHoldsAFixedNumberOfMessages() {
     let schedule = Schedule(delay: 1...1, slow: [.server(1): 2000])
     let (_, occurrences) = watch(quadratic(steps: 200, schedule: schedule))
-    var (inFlight, maxInFlight) = ([NodeID: Int](), 0)
+    var inFlight = [NodeID: Int]()
+    var maxInFlight = 0
     for occurrence in occurrences {
       switch occurrence.what {
       case .sent(_, let receivers) where receivers.contains(.server(1)): inFlight[occurrence.node, default: 0] += 1
@@ -212,9 +214,8 @@ private let rough = Schedule(
     var lost = 0
     var reconnected: [Set<NodeID>] = []
     for occurrence in occurrences {
-      let (isMeanwhile, isInside) = (
-        (20_000..<50_000).contains(occurrence.time.microseconds), inside.contains(occurrence.node)
-      )
+      let isMeanwhile = (20_000..<50_000).contains(occurrence.time.microseconds)
+      let isInside = inside.contains(occurrence.node)
       switch occurrence.what {
       case .lost(_, let receiver):
         #expect(isMeanwhile && isInside != inside.contains(receiver))
@@ -254,7 +255,8 @@ private let rough = Schedule(
 @Suite struct SimulationRestartTests {
   /// When a node crashed and started, in milliseconds.
   private func history(_ node: NodeID, _ occurrences: [TraceEvent]) -> (stops: [Double], starts: [Double]) {
-    var (stops, starts) = ([Double](), [Double]())
+    var stops = [Double]()
+    var starts = [Double]()
     for occurrence in occurrences where occurrence.node == node {
       switch occurrence.what {
       case .stopped: stops.append(occurrence.time.seconds * 1000)

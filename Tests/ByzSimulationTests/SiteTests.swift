@@ -9,7 +9,8 @@ import Testing
   private struct Run {
     var seconds = 0.0
     /// In how many of the last 100 steps server-0 had the momentum of worker-7, and used it.
-    var (arrived, selected) = (0, 0)
+    var arrived = 0
+    var selected = 0
     /// The last share of each honest worker that has adapted its work.
     var shares: [NodeID: Double] = [:]
     var resumedSteps: Set<Int> = []

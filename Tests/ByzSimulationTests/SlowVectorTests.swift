@@ -15,7 +15,9 @@ import Testing
       simulation: {mbit_per_s: 0.001}
       """
     let (result, events) = watch(try Topology(yaml: text, file: "/t.yaml"))
-    var (requests, vectors, used) = (0, 0, [NodeID: Int]())
+    var requests = 0
+    var vectors = 0
+    var used = [NodeID: Int]()
     for event in events {
       switch event.what {
       case .sent(.request, let receivers): requests += receivers.count

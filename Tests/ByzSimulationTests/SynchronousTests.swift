@@ -19,7 +19,8 @@ private func quadratic(
     mode: mode, steps: steps, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil,
     batch: 1,
     evaluateEvery: steps)
-  (training.precision, training.localSteps) = (precision, localSteps)
+  training.precision = precision
+  training.localSteps = localSteps
   return Topology(
     name: "quadratic", seed: 1, model: AnalyticProblem.quadratic(dimension: dimension, noise: noise),
     training: training,
@@ -42,7 +43,8 @@ extension ModelPull {
 
   @Test func everyScenarioKeepsToTheDeclaredBounds() {
     for topology in Self.scenarios {
-      let (quorums, mode) = (topology.quorums, topology.training.mode)
+      let quorums = topology.quorums
+      let mode = topology.training.mode
       #expect(mode.isSynchronous, "seed \(topology.seed)")
       #expect(quorums.violations(under: topology.rule, in: mode).isEmpty, "seed \(topology.seed)")
       for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
@@ -116,7 +118,8 @@ extension ModelPull {
     let (topology, finding) = Swarm.test(.synchronous, seed: seed, steps: 20)
     #expect(topology == Swarm.synchronousScenario(seed: seed, steps: 20))
     #expect(finding?.violations.contains { $0.invariant == .determinism } != true)
-    let (one, other) = (watch(topology), watch(topology))
+    let one = watch(topology)
+    let other = watch(topology)
     #expect(one.occurrences.map(\.description) == other.occurrences.map(\.description))
     #expect(one.result.digest == other.result.digest)
     #expect((one.result.end, one.result.events) == (other.result.end, other.result.events))
@@ -235,14 +238,16 @@ extension ModelPull {
   /// of two losses are 6 * sqrt(2) * 0.12 = 1. The initial loss is about 10, and with successful attackers it would
   /// grow.
   @Test(arguments: ModelPull.all) func theLossIsAsLowAsWithoutFaults(pull: ModelPull) throws {
-    let (steps, dimension) = (60, 20)
+    let steps = 60
+    let dimension = 20
     let problem = AnalyticProblem.quadratic(dimension: dimension, noise: 1)
     let evaluator = problem.evaluator(in: WorkloadRun(seed: 1, workers: 1, batch: 1))
     #expect(try evaluator.evaluate(problem.initialParameters(seed: 1)).loss > 5)
     let attacked = try train(pull, steps: steps, dimension: dimension, noise: 1, faults: Self.attackers)
     let spared = try train(pull, steps: steps, dimension: dimension, noise: 1, faults: [:])
     for (model, other) in zip(attacked.models, spared.models) {
-      let (loss, expected) = (try evaluator.evaluate(model).loss, try evaluator.evaluate(other).loss)
+      let loss = try evaluator.evaluate(model).loss
+      let expected = try evaluator.evaluate(other).loss
       #expect(abs(loss - expected) < 1, "\(loss), and \(expected) without faults")
     }
     // Workers reject its model whenever they pull it. Only medians include it.
@@ -266,7 +271,9 @@ extension ModelPull {
     #expect(attacked.models == spared.models && attacked.models[0] == attacked.models[1])
     // From step 1 on, worker j pulls from server 2 if 3 divides j + t - 2: at 10, 10 and 9 of 29 steps. The other two
     // servers agree on another digest, and one of them sends the model.
-    var (refusals, medians, certified) = ([NodeID: Int](), 0, 0)
+    var refusals = [NodeID: Int]()
+    var medians = 0
+    var certified = 0
     for (node, report) in attacked.reports {
       switch report {
       case .rejected(_, let server, let refusal):
@@ -343,7 +350,8 @@ extension ModelPull {
       guard occurrence.node == .server(0), case .reported(.updated) = occurrence.what else { return nil }
       return occurrence.time.microseconds / 1000
     }
-    let (first, last) = (try #require(times.first), try #require(times.last))
+    let first = try #require(times.first)
+    let last = try #require(times.last)
     let mean = (last - first) / (times.count - 1)
     #expect((150...220).contains(mean), "\(mean) ms")
   }

@@ -63,7 +63,8 @@ import Testing
       "simulation.worker_gradient_ms={worker-3: 300, worker-4: 800, worker-5: 1600, worker-6: 1600}",
       "workers={count: 10, byzantine: 3}", "faults.worker-3=crash:step=30",
     ])
-    let (first, last) = (changes[.worker(4)]?.first?.share ?? 1, changes.mapValues { $0.last?.share ?? 1 })
+    let first = changes[.worker(4)]?.first?.share ?? 1
+    let last = changes.mapValues { $0.last?.share ?? 1 }
     #expect(first < 0.4 && last[.worker(4)] == 1, "\(changes)")
     #expect([5, 6].allSatisfy { 0.43...0.57 ~= last[.worker($0), default: 1] }, "\(changes)")
   }

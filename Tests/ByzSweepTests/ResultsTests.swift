@@ -27,7 +27,8 @@ import Testing
     var summary = SummaryBuilder(
       topology: topology, directory: RunDirectory(path: "/nowhere"), launchedAt: 0, verdict: Verdict([:], in: topology)
     ).build()
-    (summary.outcome, summary.reasons) = (outcome, reasons)
+    summary.outcome = outcome
+    summary.reasons = reasons
     summary.accuracy = accuracy
     summary.loss = loss
     summary.steps = 200

@@ -78,12 +78,14 @@ private final class Terminal {
   let device: FileHandle
   private let control: FileHandle
   private var screen: [[Character]] = [[]]
-  private var (row, column) = (0, 0)
+  private var row = 0
+  private var column = 0
 
   init(columns: UInt16, rows: UInt16) throws {
     let control = open("/dev/ptmx", O_RDWR | O_NOCTTY)
     // TIOCSPTLCK and TIOCGPTN, which Swift does not import.
-    var (lock, number): (Int32, Int32) = (0, 0)
+    var lock: Int32 = 0
+    var number: Int32 = 0
     guard control >= 0, ioctl(control, 0x4004_5431, &lock) == 0, ioctl(control, 0x8004_5430, &number) == 0 else {
       throw TestFailure()
     }

@@ -15,7 +15,8 @@ import Testing
   /// A pipe holds 64 kB, and accepts more after a read.
   @Test func aPartialLineIsCompletedBeforeTheNext() throws {
     let pipe = Pipe()
-    let (reading, writing) = (pipe.fileHandleForReading, pipe.fileHandleForWriting)
+    let reading = pipe.fileHandleForReading
+    let writing = pipe.fileHandleForWriting
     for file in [reading, writing] { try #require(fcntl(file.fileDescriptor, F_SETFL, O_NONBLOCK) == 0) }
     func read() -> String {
       var bytes = [UInt8](repeating: 0, count: 1 << 20)

@@ -42,7 +42,8 @@ import Testing
 
   @Test func aFileCanBeReadInPortions() throws {
     try append(String(repeating: "a line\n", count: 100_000))
-    var (lines, count) = (TailReader(path: path), 0)
+    var lines = TailReader(path: path)
+    var count = 0
     lines.read(portion: 1) { _ in count += 1 }
     #expect(count > 0 && count < 50_000)
     #expect(read(&lines).count == 100_000 - count)

@@ -16,7 +16,8 @@ import Testing
   @Test(arguments: [(1_000, 7), (1_000, 450), (140_000, 9_001)]) func theNewestLinesStay(limit: Int, pause: Int) throws
   {
     let file = LineFile(try FileHandle.appending(to: path))
-    var (reader, last) = (TailReader(path: path), "")
+    var reader = TailReader(path: path)
+    var last = ""
     for number in 1...limit / 2 {
       _ = file.append("line \(number)\n")
       trimFile(at: path, above: limit, firstLine: "trimmed at \(number)")
@@ -24,7 +25,8 @@ import Testing
       reader.read { last = String(decoding: $0, as: UTF8.self) }
       #expect(last == "line \(number)")
     }
-    let (lines, size) = (try self.lines(), try UntrustedFile(path).size)
+    let lines = try self.lines()
+    let size = try UntrustedFile(path).size
     #expect(lines[0].hasPrefix("trimmed at") && limit / 2 - 20...limit ~= size)
     #expect(Array(lines.dropFirst()) == (limit / 2 - lines.count + 2...limit / 2).map { "line \($0)" })
   }
@@ -32,7 +34,8 @@ import Testing
   /// The file has grown beyond the reader's offset again.
   @Test func aReaderStartsAgain() throws {
     let file = LineFile(try FileHandle.appending(to: path))
-    var (reader, found) = (TailReader(path: path), [String]())
+    var reader = TailReader(path: path)
+    var found = [String]()
     #expect(file.append("one\n"))
     reader.read { _ in }
     #expect(file.append("two\nthree\nfour\n"))

@@ -108,7 +108,8 @@ import Testing
     func code(_ consent: CodeConsent) -> [String]? {
       try? topology.running(by: consent, for: topology.quorums.nodeIDs, from: path).code().map(\.path)
     }
-    let (own, other) = ("\(root)/own/model.py", "\(root)/elsewhere/model.py")
+    let own = "\(root)/own/model.py"
+    let other = "\(root)/elsewhere/model.py"
     #expect(code(CodeConsent(beside: path, files: [other])) == [other, own])
     #expect(code(CodeConsent(beside: path, files: ["/third/model.py"])) == nil)
     // `model.py` in an option means the user's own file, not the one in the run directory.

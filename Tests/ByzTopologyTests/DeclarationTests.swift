@@ -56,10 +56,8 @@ import Testing
   func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
     let synchronous = ["training.mode=synchronous"]
     let assignment = "\(field.path)=\(try otherValue(field.schema))"
-    let (previous, other) = (
-      try Examples.read(Examples.documented, set: synchronous),
-      try Examples.read(Examples.documented, set: synchronous + [assignment])
-    )
+    let previous = try Examples.read(Examples.documented, set: synchronous)
+    let other = try Examples.read(Examples.documented, set: synchronous + [assignment])
     #expect(previous != other, "\(assignment) changes nothing")
     #expect((previous.digest != other.digest) == field.isAgreed, "\(assignment)")
     #expect(try Examples.read(other.yaml) == other)

@@ -11,7 +11,9 @@ struct Mistake: CustomTestStringConvertible {
   let message: String
 
   init(_ line: Int, _ text: String, _ message: String) {
-    (self.line, self.text, self.message) = (line, text, message)
+    self.line = line
+    self.text = text
+    self.message = message
   }
 
   var testDescription: String { text }

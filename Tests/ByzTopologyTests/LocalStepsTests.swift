@@ -39,7 +39,8 @@ import Testing
       .gradient(at: Vector([1, -2, 7]), step: 2, draw: 3)
     // After eight gradients, the learning rate is halved.
     let rate = localRate ?? 0.05
-    var (x, sum) = ([1.0, -2.0], [0.0, 0.0])
+    var x = [1.0, -2.0]
+    var sum = [0.0, 0.0]
     for step in 8..<12 {
       var gradient = [2 * x[0] + Double(step) + 0.5 * x[0], x[1] - 3 + 0.5 * x[1]]
       let norm = (gradient[0] * gradient[0] + gradient[1] * gradient[1]).squareRoot()

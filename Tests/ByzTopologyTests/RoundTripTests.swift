@@ -21,9 +21,8 @@ import Testing
     "{python: ~/a b/python3.11, files: []}", "{python: {ada@alpha: python3, 192.0.2.1: /bin/python}, max_megabytes: 3}",
     "{environment: [A, b_1], files: ['*.txt', a/b]}",
   ]) func theSectionLaunchIsKeptAndNotInTheDigest(section: String) throws {
-    let (plain, topology) = (
-      try Examples.read(Examples.listed), try Examples.read(Examples.listed, set: ["launch=\(section)"])
-    )
+    let plain = try Examples.read(Examples.listed)
+    let topology = try Examples.read(Examples.listed, set: ["launch=\(section)"])
     #expect(topology != plain && topology.digest == plain.digest)
     #expect(try Examples.read(topology.yaml) == topology)
   }
@@ -183,8 +182,10 @@ struct TopologyDrawing {
       .asynchronous, .synchronous(.filtered(pick(LipschitzBatch.allCases))),
       .synchronous(.certified(pick(LipschitzBatch.allCases))),
     ])
-    let (quorums, delta) = (quorums(in: mode), integer(0...900))
-    let (model, security) = (model(), pick([Security.none, .curve]))
+    let quorums = quorums(in: mode)
+    let delta = integer(0...900)
+    let model = model()
+    let security = pick([Security.none, .curve])
     return Topology(
       name: pick(["mnist", "null", "5", "a.b-c_D", "1e5", "true"]), seed: UInt64(integer(0...1 << 62)), model: model,
       training: training(in: mode), quorums: quorums,
@@ -199,8 +200,10 @@ struct TopologyDrawing {
 
   /// The smallest quorums of an asynchronous run; a synchronous one has no choice.
   private mutating func quorums(in mode: TrainingMode) -> Quorums {
-    let (serverBound, workerBound) = (integer(0...2), integer(0...3))
-    let (moreServers, moreWorkers) = (integer(0...2), integer(0...2))
+    let serverBound = integer(0...2)
+    let workerBound = integer(0...3)
+    let moreServers = integer(0...2)
+    let moreWorkers = integer(0...2)
     if mode.isSynchronous {
       return Quorums(
         servers: (2 * serverBound + 1 + moreServers, serverBound),
@@ -241,7 +244,8 @@ struct TopologyDrawing {
     NodePlacement]
   {
     let hasKeys = security == .curve
-    let (listsServers, listsWorkers) = (hasKeys || pick([true, false]), hasKeys || pick([true, false]))
+    let listsServers = hasKeys || pick([true, false])
+    let listsWorkers = hasKeys || pick([true, false])
     let hasData = model is NeuralNetwork
     var placements: [NodeID: NodePlacement] = [:]
     for id in quorums.nodeIDs {
@@ -286,7 +290,8 @@ struct TopologyDrawing {
   private mutating func milliseconds() -> Double { pick([0, 1, 0.1, 1e-7, 1.0 / 3, 1e7, Double(integer(0...1000))]) }
 
   private mutating func span() -> ClosedRange<Double> {
-    let (one, other) = (milliseconds(), milliseconds())
+    let one = milliseconds()
+    let other = milliseconds()
     return min(one, other)...max(one, other)
   }
 
@@ -297,7 +302,8 @@ struct TopologyDrawing {
     schedule.loss = pick([nil, Schedule.Loss(share: Double(generator.uniform()), again: milliseconds())])
     for node in nodes where generator.index(below: 4) == 0 { schedule.slow[node] = milliseconds() }
     for _ in 0..<integer(0...3) {
-      let (time, cutOff) = (span(), Set(nodes.dropLast().filter { _ in generator.index(below: 3) == 0 }))
+      let time = span()
+      let cutOff = Set(nodes.dropLast().filter { _ in generator.index(below: 3) == 0 })
       if cutOff.isEmpty { continue }
       schedule.cuts.append(
         Schedule.Cut(

@@ -47,7 +47,8 @@ import Testing
 
   /// All else is read as in any other run.
   @Test func onlyTheModeDiffers() throws {
-    let (synchronous, usual) = (try Examples.read(Self.documented), try Examples.read(Examples.documented))
+    let synchronous = try Examples.read(Self.documented)
+    let usual = try Examples.read(Examples.documented)
     #expect(synchronous.training != usual.training)
     #expect(synchronous.quorums == usual.quorums && synchronous.settings == usual.settings)
     #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
@@ -238,7 +239,8 @@ import Testing
       #expect(read == topology && read.digest == topology.digest && read.yaml == topology.yaml, "\(set)")
       #expect(read.training.mode == .synchronous(pull), "\(set)")
     }
-    let (name, batch) = (pull.isCertified ? "certified" : "filtered", pull.lipschitzBatch.rawValue)
+    let name = pull.isCertified ? "certified" : "filtered"
+    let batch = pull.lipschitzBatch.rawValue
     let written = try Examples.read(Self.minimal, set: choice + delays).yaml
     #expect(written.contains("\n  mode: synchronous\n  pull: \(name)\n  lipschitz_batch: \(batch)\n  steps: 500\n"))
     #expect(written.contains("\n  delta_ms: 400\n  delta_floor_ms: 25\n"))

@@ -96,8 +96,10 @@ private struct DraftDrawing {
 
   mutating func topology() -> (before: String, after: String, keys: [NodeID: PublicKey]) {
     let head = "model: {analytic: quadratic}  # \u{1D11E} é, {id: server-0}\n"
-    let (servers, workers) = (nodes(.server, 1 + pick([0, 1, 4])), nodes(.worker, 1 + pick([0, 2, 6])))
-    let (lineBreak, mark) = (pick(["\n", "\n", "\r\n", "\r", "\u{2028}"]), pick(["", "", "\u{FEFF}"]))
+    let servers = nodes(.server, 1 + pick([0, 1, 4]))
+    let workers = nodes(.worker, 1 + pick([0, 2, 6]))
+    let lineBreak = pick(["\n", "\n", "\r\n", "\r", "\u{2028}"])
+    let mark = pick(["", "", "\u{FEFF}"])
     let end = pick(["\n", "\n\n# id: worker-0\n", ""])
     let texts = [servers.before + workers.before, servers.after + workers.after].map { body in
       mark + (head + body.dropLast() + end).replacing("\n", with: lineBreak)
@@ -107,7 +109,8 @@ private struct DraftDrawing {
 
   private mutating func nodes(_ role: Role, _ count: Int) -> (before: String, after: String) {
     let indentation = String(repeating: " ", count: pick([0, 2, 5]))
-    var (before, after) = ("\(role.rawValue)s:\n  nodes:\n", "\(role.rawValue)s:\n  nodes:\n")
+    var before = "\(role.rawValue)s:\n  nodes:\n"
+    var after = "\(role.rawValue)s:\n  nodes:\n"
     for index in (0..<count).shuffled(using: &generator) {
       let (old, new) = entry(NodeID(role, index), "  \(indentation)")
       before += old
@@ -131,7 +134,8 @@ private struct DraftDrawing {
     var withKey = others
     if !hasKey { withKey.insert(own, at: position + 1) }
     if pick([true, false]) {
-      let (open, close) = (pick(["{", "{ "]), pick(["}", " }", "}  # \u{1D11E} id: server-9"]))
+      let open = pick(["{", "{ "])
+      let close = pick(["}", " }", "}  # \u{1D11E} id: server-9"])
       let separator = pick([", ", " , "])
       // The separator before the inserted text is the program's own.
       let texts = [others.joined(separator: separator), others.joined(separator: separator)]

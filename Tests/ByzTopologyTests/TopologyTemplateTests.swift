@@ -45,7 +45,8 @@ import Testing
 
   @Test func aModelOfTheUsers() throws {
     var template = TopologyTemplate(hosts: ["alpha"], servers: 5, workers: 7)
-    (template.program, template.dataPath) = ("my model.py", "data")
+    template.program = "my model.py"
+    template.dataPath = "data"
     let topology = try read(template)
     #expect(topology.code() == [CodeFile(field: "model.python", path: "/f/my model.py")] && !topology.isDescribed)
     template.program = "model.txt"

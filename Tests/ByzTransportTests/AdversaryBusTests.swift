@@ -51,7 +51,8 @@ import Testing
     medium: Medium, fromServer: Bool
   ) throws {
     let network = try TestNetwork(medium)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(1)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(1))
     let (sender, receiver) = fromServer ? (server, worker) : (worker, server)
     let kind: VectorKind = fromServer ? .model : .momentum
     try worker.send(.request(.model, step: 1), to: .server(0))

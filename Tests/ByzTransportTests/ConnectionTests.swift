@@ -14,7 +14,8 @@ import Testing
     init() throws {
       var ends: [Int32] = [-1, -1]
       guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0 else { throw TestFailure("socketpair") }
-      (here, there) = (ends[0], ends[1])
+      here = ends[0]
+      there = ends[1]
     }
 
     deinit {
@@ -34,7 +35,8 @@ import Testing
     under: SocketLimits(largestFrame: 64, queuedMessages: 6, isProtected: false), from: 4)
 
   @Test mutating func silentConnectionsAreClosed() throws {
-    let (silent, known) = (try Pair(), try Pair())
+    let silent = try Pair()
+    let known = try Pair()
     connections.opened(silent.here, at: start)
     connections.opened(known.here, of: .worker(0), at: start)
     #expect(connections.check(at: start + .seconds(10)).isEmpty && !silent.isCut)

@@ -11,7 +11,8 @@ import Testing
 
   @Test(arguments: Medium.allCases) func aLinkSendsForOneNode(over medium: Medium) throws {
     let network = try TestNetwork(medium)
-    let (server, honest) = (try network.node(.server(0)), try network.node(.worker(1)))
+    let server = try network.node(.server(0))
+    let honest = try network.node(.worker(1))
     let attacker = try RawPeer(connectingTo: network.address(of: 0))
     attacker.send(request(network, from: .worker(0)))
     #expect(try run(server, until: { server.has(.request(.model, step: 0), from: .worker(0)) }))
@@ -74,7 +75,8 @@ import Testing
 
   @Test(arguments: Medium.allCases) func differingTopologiesAreNoticedOnBothSides(over medium: Medium) throws {
     let network = try TestNetwork(medium)
-    let (server, honest) = (try network.node(.server(0)), try network.node(.worker(1)))
+    let server = try network.node(.server(0))
+    let honest = try network.node(.worker(1))
     let stranger = try network.node(.worker(0), digest: TestNetwork.otherDigest)
     func haveRefused(_ count: Int) -> Bool {
       server.dropped("unknown", "topology") == count && stranger.dropped("server-0", "refusal") == count

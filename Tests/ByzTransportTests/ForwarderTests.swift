@@ -50,8 +50,10 @@ import Testing
   /// The proxy's reply has an IPv4 address, a name, or an IPv6 address.
   @Test(arguments: [[1, 0, 0, 0, 0], [3, 2, 97, 98], [4] + [UInt8](repeating: 0, count: 16)] as [[UInt8]])
   func theProxyResolvesTheName(bound: [UInt8]) throws {
-    let (network, proxy) = (try TestNetwork(.tcp, hasKeys: true), try TCPSocket(listeningOn: 0))
-    let (server, worker) = (try network.node(.server(0)), try worker(of: network, proxy: proxy.port()))
+    let network = try TestNetwork(.tcp, hasKeys: true)
+    let proxy = try TCPSocket(listeningOn: 0)
+    let server = try network.node(.server(0))
+    let worker = try worker(of: network, proxy: proxy.port())
     try worker.send(request, to: server.id)
     let client = try accept(on: proxy, from: worker)
     try expect([5, 1, 0], on: client, from: worker)
@@ -93,10 +95,12 @@ import Testing
   @Test func aConnectionWithoutHeartbeatsIsReplaced() throws {
     let forwarder = try TCPSocket(listeningOn: 0)
     let network = try TestNetwork(.tcp, relay: forwarder.port())
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let link = try #require(worker.transport.dialed.first)
     func exchange(step: Int, until condition: () -> Bool = { true }) throws -> TCPSocket {
-      let (client, upstream) = (try accept(on: forwarder, from: worker), try connect(toFirstServerOf: network))
+      let client = try accept(on: forwarder, from: worker)
+      let upstream = try connect(toFirstServerOf: network)
       try worker.send(.request(.model, step: step), to: server.id)
       #expect(
         try run(server, worker) {
@@ -123,8 +127,10 @@ import Testing
   @Test func aForwarderThatIsBackedUpKeepsItsConnection() throws {
     let forwarder = try TCPSocket(listeningOn: 0)
     let network = try TestNetwork(.tcp, dimension: 4_000_000, relay: forwarder.port())
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
-    let (client, upstream) = (try accept(on: forwarder, from: worker), try connect(toFirstServerOf: network))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
+    let client = try accept(on: forwarder, from: worker)
+    let upstream = try connect(toFirstServerOf: network)
     func deliver(_ message: Message, after pause: Duration) throws -> Bool {
       let end = ContinuousClock.now + pause
       try worker.send(message, to: server.id)
@@ -139,7 +145,8 @@ import Testing
 
   @Test(arguments: [false, true]) func aServerThatCannotBeReachedConnectsToLaterOnes(hasKeys: Bool) throws {
     let network = try TestNetwork(.tcp, hasKeys: hasKeys, relay: 9)
-    let (closed, open) = (try network.node(.server(0)), try network.node(.server(1)))
+    let closed = try network.node(.server(0))
+    let open = try network.node(.server(1))
     let model = Message.vector(.gatherModel, step: 9, vector(1))
     // This copy waits in the link that never works, and must not count as in flight.
     try open.send(model, to: closed.id)

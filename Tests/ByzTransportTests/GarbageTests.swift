@@ -20,7 +20,8 @@ import Testing
 
   @Test func randomBytesChangeNothing() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     var generator = SeededGenerator(seed: 1)
     var sockets: [TCPSocket] = []
     for round in 0..<30 {
@@ -38,7 +39,8 @@ import Testing
   /// A frame over the limit ends its connection before memory is allocated.
   @Test func aHugeFrameEndsItsConnection() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let allowed = try TCPSocket(connectingTo: port(of: 0, in: network))
     let huge = try TCPSocket(connectingTo: port(of: 0, in: network))
     try allowed.shakeHands(with: server)
@@ -58,7 +60,8 @@ import Testing
 
   @Test(arguments: Medium.allCases) func framesThatAreNoMessagesAreCounted(over medium: Medium) throws {
     let network = try TestNetwork(medium)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let peer = try RawPeer(connectingTo: network.address(of: 0))
     let header = network.codec(.worker(1)).header(of: .vector(.momentum, step: 0, vector(1)))
     peer.send([])
@@ -81,7 +84,8 @@ import Testing
 
   @Test func drawnFramesChangeNothing() throws {
     let network = try TestNetwork(.ipc)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let peer = try RawPeer(connectingTo: network.address(of: 0))
     var generator = SeededGenerator(seed: 2)
     for step in 0..<20 {

@@ -21,7 +21,8 @@ import Testing
 
   @Test func randomBytesOnAProtectedPort() throws {
     let network = try TestNetwork(.tcp, hasKeys: true)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let sockets = try (0..<30).map { round in
       let socket = try TCPSocket(connectingTo: port(of: 0, in: network))
       socket.send((0..<300).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ round &* 17) })
@@ -37,7 +38,8 @@ import Testing
 
   @Test(arguments: [false, true]) func halfOpenConnectionsByTheHundred(hasKeys: Bool) throws {
     let network = try TestNetwork(.tcp, hasKeys: hasKeys)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try exchange(server, worker, step: 0)
     let port = try port(of: 0, in: network)
     var silent: [TCPSocket] = []
@@ -57,7 +59,8 @@ import Testing
   @Test func aFloodDoesNotCloseAnAuthenticatedConnection() throws {
     let entrance = try TCPSocket(listeningOn: 0)
     let network = try TestNetwork(.tcp, hasKeys: true, relay: entrance.port())
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let bind = try #require(network.endpoints[.server(0)]?.bind?.split(separator: ":").last.flatMap { UInt16($0) })
     var pair: (near: TCPSocket, far: TCPSocket)?
     var answers: [UInt8] = []
@@ -89,7 +92,8 @@ import Testing
   /// libzmq does not bound the frames of a message.
   @Test func aMessageThatNeverEndsIsCutOff() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let endless = try TCPSocket(connectingTo: port(of: 0, in: network))
     try endless.shakeHands(with: server)
     // Frames of one byte, each with the flag for more.
@@ -131,7 +135,8 @@ import Testing
   /// Complete messages are not cut off, however many and large they are.
   @Test func manyWholeMessagesPass() throws {
     let network = try TestNetwork(.tcp, dimension: 100_000, hasKeys: true)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     for step in 0..<60 {
       let momentum = Message.vector(.momentum, step: step, vector(Float(step), count: 100_000))
       try worker.send(momentum, to: server.id)
@@ -143,7 +148,8 @@ import Testing
   /// Also for peers with a valid key.
   @Test func hugeFramesOfAPeer() throws {
     let network = try TestNetwork(.tcp, hasKeys: true)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let key = try #require(network.secrets[.server(0)]).publicKey
     let huge = try RawPeer(connectingTo: network.address(of: 0), as: network.secrets[.worker(1)], to: key)
     huge.send(network.codec(.worker(1)).header(of: .request(.model, step: 0)))
@@ -165,7 +171,8 @@ import Testing
   /// Handshakes have a time limit, even if bytes keep arriving.
   @Test func slowHandshakesAreCutOff() throws {
     let network = try TestNetwork(.tcp, hasKeys: true)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let slow = try TCPSocket(connectingTo: port(of: 0, in: network))
     // A valid greeting, byte by byte.
     var greeting = [0xFF, 0, 0, 0, 0, 0, 0, 0, 1, 0x7F, 3, 0] + Array("CURVE".utf8) + [UInt8](repeating: 0, count: 47)
@@ -185,7 +192,8 @@ import Testing
   @Test func replayedFramesEndTheConnection() throws {
     let entrance = try TCPSocket(listeningOn: 0)
     let network = try TestNetwork(.tcp, hasKeys: true, relay: entrance.port())
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let bind = try #require(network.endpoints[.server(0)]?.bind?.split(separator: ":").last.flatMap { UInt16($0) })
     var pairs: [(near: TCPSocket, far: TCPSocket)] = []
     var isReplaying = false

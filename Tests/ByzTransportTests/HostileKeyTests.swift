@@ -27,9 +27,8 @@ import Testing
   }
 
   private func exchange(_ server: TestNode, _ worker: TestNode, step: Int) throws {
-    let (momentum, model) = (
-      Message.vector(.momentum, step: step, vector(1)), Message.vector(.model, step: step, vector(2))
-    )
+    let momentum = Message.vector(.momentum, step: step, vector(1))
+    let model = Message.vector(.model, step: step, vector(2))
     try worker.send(momentum, to: server.id)
     #expect(try run(server, worker) { server.has(momentum, from: worker.id) })
     try server.send(model, to: worker.id)
@@ -38,7 +37,8 @@ import Testing
 
   @Test(arguments: Medium.allCases) func honestNodesHearEachOther(over medium: Medium) throws {
     let network = try TestNetwork(medium, hasKeys: true)
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     let worker = try network.node(.worker(3))
     for (step, server) in [first, second].enumerated() { try exchange(server, worker, step: step) }
     try second.send(.vector(.gatherModel, step: 9, vector(3)), to: first.id)
@@ -47,7 +47,8 @@ import Testing
   }
 
   @Test func connectionsWithoutAKeyAreRejected() throws {
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let stranger = try RawPeer(connectingTo: network.address(of: 0))
     stranger.send(header(.worker(1), .request(.model, step: 7)))
     #expect(try run(server, worker) { server.refused("nothingValid") > 0 })
@@ -57,7 +58,8 @@ import Testing
   }
 
   @Test func unknownKeysAreRejectedAndReported() throws {
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let secret = SecretKey()
     let stranger = try RawPeer(connectingTo: network.address(of: 0), as: secret, to: publicKey(of: 0))
     stranger.send(header(.worker(1), .request(.model, step: 7)))
@@ -74,7 +76,8 @@ import Testing
   }
 
   @Test func aKeySendsForOneNode() throws {
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let attacker = try attacker(with: .worker(2))
     let momentum = Message.vector(.momentum, step: 3, vector(5))
     for claimed in [NodeID.worker(0), .worker(1), .server(1), .server(0)] {
@@ -131,7 +134,8 @@ import Testing
 
   /// Several nodes with a stolen key do not lock out its owner.
   @Test func theOwnerOfAStolenKeyIsNotLockedOut() throws {
-    let (server, other) = (try network.node(.server(0)), try network.node(.worker(1)))
+    let server = try network.node(.server(0))
+    let other = try network.node(.worker(1))
     let early = try attacker(with: .worker(0))
     early.send(header(.worker(0), .request(.model, step: 900)))
     #expect(try run(server, other) { server.received.count == 1 })

@@ -7,7 +7,8 @@ import Testing
 @Suite(.timeLimit(.minutes(10))) struct LinkTests {
   @Test(arguments: Medium.allCases) func messagesGoBothWays(over medium: Medium) throws {
     let network = try TestNetwork(medium)
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     let worker = try network.node(.worker(2))
     // The side that connects sends first.
     try worker.send(.request(.model, step: 0), to: first.id, second.id)
@@ -38,7 +39,9 @@ import Testing
   @Test(arguments: Medium.allCases) func oneBroadcastReachesAll(over medium: Medium) throws {
     let network = try TestNetwork(medium)
     let server = try network.node(.server(0))
-    let (one, two, three) = (try network.node(.worker(0)), try network.node(.worker(1)), try network.node(.worker(3)))
+    let one = try network.node(.worker(0))
+    let two = try network.node(.worker(1))
+    let three = try network.node(.worker(3))
     for worker in [one, two, three] { try worker.send(.request(.model, step: 0), to: server.id) }
     #expect(try run(server, until: { server.received.count == 3 }))
     #expect(Set(server.received.map(\.sender)) == [one.id, two.id, three.id])
@@ -94,7 +97,8 @@ import Testing
   /// The hello of a new connection lets the other side send first.
   @Test(arguments: Medium.allCases) func theDialedSideCanSendFirst(over medium: Medium) throws {
     let network = try TestNetwork(medium)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let model = Message.vector(.model, step: 0, vector(1))
     // Messages before the hello are lost.
     #expect(

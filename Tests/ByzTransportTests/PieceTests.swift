@@ -25,7 +25,8 @@ import Testing
   func vectorsCrossInBothDirectionsAtOnce(over medium: Medium, isSigned: Bool, precision: Precision) throws {
     let network = try TestNetwork(
       medium, dimension: Self.dimension, hasKeys: isSigned, isSigned: isSigned, precision: precision)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try meet(server, worker)
     let models = (0..<2).map { Message.vector(.model, step: $0, Self.numbers) }
     let momentums = (0..<2).map { Message.vector(.momentum, step: $0, Self.numbers) }
@@ -56,7 +57,8 @@ import Testing
 
   @Test func anUnfinishedVectorIsASignOfLifeAndNothingElse() throws {
     let network = try TestNetwork(.ipc, dimension: 300_000)
-    let (server, attacker) = (try network.node(.server(0)), try RawPeer(connectingTo: network.address(of: 0)))
+    let server = try network.node(.server(0))
+    let attacker = try RawPeer(connectingTo: network.address(of: 0))
     let header = network.codec(.worker(1)).header(of: .vector(.momentum, step: 0, vector(0, count: 300_000)))
     func send(offset: Int, total: Int = 1_200_000) {
       let position = Pieces.Position(offset: offset, total: total, sequence: 1)
@@ -75,7 +77,8 @@ import Testing
   }
 
   @Test func changingSizesCauseOneAllocationASecond() {
-    var (assembly, start) = (Assembly(of: [6, 11], pieceLength: 4), ContinuousClock.now)
+    var assembly = Assembly(of: [6, 11], pieceLength: 4)
+    var start = ContinuousClock.now
     let accepted = [(6, 0), (11, 0), (6, 0), (11, 0), (6, 1)].map { total, seconds in
       let position = Pieces.Position(offset: 0, total: total, sequence: 0)
       let outcome = [UInt8](1...4).withUnsafeBytes {
@@ -87,7 +90,8 @@ import Testing
   }
 
   @Test func aSenderWaitsForCredit() throws {
-    var (queue, count) = (SendQueue(), 0)
+    var queue = SendQueue()
+    var count = 0
     func flushed() throws -> Int {
       try queue.flush { _ in
         count += 1

@@ -77,7 +77,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
 
   @Test(arguments: [8, 200_000]) func messagesOfAllKindsBothWays(dimension: Int) throws {
     let network = try TestNetwork(.tcp, dimension: dimension)
-    let (server, worker) = (try remoteServer(in: network), try network.node(.worker(0)))
+    let server = try remoteServer(in: network)
+    let worker = try network.node(.worker(0))
     var generator = SeededGenerator(seed: 3)
     for step in 0..<20 {
       let momentum = Message.vector(
@@ -108,7 +109,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   /// The node only sees a reconnection, and keeps its counters.
   @Test func aProcessThatDiesIsReplaced() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try remoteServer(in: network), try network.node(.worker(0)))
+    let server = try remoteServer(in: network)
+    let worker = try network.node(.worker(0))
     for round in 1...3 {
       let momentum = Message.vector(.momentum, step: round, vector(Float(round)))
       // Messages without a link are lost, and nodes retry.
@@ -134,7 +136,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   /// A busy node may request a vector that has already arrived. The peer would send it twice.
   @Test func arrivedVectorsAreNotRequestedAgain() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try remoteServer(in: network), try network.node(.worker(0)))
+    let server = try remoteServer(in: network)
+    let worker = try network.node(.worker(0))
     let links = try #require(server.links as? RemoteLinks)
     try worker.send(.vector(.momentum, step: 3, vector(3)), to: server.id)
     // The report arrives after earlier channel messages, which then wait for the node.
@@ -155,7 +158,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   /// A busy node gets the newest messages, and a bounded number of them.
   @Test func aBusyNodeGetsTheNewestMessages() throws {
     let network = try TestNetwork(.tcp, dimension: 200_000)
-    let (server, worker) = (try remoteServer(in: network), try network.node(.worker(0)))
+    let server = try remoteServer(in: network)
+    let worker = try network.node(.worker(0))
     try worker.send(.done, to: server.id)
     #expect(try run(server, worker) { server.has(.done, from: worker.id) })
     let last = Message.vector(.momentum, step: 199, vector(199, count: 200_000))
@@ -173,7 +177,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
     func count(_ message: Message) -> Int { peer.received.count { $0.message == message && $0.sender == server.id } }
     let request = Message.request(kind, step: step)
     while true {
-      let (requests, ends) = (count(request), count(.done))
+      let requests = count(request)
+      let ends = count(.done)
       try server.send(request, to: peer.id)
       try server.send(.done, to: peer.id)
       try #require(try run(peer) { count(.done) > ends })
@@ -185,9 +190,9 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   /// slot.
   @Test func forwardedModelsDoNotReplaceNewerOnes() throws {
     let network = try TestNetwork(.tcp, dimension: 200_000, hasKeys: true, isSigned: true)
-    let (server, author, attacker) = (
-      try remoteServer(in: network), try network.node(.server(1)), try network.node(.worker(0))
-    )
+    let server = try remoteServer(in: network)
+    let author = try network.node(.server(1))
+    let attacker = try network.node(.worker(0))
     func model(_ step: Int) -> Message { .vector(.model, step: step, vector(Float(step), count: 200_000)) }
     // With R = 3, steps 3 and 6 share a slot.
     for receiver in [author, server] { try attacker.send(.request(.model, step: 3), to: receiver.id) }
@@ -222,7 +227,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   @Test func partsOfRecordsCountAsActivity() throws {
     var ends: [Int32] = [0, 0]
     try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
-    let (here, there) = (Channel(ends[0]), Channel(ends[1]))
+    let here = Channel(ends[0])
+    let there = Channel(ends[1])
     let start = here.lastReceivedAt
     _ = try there.write(ChannelMessage(kind: .message, payload: SharedBytes([UInt8](repeating: 7, count: 32 << 20))))
     #expect(there.isWriting)

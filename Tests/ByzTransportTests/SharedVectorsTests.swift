@@ -59,14 +59,16 @@ import Testing
 
   /// A restarted peer would not find it.
   @Test func aFileThatWasRemovedIsNotReferredTo() throws {
-    let (own, vector) = (try own(), Vector(repeating: 1, count: 10_000))
+    let own = try own()
+    let vector = Vector(repeating: 1, count: 10_000)
     #expect(own.reference(to: vector, of: 1, in: 0) != nil)
     shared.remove(fileOf: .worker(0))
     #expect(own.reference(to: vector, of: 1, in: 0) == nil)
   }
 
   @Test func theSameVectorIsWrittenOnce() throws {
-    let (own, vector) = (try own(), Vector(repeating: 1, count: 10_000))
+    let own = try own()
+    let vector = Vector(repeating: 1, count: 10_000)
     let reference = try #require(own.reference(to: vector, of: 5, in: 2))
     try overwrite(slot: 2, with: 9)
     #expect(own.reference(to: vector, of: 5, in: 2) == reference)
@@ -76,14 +78,17 @@ import Testing
 
   /// A node that equivocates must use the socket for the second vector.
   @Test func anotherVectorOfTheSameStepHasNoRoom() throws {
-    let (own, vector) = (try own(), Vector(repeating: 1, count: 10_000))
+    let own = try own()
+    let vector = Vector(repeating: 1, count: 10_000)
     let reference = try #require(own.reference(to: vector, of: 5, in: 2))
     #expect(own.reference(to: Vector(repeating: 1, count: 10_000), of: 5, in: 2) == nil)
     #expect(own.reference(to: vector, of: 5, in: 2) == reference && read(reference).vector == vector)
   }
 
   @Test func aNewerStepTakesTheSlot() throws {
-    let (own, old, new) = (try own(), Vector(repeating: 1, count: 10_000), Vector(repeating: 2, count: 10_000))
+    let own = try own()
+    let old = Vector(repeating: 1, count: 10_000)
+    let new = Vector(repeating: 2, count: 10_000)
     let previous = try #require(own.reference(to: old, of: 5, in: 2))
     let other = try #require(own.reference(to: old, of: 6, in: 0))
     #expect(read(previous).vector == old)
@@ -94,7 +99,8 @@ import Testing
   }
 
   @Test func aRestartedWriterIsFound() throws {
-    let (old, new) = (Vector(repeating: 1, count: 10_000), Vector(repeating: 2, count: 10_000))
+    let old = Vector(repeating: 1, count: 10_000)
+    let new = Vector(repeating: 2, count: 10_000)
     let first = try own()
     let previous = try #require(first.reference(to: old, of: 5, in: 2))
     #expect(read(previous).vector == old)
@@ -107,7 +113,8 @@ import Testing
   }
 
   @Test func readVectorsAreCopies() throws {
-    let (own, vector) = (try own(), Vector(repeating: 1, count: 10_000))
+    let own = try own()
+    let vector = Vector(repeating: 1, count: 10_000)
     let reference = try #require(own.reference(to: vector, of: 5, in: 2))
     let memory = try #require(read(reference).vector)
     try overwrite(slot: 2, with: 9)
@@ -173,7 +180,8 @@ import Testing
 
   /// Writing before the start of the file fails, like running out of memory.
   @Test func afterAFailureVectorsGoOverTheSockets() throws {
-    let (own, vector) = (try own(), Vector(repeating: 1, count: 10_000))
+    let own = try own()
+    let vector = Vector(repeating: 1, count: 10_000)
     let known = try #require(own.reference(to: vector, of: 0, in: 0))
     #expect(own.reference(to: vector, of: 1, in: -1) == nil)
     #expect(own.reference(to: vector, of: 1, in: 1) == nil)

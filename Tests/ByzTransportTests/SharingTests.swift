@@ -27,7 +27,8 @@ import Testing
 
   @Test func vectorsOfAllKindsArrive() throws {
     let network = try network()
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     let worker = try network.node(.worker(2))
     try meet(first, second, worker)
     try meet(second, worker)
@@ -53,7 +54,8 @@ import Testing
 
   @Test func onlyVectorsAreLookedForInFiles() throws {
     let network = try network()
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     try meet(first, second)
     // Its payload has the length of a reference.
     let word = Message.resumption(ResumeVote(saved: [0], isWaiting: true))
@@ -63,7 +65,8 @@ import Testing
 
   @Test func aReceivedVectorIsTheReceiversOwn() throws {
     let network = try network()
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try worker.send(momentum(0, 5), to: server.id)
     #expect(try run(server, worker) { server.has(momentum(0, 5), from: worker.id) })
     // It arrived through the file, which is not needed anymore.
@@ -79,7 +82,8 @@ import Testing
   /// Only the first fits into the file.
   @Test func twoVectorsOfOneStepBothArrive() throws {
     let network = try network()
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     let worker = try network.node(.worker(0))
     for step in 0..<10 {
       try worker.send(momentum(step, 1), to: first.id)
@@ -95,7 +99,8 @@ import Testing
   /// A late reader gets the newest vectors, as on a slow link.
   @Test func overwrittenVectorsAreCounted() throws {
     let network = try network()
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try meet(server, worker)
     for step in 0..<5 { try worker.send(momentum(step, Float(step)), to: server.id) }
     #expect(try run(server, worker) { server.has(momentum(4, 4), from: worker.id) })
@@ -119,7 +124,8 @@ import Testing
   /// Over TCP, a server gets complete vectors. The others still share.
   @Test(arguments: [0, 1]) func aServerOverTCPGetsWholeVectors(distant: Int) throws {
     let network = try network(except: [distant])
-    let (first, second) = (try network.node(.server(0)), try network.node(.server(1)))
+    let first = try network.node(.server(0))
+    let second = try network.node(.server(1))
     let worker = try network.node(.worker(0))
     let (far, near) = distant == 0 ? (first, second) : (second, first)
     try meet(first, second, worker)
@@ -148,7 +154,8 @@ import Testing
 
   /// Otherwise references would point to files that the receiver does not find.
   @Test func serversInDifferentDirectoriesDoNotShare() throws {
-    let (here, there) = (try network(), try network())
+    let here = try network()
+    let there = try network()
     var endpoints = here.endpoints
     endpoints[.server(1)] = there.endpoints[.server(1)]
     let first = TestNode(.server(0), try Transport(here.codec(.server(0)), endpoints: endpoints), in: here)
@@ -173,7 +180,8 @@ import Testing
   /// Random references and lengths, those of another node, and a truncated file.
   @Test func falseReferencesAreCounted() throws {
     let network = try network()
-    let (server, honest) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let honest = try network.node(.worker(0))
     try honest.send(momentum(0, 1), to: server.id)
     #expect(try run(server, honest) { server.has(momentum(0, 1), from: honest.id) })
     let directory = try #require(SharedDirectory(besideSocketAt: network.address(of: 0), dimension: Self.dimension))

@@ -16,11 +16,13 @@ import Testing
   private func inAStorm(_ body: () throws -> Void) rethrows {
     signal(SIGUSR1) { _ in }
     // Test threads block signals by default.
-    var (signals, previous) = (sigset_t(), sigset_t())
+    var signals = sigset_t()
+    var previous = sigset_t()
     sigemptyset(&signals)
     sigaddset(&signals, SIGUSR1)
     pthread_sigmask(SIG_UNBLOCK, &signals, &previous)
-    let (thread, isOver) = (pthread_self(), Flag())
+    let thread = pthread_self()
+    let isOver = Flag()
     let storm = Thread { while !isOver.isUp.load(ordering: .relaxed) { pthread_kill(thread, SIGUSR1) } }
     storm.start()
     defer {
@@ -33,7 +35,8 @@ import Testing
 
   @Test func messagesComeAndGo() throws {
     let network = try TestNetwork(.ipc)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try inAStorm {
       for step in 0..<200 {
         try worker.send(.vector(.momentum, step: step, vector(1)), to: server.id)
@@ -48,7 +51,8 @@ import Testing
   /// libzmq checks for signals at every hundredth frame, also within messages.
   @Test func messagesStayWhole() throws {
     let context = try ZeroMQContext()
-    let (sender, receiver) = (try ZeroMQSocket(ZMQ_DEALER, in: context), try ZeroMQSocket(ZMQ_DEALER, in: context))
+    let sender = try ZeroMQSocket(ZMQ_DEALER, in: context)
+    let receiver = try ZeroMQSocket(ZMQ_DEALER, in: context)
     for socket in [sender, receiver] {
       for option in [ZMQ_SNDHWM, ZMQ_RCVHWM, ZMQ_LINGER] { try socket.set(option, to: Int32(0)) }
     }

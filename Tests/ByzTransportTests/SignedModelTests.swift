@@ -10,9 +10,9 @@ import Testing
 
   @Test(arguments: Medium.allCases) func aModelIsForwardedWithItsSignature(over medium: Medium) throws {
     let network = try TestNetwork(medium, hasKeys: true, isSigned: true)
-    let (behind, author, worker) = (
-      try network.node(.server(0)), try network.node(.server(1)), try network.node(.worker(0))
-    )
+    let behind = try network.node(.server(0))
+    let author = try network.node(.server(1))
+    let worker = try network.node(.worker(0))
     try worker.send(.request(.model, step: 7), to: behind.id, author.id)
     #expect(
       try run(behind, author, worker) {
@@ -31,9 +31,9 @@ import Testing
   /// With old models, others could make a worker repeat a step for which it has signed a momentum.
   @Test func workersTakeNoModelsFromOthers() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true)
-    let (attacker, author, worker) = (
-      try network.node(.server(0)), try network.node(.server(1)), try network.node(.worker(0))
-    )
+    let attacker = try network.node(.server(0))
+    let author = try network.node(.server(1))
+    let worker = try network.node(.worker(0))
     try worker.send(.request(.model, step: 7), to: attacker.id)
     #expect(try run(attacker, worker) { attacker.received.count == 1 })
     #expect(
@@ -49,7 +49,8 @@ import Testing
 
   @Test func statementsAreForwarded() throws {
     let network = try TestNetwork(.tcp, hasKeys: true, isSigned: true)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let signer = KeySigner(try #require(network.keys(of: .worker(0))), run: TestNetwork.digest)
     let subjects: [Statement.Subject] = [.vector(.momentum, step: 999), .incarnation]
     let signed = subjects.map {
@@ -63,9 +64,9 @@ import Testing
   /// A node cannot change a forwarded model or its step.
   @Test func falselySignedModelsAreDropped() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true)
-    let (behind, author, attacker) = (
-      try network.node(.server(0)), try network.node(.server(1)), try network.node(.worker(0), isHonest: false)
-    )
+    let behind = try network.node(.server(0))
+    let author = try network.node(.server(1))
+    let attacker = try network.node(.worker(0), isHonest: false)
     try attacker.send(.request(.model, step: 7), to: behind.id, author.id)
     #expect(try run(behind, author, attacker) { behind.received.count == 1 && author.received.count == 1 })
     try author.send(model, to: attacker.id)
@@ -85,7 +86,8 @@ import Testing
   /// as models.
   @Test func aCheckpointIsNotForwardedAsAModel() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true)
-    let (behind, attacker) = (try network.node(.server(0)), try network.node(.server(1), isHonest: false))
+    let behind = try network.node(.server(0))
+    let attacker = try network.node(.server(1), isHonest: false)
     try attacker.send(.vector(.checkpoint, step: 7, vector(1)), to: behind.id)
     #expect(try run(behind, attacker) { behind.received.count == 1 })
     let keys = try #require(network.keys(of: attacker.id))
@@ -114,7 +116,8 @@ import Testing
   /// Otherwise receivers would reject every attack.
   @Test func aFaultySendersVectorsAreRoundedBeforeTheyAreSigned() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true, precision: .bfloat16)
-    let (server, attacker) = (try network.node(.server(0)), try network.node(.worker(0), isHonest: false))
+    let server = try network.node(.server(0))
+    let attacker = try network.node(.worker(0), isHonest: false)
     let momentum = Vector(repeating: 1.001, count: 8)
     try attacker.send(.vector(.momentum, step: 7, momentum), to: server.id)
     let arrived = Message.vector(.momentum, step: 7, momentum.roundedToHalf())
@@ -137,9 +140,8 @@ import Testing
   @Test func aSignatureIsOfOneRunAlone() throws {
     let network = try TestNetwork(.ipc, hasKeys: true, isSigned: true)
     let keys = try #require(network.keys(of: .server(1)))
-    let (here, elsewhere) = (
-      KeySigner(keys, run: TestNetwork.digest), KeySigner(keys, run: TestNetwork.otherDigest)
-    )
+    let here = KeySigner(keys, run: TestNetwork.digest)
+    let elsewhere = KeySigner(keys, run: TestNetwork.otherDigest)
     let statement = Statement(by: .server(1), of: .vector(.model, step: 7), Statement.Hash(vector(1).hash))
     let signature = here.sign(statement).signature
     #expect(takes(model, signature, from: .server(1), here, in: network))

@@ -52,10 +52,12 @@ import Testing
   /// The dialing side notices by itself that the peer accepts more.
   @Test(arguments: Medium.allCases) func aServerThatDoesNotRead(over medium: Medium) throws {
     let network = try TestNetwork(medium, dimension: dimension)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     try worker.send(.request(.model, step: 0), to: server.id)
     #expect(try run(server, worker) { server.received.count == 1 })
-    let (census, memory) = (Census(), Vector(repeating: 1, count: dimension))
+    let census = Census()
+    let memory = Vector(repeating: 1, count: dimension)
     for step in 0..<300 {
       try worker.send(.vector(.momentum, step: step, counted(memory, census)), to: server.id)
       try worker.poll()
@@ -72,11 +74,13 @@ import Testing
   /// The listening side sends queued messages when the peer sends again. Peers do that, because nodes retry.
   @Test(arguments: Medium.allCases) func aWorkerThatDoesNotRead(over medium: Medium) throws {
     let network = try TestNetwork(medium, dimension: dimension)
-    let (server, worker) = (try network.node(.server(0)), try network.node(.worker(0)))
+    let server = try network.node(.server(0))
+    let worker = try network.node(.worker(0))
     let other = try network.node(.worker(1))
     for node in [worker, other] { try node.send(.request(.model, step: 0), to: server.id) }
     #expect(try run(server, until: { server.received.count == 2 }))
-    let (census, memory) = (Census(), Vector(repeating: 1, count: dimension))
+    let census = Census()
+    let memory = Vector(repeating: 1, count: dimension)
     for step in 0..<300 {
       try server.send(.vector(.model, step: step, counted(memory, census)), to: worker.id, other.id)
       #expect(try run(server, other) { hasNewest(other, .model, step) })
@@ -98,7 +102,8 @@ import Testing
   @Test func aServerThatIsNotThere() throws {
     let network = try TestNetwork(.ipc, dimension: dimension)
     let worker = try network.node(.worker(0))
-    let (census, memory) = (Census(), Vector(repeating: 1, count: dimension))
+    let census = Census()
+    let memory = Vector(repeating: 1, count: dimension)
     for step in 0..<300 {
       try worker.send(.vector(.momentum, step: step, counted(memory, census)), to: .server(0))
       #expect(census.living.load(ordering: .relaxed) < 16, "step \(step)")

@@ -25,7 +25,8 @@ import Testing
   }
 
   @Test func aReferenceLeadsToItsOwnVectorOnly() throws {
-    let (first, second) = (try file(of: 1), try file(of: 2))
+    let first = try file(of: 1)
+    let second = try file(of: 2)
     func copy(_ descriptor: Int32, size: Int = Self.size) -> SharedBytes? {
       FileReference(process: getpid(), descriptor: descriptor, byteCount: size, serial: first.serial)
         .copy(havingOneOf: [Self.size, Self.size / 2])
@@ -33,7 +34,8 @@ import Testing
     // A file with a name, such as a key, is never read.
     let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
     try Data(contentsOf: URL(filePath: first.path)).write(to: URL(filePath: path))
-    let (named, pipe) = (try FileHandle(forReadingFrom: URL(filePath: path)), Pipe())
+    let named = try FileHandle(forReadingFrom: URL(filePath: path))
+    let pipe = Pipe()
     defer { unlink(path) }
     for descriptor in [second.descriptor, named.fileDescriptor, pipe.fileHandleForReading.fileDescriptor, -1] {
       #expect(copy(descriptor) == nil)
@@ -60,7 +62,9 @@ import Testing
   @Test func aChannelPassesFilesWithoutCopies() throws {
     var ends: [Int32] = [0, 0]
     try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
-    let (here, there, files) = (Channel(ends[0]), Channel(ends[1]), try [file(of: 1), file(of: 2)])
+    let here = Channel(ends[0])
+    let there = Channel(ends[1])
+    let files = try [file(of: 1), file(of: 2)]
     let payloads = [SharedBytes([3]), SharedBytes(files[0]), SharedBytes(files[1]), SharedBytes([4])]
     for payload in payloads { #expect(try there.write(ChannelMessage(kind: .message, payload: payload))) }
     let received = try payloads.map { _ in try #require(try here.next()?.payload) }

@@ -25,7 +25,8 @@ import Testing
 
   @Test func aServerNamesThePeerOnceAndAnswersWithItsOwnVersion() throws {
     let network = try TestNetwork(.tcp, hasKeys: true)
-    let (server, peer) = (try network.node(.server(0)), try worker(2, in: network))
+    let server = try network.node(.server(0))
+    let peer = try worker(2, in: network)
     peer.send(header(older, length: 6))
     for claimed in newer..<newer + 50 { peer.send(header(claimed), [], [1], [2]) }
     peer.send(header(newer))
@@ -39,7 +40,8 @@ import Testing
 
   @Test func aWorkerNamesTheServerAndDoesNotAnswer() throws {
     let network = try TestNetwork(.tcp)
-    let (server, worker) = (try RawPeer(listeningOn: network.address(of: 0)), try network.node(.worker(0)))
+    let server = try RawPeer(listeningOn: network.address(of: 0))
+    let worker = try network.node(.worker(0))
     #expect(try run(worker) { server.receive() == network.codec(.worker(0)).hello })
     server.send(header(newer))
     #expect(try run(worker) { worker.versions.map(\.name) == ["server-0"] })
@@ -72,7 +74,8 @@ import Testing
 
   @Test func withoutKeysAPeerIsNamedByItsAddress() throws {
     let network = try TestNetwork(.tcp)
-    let (server, peer) = (try network.node(.server(0)), try worker(0, in: network))
+    let server = try network.node(.server(0))
+    let peer = try worker(0, in: network)
     peer.send(header(newer))
     #expect(try run(server) { server.versions.map(\.name) == ["a node at 127.0.0.1"] })
     withExtendedLifetime(peer) {}

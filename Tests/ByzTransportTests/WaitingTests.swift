@@ -43,7 +43,8 @@ import Testing
     _ transport: Transport, as node: NodeID, hearing expected: (Int) -> [NodeID: [Message]],
     answer: (Int) throws -> Void
   ) throws {
-    var (round, heard) = (0, [NodeID: [Message]]())
+    var round = 0
+    var heard = [NodeID: [Message]]()
     var last = ContinuousClock.now
     while round < Plan.rounds {
       try transport.poll(atMost: 20_000) { event in
@@ -52,7 +53,8 @@ import Testing
         heard[sender, default: []].append(message)
         guard round < Plan.rounds, heard == expected(round) else { return }
         try answer(round)
-        (round, heard) = (round + 1, [:])
+        round = round + 1
+        heard = [:]
       }
       // Only a missed wake-up takes this long.
       guard ContinuousClock.now - last < .seconds(19) else {
@@ -68,7 +70,8 @@ import Testing
 
   private static func serve(_ network: TestNetwork, _ plan: Plan) throws {
     let transport = try transport(of: .server(0), in: network)
-    let (workers, dimension) = ((0..<4).map(NodeID.worker), network.configuration.dimension)
+    let workers = (0..<4).map(NodeID.worker)
+    let dimension = network.configuration.dimension
     func expected(_ round: Int) -> [NodeID: [Message]] {
       let bursts = workers.map {
         burst(.momentum, round: round, count: plan.momentums[round][$0.index], by: $0, dimension: dimension)
@@ -104,7 +107,8 @@ import Testing
     final class Failures: Sendable {
       let all = Mutex<[any Error]>([])
     }
-    let (failures, group) = (Failures(), DispatchGroup())
+    let failures = Failures()
+    let group = DispatchGroup()
     for part in parts {
       group.enter()
       Thread.detachNewThread {

@@ -43,7 +43,10 @@ import Testing
   }
 
   @Test func onlyMessagesOfTheRunAreAccepted() {
-    var (messages, foreign, refusals, hellos) = (0, 0, 0, 0)
+    var messages = 0
+    var foreign = 0
+    var refusals = 0
+    var hellos = 0
     var errors: Set<String> = []
     for seed in 0..<20_000 as Range<UInt64> {
       var generator = SeededGenerator(seed: seed)

@@ -26,7 +26,8 @@ import Testing
 
   @Test func aFunctionIsRefusedUntilItsFileIsPermitted() throws {
     let function = try #require(CustomFunction(Specification(name: "python:\(path):first")))
-    let (functions, facts) = (CustomFunctions(), CustomFunction.Facts(n: 1, f: 0, seed: 0))
+    let functions = CustomFunctions()
+    let facts = CustomFunction.Facts(n: 1, f: 0, seed: 0)
     #expect(functions.problem(with: [function])?.contains("--code") == true)
     #expect(!functions.call(function, of: [Vector([1])], knowing: facts).isFinite)
     #expect(functions.failure != nil && !hasRun)

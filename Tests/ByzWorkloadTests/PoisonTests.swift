@@ -16,7 +16,8 @@ import Testing
   private var parameters: Vector {
     var elements = [Float](repeating: 0, count: 3 * 17)
     for label in 0..<3 { elements[16 * label + 13 + label] = 1 }
-    (elements[0], elements[3]) = (2, -2)
+    elements[0] = 2
+    elements[3] = -2
     return Vector(elements)
   }
 
@@ -33,7 +34,8 @@ import Testing
   }
 
   @Test func halfOfABatchGetsTheBackdoor() {
-    let (clean, poisoned) = (batch(nil), batch(.backdoor(target: 2)))
+    let clean = batch(nil)
+    let poisoned = batch(.backdoor(target: 2))
     #expect(poisoned.labels == [2, 2, 2, 1, 2, 2])
     let changed = clean.inputs.indices.filter { clean.inputs[$0] != poisoned.inputs[$0] }
     #expect(changed == [0, 16, 32].flatMap { start in [0, 1, 2, 4, 5, 6, 8, 9, 10].map { start + $0 } })

@@ -53,7 +53,8 @@ import Testing
     // replies to them come on top, and a busy host has more of these.
     #expect((7_488..<2 * 7_488).contains(report.bytes))
     #expect(report.ratio == report.step.median / (report.bytesSeconds + report.gradientsSeconds))
-    let (all, server) = (try #require(report.processor["all"]), try #require(report.processor["server"]))
+    let all = try #require(report.processor["all"])
+    let server = try #require(report.processor["server"])
     #expect(all.total > server.total && server.machine > 0 && server.network > 0 && server.links > 0)
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
@@ -85,7 +86,8 @@ import Testing
     let report = try decode(LinksBenchmark.Results.self, result.output)
     #expect(report.rows.map(\.way) == [.open, .protected, .attacked] && report.hostileConnectionsPerSecond == 150)
     #expect(report.rows.allSatisfy { $0.stepsPerSecond.median > 0 && $0.processorSeconds.median > 0 })
-    let (calm, attacked) = (report.rows[1], report.rows[2])
+    let calm = report.rows[1]
+    let attacked = report.rows[2]
     #expect(attacked.refused > calm.refused + 100)
     #expect(try #require(attacked.serverBytes) < (#require(calm.serverBytes)) + (32 << 20))
     #expect(report.attackedRatio == attacked.stepsPerSecond.median / calm.stepsPerSecond.median)
@@ -114,7 +116,8 @@ import Testing
       "20000", "--json", "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(ResilienceBenchmark.Results.self, result.output)
-    let (mda, average) = (report.findings[0], report.findings[1])
+    let mda = report.findings[0]
+    let average = report.findings[1]
     let reached = try #require(mda.worstLambda)
     #expect(mda.byzantine == 2 && mda.lambda == 4.0 / 3 && reached > 1.2 && reached <= 4.0 / 3 + 1e-4)
     #expect(average.lambda == nil && average.kappa == nil && average.worstLambda ?? .infinity > 1000)

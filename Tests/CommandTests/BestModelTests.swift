@@ -18,7 +18,8 @@ import Testing
 
   @Test(arguments: ["launch", "simulate"]) func aLyingServerChangesNothing(command: String) throws {
     let directory = try TemporaryDirectory()
-    let (files, model) = (RunFiles(path: "\(directory.path)/run"), "\(directory.path)/model.safetensors")
+    let files = RunFiles(path: "\(directory.path)/run")
+    let model = "\(directory.path)/model.safetensors"
     let topology = try directory.write(Self.topology, to: "rising.yaml")
     let run = try Program.run(command, topology, "--run-directory", files.path, "--quiet")
     let summary = try files.summary()

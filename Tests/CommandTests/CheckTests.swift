@@ -67,7 +67,8 @@ import Testing
   /// name.
   @Test func findsInstalledExamples() throws {
     let directory = try TemporaryDirectory()
-    let (program, here) = ("\(directory.path)/byzsgd", "\(directory.path)/here")
+    let program = "\(directory.path)/byzsgd"
+    let here = "\(directory.path)/here"
     try FileManager.default.copyItem(atPath: Program.path, toPath: program)
     try FileManager.default.createSymbolicLink(
       atPath: "\(directory.path)/topologies", withDestinationPath: "\(Repository.root)/topologies")

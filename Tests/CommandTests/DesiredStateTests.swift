@@ -49,7 +49,8 @@ import Testing
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
     try succeed(hosts.launchArguments + endless)
-    let (copy, there) = ("\(hosts.directory.path)/copy", try hosts.remoteDirectory("gamma"))
+    let copy = "\(hosts.directory.path)/copy"
+    let there = try hosts.remoteDirectory("gamma")
     try FileManager.default.copyItem(atPath: hosts.files.path, toPath: copy)
     #expect(try hosts.follow("--stop").wait().status == 130)
     let record = "\(there)/nodes/server-2/generations/old"

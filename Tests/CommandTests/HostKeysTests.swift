@@ -20,7 +20,8 @@ import Testing
       #expect(try permissions(keys) == 0o700)
       for node in own {
         #expect(try permissions("\(keys)/\(node).secret") == 0o600)
-        let (here, there) = ("\(hosts.directory.path)/keys/\(node).secret", "\(keys)/\(node).secret")
+        let here = "\(hosts.directory.path)/keys/\(node).secret"
+        let there = "\(keys)/\(node).secret"
         #expect(
           try KeyDirectory(path: keys).secretKey(of: node).publicKey
             == KeyDirectory(path: "\(hosts.directory.path)/keys").secretKey(of: node).publicKey)
@@ -45,7 +46,8 @@ import Testing
 
   /// The run directory of a resumed run may come from an attacker, who knows all public keys.
   @Test func aRunDirectoryDoesNotChooseWhoGetsKeys() throws {
-    let (hosts, other) = (try Hosts(keys: "keys"), try Hosts(keys: "keys"))
+    let hosts = try Hosts(keys: "keys")
+    let other = try Hosts(keys: "keys")
     defer { hosts.cleanUp() }
     let launched = try hosts.launch("--set", "training.steps=10").wait()
     try #require(launched.status == 0, "\(launched.errors)")
@@ -80,7 +82,8 @@ import Testing
   /// An archive with a topology may also contain links to the user's keys.
   @Test(arguments: ["keys", "keys/worker-3.secret"]) func keysBehindALinkAreSentOnlyIfNamed(link: String) throws {
     let hosts = try Hosts(keys: "keys")
-    let (path, own) = ("\(hosts.directory.path)/\(link)", "\(hosts.directory.path)/own")
+    let path = "\(hosts.directory.path)/\(link)"
+    let own = "\(hosts.directory.path)/own"
     try FileManager.default.moveItem(atPath: path, toPath: own)
     try FileManager.default.createSymbolicLink(atPath: path, withDestinationPath: own)
     let refused = try hosts.launch().wait()

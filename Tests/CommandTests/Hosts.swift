@@ -158,7 +158,8 @@ func freeMetricsPort() throws -> Int { try freePorts(107)[0] }
 func listen(at address: String, port: Int) -> Int32? {
   let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
   var socketAddress = sockaddr_in()
-  (socketAddress.sin_family, socketAddress.sin_port) = (sa_family_t(AF_INET), UInt16(port).bigEndian)
+  socketAddress.sin_family = sa_family_t(AF_INET)
+  socketAddress.sin_port = UInt16(port).bigEndian
   socketAddress.sin_addr.s_addr = inet_addr(address)
   let isBound = withUnsafePointer(to: &socketAddress) { pointer in
     pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {

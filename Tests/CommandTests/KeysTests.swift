@@ -73,7 +73,8 @@ import Testing
   /// Each owner in turn adds the keys of its nodes.
   @Test func someNodesOfATopology() throws {
     try write("{id: server-0, address: 'tcp://h:1'}, {id: server-1, address: 'tcp://h:2'}")
-    let (one, other) = ("\(directory.path)/one", "\(directory.path)/other")
+    let one = "\(directory.path)/one"
+    let other = "\(directory.path)/other"
     let first = try Program.run("keys", topology, "--node", "server-0", "--node", "worker-0", "--keys", one)
     #expect(first.status == 0 && first.output.contains("server-1: has no public key in"), "\(first.errors)")
     #expect(try Program.run("check", topology).output.contains("digest: not known: "))
@@ -118,7 +119,8 @@ import Testing
 
   /// A node needs its secret key to authenticate itself.
   @Test func aNodeNeedsItsKey() throws {
-    let (mine, listed) = (SecretKey().publicKey, SecretKey().publicKey)
+    let mine = SecretKey().publicKey
+    let listed = SecretKey().publicKey
     try write(
       "{id: server-0, address: 'tcp://127.0.0.1:1', public_key: \"\(listed)\"}",
       workers: "{id: worker-0, public_key: \"\(mine)\"}")

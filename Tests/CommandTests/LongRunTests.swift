@@ -38,7 +38,8 @@ import Testing
       #expect(FileManager.default.contentsEqual(atPath: here, andPath: "\(there)/\(name)"), "\(name)")
     }
     let log = hosts.files.log(of: "worker-0")
-    let (start, end) = (String(log.prefix(100)), String(log.suffix(6_000)))
+    let start = String(log.prefix(100))
+    let end = String(log.suffix(6_000))
     #expect(4_000_000...8_400_000 ~= log.utf8.count)
     #expect(start.contains("older lines were removed") && end.contains("computes 4402 "))
     #expect(try hosts.files.summary().steps == 4_403 && hosts.files.summary().workers[0].selected == 1)

@@ -148,7 +148,8 @@ import Testing
     let model = "\(directory.path)/model.safetensors"
     try succeed("simulate", topology(steps: 50), "--run-directory", files.path)
     try succeed("export", files.path, model)
-    let (next, file) = (RunFiles(path: "\(directory.path)/next"), try topology(steps: 1))
+    let next = RunFiles(path: "\(directory.path)/next")
+    let file = try topology(steps: 1)
     try succeed(
       "launch", file, "--set", "initial_model=\(model)", "--set", "training.learning_rate=1e-4", "--run-directory",
       next.path)

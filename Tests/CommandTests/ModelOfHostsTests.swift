@@ -32,7 +32,8 @@ import Testing
     #expect(eventually(in: hosts.files.nodeDirectory(of: "server-0")) { lines() >= moment }, "seed \(seed)")
     if generator.index(below: 3) == 0, let process = hosts.files.process(of: "server-0") { kill(process, SIGKILL) }
     run.process.interrupt()
-    let (stopped, exported) = (try run.wait(), try export(hosts))
+    let stopped = try run.wait()
+    let exported = try export(hosts)
     // Too few servers may have completed the first step.
     #expect(
       try exported.status == 0 || hosts.files.summary().steps <= 1, "seed \(seed): \(stopped.errors)\(exported.errors)")

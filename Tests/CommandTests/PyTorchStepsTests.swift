@@ -62,13 +62,13 @@ import Testing
     let own = try #require(try topology.gradientSource(of: .worker(0), sharing: CommonExamples()) as? LocalSteps)
     let node = LocalSteps(source: OneByOne(source: own.source), training: own.training, statistics: own.statistics)
     let start = try topology.initialParameters()
-    var (skipped, huge, rounded) = (0, 0, 0)
+    var skipped = 0
+    var huge = 0
+    var rounded = 0
     for step in 0..<24 {
       let work = step % 3 == 0 ? WorkSize(batch: 6, localSteps: 3) : nil
-      let (found, expected) = (
-        try own.gradient(at: start, step: step, draw: step % 2, poison: nil, work: work),
-        try node.gradient(at: start, step: step, draw: step % 2, poison: nil, work: work)
-      )
+      let found = try own.gradient(at: start, step: step, draw: step % 2, poison: nil, work: work)
+      let expected = try node.gradient(at: start, step: step, draw: step % 2, poison: nil, work: work)
       #expect(found.gradient.adding(-1, times: expected.gradient).norm < 1e-4, "step \(step)")
       #expect(found.loss.isNaN ? expected.loss.isNaN : abs(found.loss / expected.loss - 1) < 1e-4, "step \(step)")
       #expect(found.skippedExamples == 0 && !found.ignoresWork)

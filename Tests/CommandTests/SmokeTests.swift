@@ -147,9 +147,8 @@ import Testing
     #expect(summary.outcome == .completed && summary.steps == 200 && summary.lost.isEmpty && summary.modelSpread != nil)
     #expect((summary.loss ?? 9) < 0.1)
     for node in Hosts.nodes {
-      let (here, there) = (
-        "\(hosts.files.path)/nodes/\(node)", "\(try hosts.remoteDirectory(Hosts.host(of: node)))/nodes/\(node)"
-      )
+      let here = "\(hosts.files.path)/nodes/\(node)"
+      let there = "\(try hosts.remoteDirectory(Hosts.host(of: node)))/nodes/\(node)"
       let names = try FileManager.default.contentsOfDirectory(atPath: there)
       #expect(names.contains("summary.json") && names.contains("ending"))
       // The lock file is always empty. Checkpoints stay on the hosts, except the final ones of servers.
@@ -188,7 +187,8 @@ import Testing
   }
 
   @Test func aRunIsShownDuringTheRunAndAfterwards() throws {
-    let (topology, run) = ("\(Repository.root)/topologies/quadratic.yaml", files.path)
+    let topology = "\(Repository.root)/topologies/quadratic.yaml"
+    let run = files.path
     let metrics = try freeMetricsPort()
     let launch = try Running([
       "launch", topology, "--run-directory", run, "--page", "--metrics", "\(metrics)", "--tensorboard", directory.path,

@@ -18,7 +18,8 @@ import Testing
 
   init() throws {
     directory = try TemporaryDirectory()
-    (home, post) = ("\(directory.path)/home", "\(directory.path)/post")
+    home = "\(directory.path)/home"
+    post = "\(directory.path)/post"
     for path in ["\(home)/data", "\(post)/run/nodes/server-0"] {
       try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
     }

@@ -95,10 +95,12 @@ private enum Viewers {
     status: Int32, output: String
   ) {
     let process = Process()
-    let (given, output) = (Pipe(), Pipe())
+    let given = Pipe()
+    let output = Pipe()
     process.executableURL = URL(filePath: "/usr/bin/env")
     process.arguments = [program] + arguments
-    (process.standardInput, process.standardOutput) = (given, output)
+    process.standardInput = given
+    process.standardOutput = output
     process.standardError = FileHandle.nullDevice
     try process.run()
     try given.fileHandleForWriting.write(contentsOf: Data(input.utf8))

@@ -26,7 +26,10 @@ enum SampleRun {
 
   private static var momentums: MomentumCounts {
     var counts = MomentumCounts()
-    (counts.steps, counts.early, counts.late, counts.used) = (3, 1, 2, 1)
+    counts.steps = 3
+    counts.early = 1
+    counts.late = 2
+    counts.used = 1
     return counts
   }
 
@@ -48,7 +51,8 @@ enum SampleRun {
   /// The summaries of a server and a worker, with almost all fields.
   static func summaries(in topology: Topology = topology) -> [NodeSummary] {
     var time = ProcessorTime()
-    (time.machine, time.work) = (0.5, 0.25)
+    time.machine = 0.5
+    time.work = 0.25
     return [NodeID.server(0), .worker(0)].map { node in
       NodeSummary(
         id: "\(node)", outcome: .completed, reason: "a reason", step: 3, restarts: 1, startedAt: 1.7e9, firstStep: 1,

@@ -6,7 +6,8 @@ import re
 import numpy as np
 
 WEIGHTS = np.linspace(-1, 1, 8, dtype=np.float32)
-CLIENTS = ATTACKER = 5
+CLIENTS = 5
+ATTACKER = 5
 
 
 def train(weights, client):

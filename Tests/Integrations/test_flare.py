@@ -43,8 +43,11 @@ class Server(WFCommSpec):
     """
 
     def __init__(self, directory, job, attack, difference):
-        self.attack, self.difference = attack, difference
-        self.get_run_dir = self.get_result_root = self.get_app_custom_dir = lambda job: directory
+        self.attack = attack
+        self.difference = difference
+        self.get_run_dir = lambda job: directory
+        self.get_result_root = lambda job: directory
+        self.get_app_custom_dir = lambda job: directory
         configuration = ServerJsonConfigurator(self, job, Namespace(job_id="job", workspace=directory), directory)
         configuration.configure()
         self.get_component = configuration.components.get

@@ -15,7 +15,9 @@ from problem import ATTACKER, CLIENTS, WEIGHTS, distance, guide, train
 from byzsgd.flower import Robust
 
 # Flower's runtime sets this, and messages need it.
-TaskIdentity.run_id = TaskIdentity.node_id = TaskIdentity.task_id = 1
+TaskIdentity.run_id = 1
+TaskIdentity.node_id = 1
+TaskIdentity.task_id = 1
 logging.getLogger("flwr").setLevel(logging.CRITICAL)
 
 
@@ -25,7 +27,11 @@ class Clients(Grid):
     `attack(content)` is what the attacker sends in place of its reply: other content or an Error.
     """
 
-    run = set_run = create_message = push_messages = pull_messages = None
+    run = None
+    set_run = None
+    create_message = None
+    push_messages = None
+    pull_messages = None
 
     def __init__(self, attack=lambda content: content):
         self.attack = attack
@@ -77,13 +83,15 @@ class FlowerTests(unittest.TestCase):
         self.assertGreater(clients.distance, 100)
 
     def test_the_guide(self):
-        names, clients = {}, Clients()
+        names = {}
+        clients = Clients()
         exec(guide("from byzsgd.flower import"), names)
         names["app"](clients, Context(0, 0, {}, RecordDict(), {}))
         self.assertLess(clients.distance, 0.05)
 
     def test_bad_replies_are_ignored(self):
-        count, empty = np.array(2**62), Array("float32", (8,), "numpy.ndarray", b"")
+        count = np.array(2**62)
+        empty = Array("float32", (8,), "numpy.ndarray", b"")
         arrays = {
             "shape": np.zeros(3),
             "infinite": np.full(8, np.inf),

@@ -16,7 +16,8 @@ class KerasTests(unittest.TestCase):
         os.environ["KERAS_BACKEND"] = "torch"
         import keras
 
-        layers = self.layers = keras.layers
+        layers = keras.layers
+        self.layers = layers
         self.model = keras.Sequential(
             [
                 keras.Input((4,)),

@@ -89,20 +89,25 @@ def test_examples_are_drawn_independently():
 
 
 def test_the_gradient_is_the_clipped_sum_with_noise(tmp_path):
-    inputs, targets = torch.randn(40, 4) * torch.logspace(-2, 2, 40)[:, None], torch.arange(40) % 3
-    inputs[3, 1], targets[5] = math.nan, 7
+    inputs = torch.randn(40, 4) * torch.logspace(-2, 2, 40)[:, None]
+    targets = torch.arange(40) % 3
+    inputs[3, 1] = math.nan
+    targets[5] = 7
 
     def program():
-        privacy.gaussian, privacy.ELEMENTS["cpu"] = lambda count: torch.ones(count, dtype=torch.float64), 35 * 6
+        privacy.gaussian = lambda count: torch.ones(count, dtype=torch.float64)
+        privacy.ELEMENTS["cpu"] = 35 * 6
         classifier(nn.ReLU(inplace=True), data=(inputs, targets))()
 
     with private_node(program, tmp_path, {"noise": 3, "clip": 2}, batch=40) as node:
         start = node.start()
         node.begin_gradient(start)
-        answer, found = node.answer(), node.vectors[1].copy()
+        answer = node.answer()
+        found = node.vectors[1].copy()
         assert "example" not in node.printed()
     assert answer.keys() == {"loss", "accuracy", "metrics", "epsilon"} and answer["loss"] is None
-    module, total = nn.Sequential(nn.Linear(4, 4), nn.ReLU(), nn.Linear(4, 3)), 0
+    module = nn.Sequential(nn.Linear(4, 4), nn.ReLU(), nn.Linear(4, 3))
+    total = 0
     nn.utils.vector_to_parameters(torch.from_numpy(start), module.parameters())
     for row in set(range(40)) - {3, 5}:
         loss = nn.functional.cross_entropy(module(inputs[[row]]), targets[[row]])
@@ -208,8 +213,10 @@ def squeezed(output, target):
 )
 def test_a_strange_example_does_not_change_the_others(tmp_path, loss, input, target, options):
     def total(count):
-        inputs, targets = torch.ones(301, 4), torch.zeros(301, dtype=int)
-        inputs[300], targets[300] = input, target
+        inputs = torch.ones(301, 4)
+        targets = torch.zeros(301, dtype=int)
+        inputs[300] = input
+        targets[300] = target
 
         def program():
             privacy.gaussian = lambda count: torch.zeros(count, dtype=torch.float64)
@@ -241,7 +248,8 @@ def test_a_reproducible_site_is_rejected(tmp_path):
         node.gradient(node.start())
 
 
-CANARIES, AUDITED_STEPS = 2000, 20
+CANARIES = 2000
+AUDITED_STEPS = 20
 
 
 def audited_view(is_member, bug, directory):
@@ -278,7 +286,8 @@ def lower_bound(scores, is_member):
     """
     from scipy.stats import beta
 
-    guesses, ranked = CANARIES // 5, is_member[scores.argsort()]
+    guesses = CANARIES // 5
+    ranked = is_member[scores.argsort()]
     right = (1 - ranked[:guesses]).sum() + ranked[-guesses:].sum()
     share = beta.ppf(1e-6 - 2 * CANARIES * 1e-10, right, 2 * guesses - right + 1)
     return max(0, math.log(share / (1 - share)))
@@ -405,7 +414,9 @@ def site(tmp_path, monkeypatch):
 
 def test_a_killed_run_is_in_the_ledger_and_resumes(site):
     command = [sys.executable, "-m", "byzsgd", "launch", "site.yaml", "--run-directory", "run"]
-    metrics, moment, steps = Path("run/nodes/server-0/metrics.jsonl"), random.randrange(30, 200), 0
+    metrics = Path("run/nodes/server-0/metrics.jsonl")
+    moment = random.randrange(30, 200)
+    steps = 0
     with subprocess.Popen(command) as launcher:
         while steps < moment:
             with contextlib.suppress(subprocess.TimeoutExpired):

@@ -124,7 +124,8 @@ def check(tmp_path, command, steps, starter=(), model=""):
             loss = float(re.search(r"completed: .*loss ([0-9.e-]+)", output)[1])
             assert loss == pytest.approx(alone["loss"], abs=max(tolerance, 1e-3))
 
-    directory, batch = prepared(tmp_path / "resume", script, steps, model), random.randint(1, steps)
+    directory = prepared(tmp_path / "resume", script, steps, model)
+    batch = random.randint(1, steps)
     print(f"killing all processes at batch {batch}")
     kill_at(batch, directory, [*BYZSGD, "launch", *rest])
     execute(directory, *BYZSGD, "resume", "run", "--code", DIRECTORY / script)

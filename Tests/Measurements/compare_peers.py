@@ -123,7 +123,8 @@ def drawn(generator, shape):
 def largest_error(rule, theirs, margin, cases):
     """The largest difference relative to the largest input, for all n from 3 to 13 and all f with n >= 2f + margin."""
     generator = numpy.random.default_rng(1)
-    worst, compared = 0.0, 0
+    worst = 0.0
+    compared = 0
     for n, d in itertools.product(range(3, 14), (2, 5)):
         for f in range((n - margin) // 2 + 1):
             vectors = drawn(generator, (cases, n, d))
@@ -142,7 +143,9 @@ def smallest_eigenvalue_excess(cases):
     Returns the maximum over all cases.
     """
     generator = numpy.random.default_rng(2)
-    n, f, d = 7, 2, 4
+    n = 7
+    f = 2
+    d = 4
     vectors = drawn(generator, (cases, n, d))
     worst = -numpy.inf
     for case, result in zip(vectors.astype("float64"), map(ours("smea", f), vectors)):

@@ -45,8 +45,10 @@ EVERYTHING = Case(Everything, EXAMPLES, lambda output, batch: output)
 
 
 def compare(path):
-    trained, expected = byzsgd.load(Everything, path), EVERYTHING.alone(STEPS)
-    there, compared = dict((plain(name), tensor) for name, tensor in trained.state_dict().items()), 0
+    trained = byzsgd.load(Everything, path)
+    expected = EVERYTHING.alone(STEPS)
+    there = dict((plain(name), tensor) for name, tensor in trained.state_dict().items())
+    compared = 0
     for name, tensor in expected.state_dict().items():
         torch.testing.assert_close(
             there[plain(name)], tensor, rtol=1e-4, atol=1e-5, msg=lambda text, name=name: f"{name}: {text}"

@@ -8,7 +8,8 @@ from torch import nn
 from torch.nn import functional
 from torch.utils.data import DataLoader, TensorDataset
 
-COUNT, BATCH = 24, 8
+COUNT = 24
+BATCH = 8
 
 # Newer versions of PyTorch import many modules with the first optimizer, which each process would repeat.
 torch.optim.SGD([nn.Parameter(torch.zeros(1))], 0.1)
@@ -18,7 +19,9 @@ class Case:
     """A function that returns a module, the inputs and targets of all examples, and a loss."""
 
     def __init__(self, model, examples, loss=functional.mse_loss):
-        self.model, self.examples, self.loss = model, examples, loss
+        self.model = model
+        self.examples = examples
+        self.loss = loss
 
     def loader(self):
         """A loader with the same batches in the same order for both sides."""
@@ -75,7 +78,8 @@ class Scale(nn.Module):
 
     def forward(self, x):
         if self.training and self.replaces:
-            self.mean, self.width = 0.9 * self.mean + 0.1 * x.mean(0), 0.9 * self.width + 0.1 * x.std(0)
+            self.mean = 0.9 * self.mean + 0.1 * x.mean(0)
+            self.width = 0.9 * self.width + 0.1 * x.std(0)
         elif self.training:
             self.mean.lerp_(x.mean(0), 0.1)
             self.width.lerp_(x.std(0), 0.1)
@@ -94,7 +98,8 @@ class Fourier(nn.Module):
 class Recurrent(nn.Module):
     def __init__(self, kind):
         super().__init__()
-        self.layers, self.output = kind(4, 6, num_layers=2, batch_first=True), nn.Linear(6, 1)
+        self.layers = kind(4, 6, num_layers=2, batch_first=True)
+        self.output = nn.Linear(6, 1)
 
     def forward(self, x):
         return self.output(self.layers(x)[0][:, -1])
@@ -103,7 +108,8 @@ class Recurrent(nn.Module):
 class Tied(nn.Module):
     def __init__(self):
         super().__init__()
-        self.words, self.output = nn.Embedding(10, 6), nn.Linear(6, 10, bias=False)
+        self.words = nn.Embedding(10, 6)
+        self.output = nn.Linear(6, 10, bias=False)
         self.output.weight = self.words.weight
 
     def forward(self, x):
@@ -113,11 +119,9 @@ class Tied(nn.Module):
 class Attention(nn.Module):
     def __init__(self):
         super().__init__()
-        self.words, self.attention, self.output = (
-            nn.Embedding(10, 8),
-            nn.MultiheadAttention(8, 2, batch_first=True),
-            nn.Linear(8, 10),
-        )
+        self.words = nn.Embedding(10, 8)
+        self.attention = nn.MultiheadAttention(8, 2, batch_first=True)
+        self.output = nn.Linear(8, 10)
         self.register_buffer("positions", torch.linspace(-1, 1, 40).reshape(5, 8))
         self.register_buffer("later", torch.full((5, 5), -torch.inf).triu(1))
 
@@ -129,7 +133,8 @@ class Attention(nn.Module):
 class Frozen(nn.Module):
     def __init__(self):
         super().__init__()
-        self.first, self.second = nn.Linear(4, 8).requires_grad_(False), nn.Linear(8, 1)
+        self.first = nn.Linear(4, 8).requires_grad_(False)
+        self.second = nn.Linear(8, 1)
 
     def forward(self, x):
         return self.second(self.first(x).relu())
@@ -148,7 +153,8 @@ class Two(nn.Module):
 class Bags(nn.Module):
     def __init__(self, **options):
         super().__init__()
-        self.words, self.output = nn.EmbeddingBag(10, 6, **options), nn.Linear(6, 3)
+        self.words = nn.EmbeddingBag(10, 6, **options)
+        self.output = nn.Linear(6, 3)
 
     def forward(self, x):
         return self.output(self.words(x))
@@ -174,8 +180,11 @@ def by_letter(output, target):
     return functional.cross_entropy(output.flatten(0, 1), target.flatten())
 
 
-x, y = draw(4), draw(4, 1)[:, :, 0].sum(1, keepdim=True)
-images, classes, words = draw(2, 8, 8), integers(3), integers(10, 5)
+x = draw(4)
+y = draw(4, 1)[:, :, 0].sum(1, keepdim=True)
+images = draw(2, 8, 8)
+classes = integers(3)
+words = integers(10, 5)
 
 
 def network(*layers):
@@ -207,7 +216,11 @@ def parametrized():
 
 
 cross_entropy = functional.cross_entropy
-numbers, labelled, pictures, texts, series = (x, y), (x, classes), (images, classes), (words, classes), (draw(5, 4), y)
+numbers = (x, y)
+labelled = (x, classes)
+pictures = (images, classes)
+texts = (words, classes)
+series = (draw(5, 4), y)
 
 CASES = {
     "linear": Case(linear(), numbers),

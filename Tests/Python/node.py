@@ -93,10 +93,12 @@ class Node:
             os.dup2(self.memory, 1)
             os.dup2(self.log.fileno(), 2)
             # pytest has replaced these streams by its own.
-            sys.stdout, sys.stderr = sys.__stdout__, sys.__stderr__
+            sys.stdout = sys.__stdout__
+            sys.stderr = sys.__stderr__
             self.run(program, other)
         other.close()
-        self.socket, self.lines = own, own.makefile("r")
+        self.socket = own
+        self.lines = own.makefile("r")
         try:
             self.description = self.ask(version=1, seed=seed)
         except Failed:
@@ -205,10 +207,12 @@ class Node:
 
     def tensors(self, vector):
         """The tensors of a vector by name."""
-        found, start = {}, 0
+        found = {}
+        start = 0
         for name, shape in self.shapes.items():
             length = int(np.prod(shape))
-            found[name], start = vector[start : start + length].reshape(shape), start + length
+            found[name] = vector[start : start + length].reshape(shape)
+            start = start + length
         return found
 
     def printed(self):

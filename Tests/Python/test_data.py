@@ -29,7 +29,8 @@ class Table:
     """The common interface of pandas and Polars, as far as the package uses it."""
 
     def __init__(self, values, columns="abcd"):
-        self.values, self.columns = values, list(columns)
+        self.values = values
+        self.columns = list(columns)
 
     def to_numpy(self):
         return self.values
@@ -54,7 +55,8 @@ class Words(Dataset):
 class Counter(nn.Module):
     def __init__(self):
         super().__init__()
-        self.words, self.output = nn.Embedding(10, 8), nn.Linear(8, 2)
+        self.words = nn.Embedding(10, 8)
+        self.output = nn.Linear(8, 2)
 
     def forward(self, words):
         return self.output(self.words(words).sum(1))
@@ -131,11 +133,16 @@ class Forms(unittest.TestCase):
 
     def test_integers(self):
         """Classes of any integer type, and integer inputs for layers that need floats."""
-        x, classes = np.round(10 * rows()[0]), np.arange(COUNT) % 3
+        x = np.round(10 * rows()[0])
+        classes = np.arange(COUNT) % 3
         expected = None
         for inputs in "float32", "int64", "int16":
             for target in "int64", "int32", "uint8", "uint16":
-                model, data = lambda: nn.Linear(4, 3), (x.astype(inputs), classes.astype(target))
+
+                def model():
+                    return nn.Linear(4, 3)
+
+                data = (x.astype(inputs), classes.astype(target))
                 with self.subTest((inputs, target)), Node(program(data, model, functional.cross_entropy)) as node:
                     trained = node.train(5, 0.01)
                     expected = trained if expected is None else expected
@@ -224,7 +231,8 @@ class Forms(unittest.TestCase):
         class Packed(nn.Module):
             def __init__(self):
                 super().__init__()
-                self.layer, self.output = nn.GRU(1, 4, batch_first=True), nn.Linear(4, 2)
+                self.layer = nn.GRU(1, 4, batch_first=True)
+                self.output = nn.Linear(4, 2)
 
             def forward(self, texts):
                 return self.output(self.layer(texts)[1][0])
@@ -291,7 +299,8 @@ class Disk(Dataset):
     """Examples that cannot be read while `fails(row)` is true."""
 
     def __init__(self, fails):
-        self.fails, self.rows = fails, rows()
+        self.fails = fails
+        self.rows = rows()
 
     def __len__(self):
         return COUNT
@@ -315,7 +324,8 @@ class Spoiled(unittest.TestCase):
 
     def test_an_empty_cell(self):
         x, y = rows()
-        x[7, 2], y[9] = np.nan, np.inf
+        x[7, 2] = np.nan
+        y[9] = np.inf
         names = (
             "data(worker) for worker-0: skipping example 7, which holds nan in part 1 at [2]",
             "example 9, which holds inf in part 2",

@@ -57,7 +57,8 @@ def alone(model, loss, test, seed=1):
         torch.manual_seed(seed)
         module = model().eval()
         with torch.no_grad():
-            output, target = module(torch.as_tensor(test[0])), torch.as_tensor(test[1])
+            output = module(torch.as_tensor(test[0]))
+            target = torch.as_tensor(test[1])
             value = float(loss(output, target))
             return (
                 (value, float((output.argmax(1) == target).double().mean()), float(auc(output, target)))
@@ -164,7 +165,8 @@ class Whole(unittest.TestCase):
 
     def test_more_than_fits(self):
         """Metrics that need all outputs are omitted with a reason, and the others remain exact."""
-        limit, evaluation.MAX_STORED = evaluation.MAX_STORED, 1000
+        limit = evaluation.MAX_STORED
+        evaluation.MAX_STORED = 1000
         try:
             values, printed = measured(linear, weighted, sorted_classes(), metrics={"auc": auc, "right": Right()})
         finally:
@@ -181,7 +183,8 @@ class Whole(unittest.TestCase):
         class Named(typing.NamedTuple):
             score: torch.Tensor
 
-        x, y = np.ones((20, 4), "float32"), np.arange(20, dtype="float32")
+        x = np.ones((20, 4), "float32")
+        y = np.arange(20, dtype="float32")
         kinds = {
             "tuple": lambda out: (out, out),
             "named": Named,

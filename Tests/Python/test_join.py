@@ -111,7 +111,8 @@ def interrupted(node, steps):
 
 class TestSteps:
     def test_the_script_alone(self):
-        run, loader = byzsgd.join(nn.Linear(1, 1)), DataLoader(examples())
+        run = byzsgd.join(nn.Linear(1, 1))
+        loader = DataLoader(examples())
         assert list(run.epochs(3, torch.optim.SGD([nn.Parameter(torch.zeros(1))], 0.1))) == [0, 1, 2]
         assert [list(run.epochs(count)) for count in (5, range(1, 3))] == [[0, 1, 2, 3, 4], [1, 2]]
         assert run.step() and not run.ended and run.steps is None and run.loader(loader) is loader
@@ -252,7 +253,8 @@ class TestMissedSteps:
         with Node(script(), local_steps=2) as node:
             complete(node, [0, 12, 19])
             seen = [each[:3] for each in said(node, "batch")]
-        first, last = [(0, 0, 0), (0, 0, 1), (0, 0, 9)], [(2, 2, 29), (3, 3, 30), (3, 3, 39)]
+        first = [(0, 0, 0), (0, 0, 1), (0, 0, 9)]
+        last = [(2, 2, 29), (3, 3, 30), (3, 3, 39)]
         assert seen == [*first, (1, 1, 10), (2, 2, 20), (2, 2, 25), *last]
 
     def test_a_missed_step_is_not_sent(self):
@@ -274,7 +276,8 @@ class TestMissedSteps:
 
     def test_only_schedules_by_step_are_advanced(self):
         def body(run, step, model):
-            optimizer, loader = torch.optim.SGD(model.parameters(), 1), run.loader(range(3))
+            optimizer = torch.optim.SGD(model.parameters(), 1)
+            loader = run.loader(range(3))
             rare = lr_scheduler.StepLR(torch.optim.SGD(model.parameters(), 1), 1)
             plateau = lr_scheduler.ReduceLROnPlateau(optimizer, patience=2)
             for epoch in run.epochs(8, optimizer, rare, plateau):
@@ -421,7 +424,8 @@ class TestRestarts:
     @pytest.mark.parametrize("killed", [20, 23, 30, 33])
     def test_what_the_script_repeats_is_undone(self, tmp_path, killed):
         def body(run, step, model):
-            loader, optimizer = run.loader(range(3)), torch.optim.SGD(model.parameters(), 1)
+            loader = run.loader(range(3))
+            optimizer = torch.optim.SGD(model.parameters(), 1)
             for _ in range(2):
                 model.weight.data[0, 0] = 100
                 for _ in run.epochs(2, optimizer):

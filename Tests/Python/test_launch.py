@@ -65,7 +65,8 @@ class Directory(unittest.TestCase):
     """Each test has a current directory of its own."""
 
     def setUp(self):
-        directory, previous = tempfile.TemporaryDirectory(), os.getcwd()
+        directory = tempfile.TemporaryDirectory()
+        previous = os.getcwd()
         self.addCleanup(directory.cleanup)
         self.addCleanup(os.chdir, previous)
         os.chdir(directory.name)
@@ -133,7 +134,8 @@ class Runs(Directory):
             self.assertLess(float(result.stdout), 0.1)
 
     def test_functions_that_cannot_be_passed(self):
-        large, lock = bytes(10 << 20), threading.Lock()
+        large = bytes(10 << 20)
+        lock = threading.Lock()
         for function, message in (
             (lambda: lock, "function cannot be passed to other processes"),
             (lambda: large, "refers to 10 MB of data"),
@@ -234,10 +236,8 @@ class Runs(Directory):
             _, errors = process.communicate()
         self.assertIn("KeyboardInterrupt: to continue: byzsgd.resume(", errors)
         call = ast.parse(errors.rpartition("to continue: ")[2].strip(), mode="eval").body
-        directory, options = (
-            ast.literal_eval(call.args[0]),
-            {option.arg: ast.literal_eval(option.value) for option in call.keywords},
-        )
+        directory = ast.literal_eval(call.args[0])
+        options = {option.arg: ast.literal_eval(option.value) for option in call.keywords}
         reached = byzsgd.Run(directory).summary["steps"]
         run, _ = self.quietly(byzsgd.resume, directory, steps=reached + 50, **options)
         self.assertEqual((run.summary["outcome"], run.summary["steps"]), ("completed", reached + 50))

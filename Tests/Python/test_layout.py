@@ -21,7 +21,9 @@ from byzsgd._torch.network import Network
 class Model(nn.Module):
     def __init__(self):
         super().__init__()
-        self.body, self.norm, self.head = nn.Linear(4, 8).requires_grad_(False), nn.BatchNorm1d(8), nn.Linear(8, 1)
+        self.body = nn.Linear(4, 8).requires_grad_(False)
+        self.norm = nn.BatchNorm1d(8)
+        self.head = nn.Linear(8, 1)
         self.criterion = nn.BCEWithLogitsLoss(pos_weight=torch.rand(1))
         self.register_buffer("mask", torch.full((3,), -torch.inf))
 
@@ -32,7 +34,8 @@ class Model(nn.Module):
 def task_of(network):
     """A task with the initial parameters."""
     arrays = {name: array for part in network.start() for name, array in part.items()}
-    shapes, size = {name: array.shape for name, array in arrays.items()}, sum(array.nbytes for array in arrays.values())
+    shapes = {name: array.shape for name, array in arrays.items()}
+    size = sum(array.nbytes for array in arrays.values())
     task = types.SimpleNamespace(vector=Vector(bytearray(size), shapes), result=Vector(bytearray(size), shapes))
     for name, array in arrays.items():
         task.vector.tensors[name][...] = array
@@ -158,7 +161,8 @@ class Exchanges(unittest.TestCase):
 
     @staticmethod
     def train_local_normalisation():
-        network, batch = Network(Model(), functional.mse_loss, local="norm"), (torch.randn(9, 4), torch.ones(9, 1))
+        network = Network(Model(), functional.mse_loss, local="norm")
+        batch = (torch.randn(9, 4), torch.ones(9, 1))
         task = task_of(network)
         network.begin_probe(batch, task.vector, None)
         network.differentiate(batch, None)
@@ -178,7 +182,8 @@ class Loading(unittest.TestCase):
             return byzsgd.load(module, file.name)
 
     def setUp(self):
-        self.source, self.own = Model(), Model()
+        self.source = Model()
+        self.own = Model()
         self.own.body = self.source.body
 
     def test_local_tensors_stay(self):

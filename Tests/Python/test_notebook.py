@@ -19,7 +19,8 @@ def cells():
 class Notebook(Directory):
     def test_its_cells(self):
         """Each cell shows the result of its last line, and the defence works where averaging does not."""
-        names, shown = {"__name__": "__main__"}, []
+        names = {"__name__": "__main__"}
+        shown = []
         with mock.patch.object(sys, "displayhook", lambda value: value is None or shown.append(value)):
             for cell in cells():
                 for line in ast.parse("".join(cell["source"])).body:

@@ -36,7 +36,8 @@ class Batches(unittest.TestCase):
         self.assertEqual(poison.flipped(torch.tensor([[0.5]]), torch.zeros(1, 1)).tolist(), [[-0.5]])
 
     def test_half_of_the_images_get_the_corner(self):
-        images, labels = torch.zeros(4, 1, 5, 5), torch.tensor([1, 2, 3, 4])
+        images = torch.zeros(4, 1, 5, 5)
+        labels = torch.tensor([1, 2, 3, 4])
         images[3, 0, 4, 4] = 2
         expected = images.clone()
         expected[:2, :, :3, :3] = 2

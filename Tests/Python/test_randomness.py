@@ -73,7 +73,8 @@ def test_the_state_does_not_follow_from_a_seed():
 
     def numbers():
         generators.fill_all("key")
-        filled, seed = torch.rand(4).tolist(), torch.initial_seed()
+        filled = torch.rand(4).tolist()
+        seed = torch.initial_seed()
         torch.manual_seed(seed)
         return filled, torch.rand(4).tolist()
 

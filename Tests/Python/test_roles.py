@@ -19,7 +19,8 @@ def model():
 
 def states():
     """The models of five sites after 50 to 200 steps. The first has not changed the parameters."""
-    found, random = [], torch.Generator().manual_seed(1)
+    found = []
+    random = torch.Generator().manual_seed(1)
     for steps in 125, 50, 100, 150, 200:
         state = model().state_dict()
         state["0.weight"] += bool(found) * torch.randn(4, 30, generator=random)
@@ -92,7 +93,8 @@ class Roles(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "no entry for the array '0.weight'", aggregated, models, "mda", model()[0])
 
     def test_frozen_and_local_layers(self):
-        module, models = model(), states()
+        module = model()
+        models = states()
         module[1].requires_grad_(False)
         roles = byzsgd.roles(module, local="2")
         models[0]["1.weight"] += 1

@@ -22,7 +22,8 @@ from torch import nn
 import byzsgd
 from byzsgd._client.federated import Rounds
 
-CALLS, THREADS = 10_000, 4
+CALLS = 10_000
+THREADS = 4
 
 
 def squares(x):
@@ -131,15 +132,18 @@ class Draw:
         self.generator = np.random.default_rng(seed)
         rule, (naive, least) = self.random.choice(list(RULES.items()))
         f = self.random.randrange(4)
-        n, d = least(f) + self.random.randrange(3), self.random.choice([1, 2, 3, 7, 40])
+        n = least(f) + self.random.randrange(3)
+        d = self.random.choice([1, 2, 3, 7, 40])
         vectors = self.generator.normal(self.generator.normal(size=d), size=(n, d))
         vectors, self.kind, values = self.convert(vectors)
         self.arguments = {"vectors": self.contain(vectors), "rule": rule, "f": f, "threads": self.random.choice([1, 3])}
-        self.error, self.largest = None, np.abs(values).max()
+        self.error = None
+        self.largest = np.abs(values).max()
         # After a step, vectors can be so close to each other that rounding decides which ones a rule selects.
         if rule in ("median", "trimmed-mean", "centered-clipping:radius=2") and self.random.random() < 0.5:
             step = self.random.choice(list(STEPS))
-            self.arguments["before"], values = [step], STEPS[step](values, f)
+            self.arguments["before"] = [step]
+            values = STEPS[step](values, f)
         self.expected = naive(values, f)
         if self.random.random() < 0.3:
             self.spoil(vectors, n, d)
@@ -196,11 +200,13 @@ class Draw:
         elif self.random.random() < 0.5 or not isinstance(x, np.ndarray) or x.dtype.kind == "i":
             rows = list(x)
             rows[self.random.randrange(1, n) if n > 1 else 0] = x[0][:0]
-            self.arguments["vectors"], self.error = rows, "differs from vector|no elements"
+            self.arguments["vectors"] = rows
+            self.error = "differs from vector|no elements"
         else:
             x = x.copy()
             x[self.random.randrange(n), self.random.randrange(d)] = self.random.choice([np.nan, np.inf, -np.inf])
-            self.arguments["vectors"], self.error = self.contain(x), "must be finite"
+            self.arguments["vectors"] = self.contain(x)
+            self.error = "must be finite"
 
     def check(self):
         """What is wrong with the result; None if it is right."""
@@ -230,7 +236,8 @@ class Draw:
 
 class Aggregation(unittest.TestCase):
     def test_drawn_calls(self):
-        first, failures = random.randrange(1 << 32), []
+        first = random.randrange(1 << 32)
+        failures = []
 
         def run(thread):
             for seed in range(first + thread, first + CALLS, THREADS):
@@ -284,7 +291,8 @@ class Aggregation(unittest.TestCase):
 
     def test_children(self):
         """A process may fork while its other threads aggregate."""
-        x, isDone = np.random.default_rng(1).normal(size=(9, 50_000)).astype("f4"), threading.Event()
+        x = np.random.default_rng(1).normal(size=(9, 50_000)).astype("f4")
+        isDone = threading.Event()
         expected = byzsgd.aggregate(x, "mda", 2, threads=2)
 
         def work():
@@ -341,7 +349,8 @@ class Aggregation(unittest.TestCase):
 
     def test_adapters_remember_lasting_deviations_by_client(self):
         x = np.random.default_rng(1).normal(size=(3, 4, 6)).astype(np.float32)
-        rounds, deviations = Rounds("guarded-mda", 1, (), np.asarray, self.fail), np.zeros((4, 6), np.float32)
+        rounds = Rounds("guarded-mda", 1, (), np.asarray, self.fail)
+        deviations = np.zeros((4, 6), np.float32)
         for seed, vectors in enumerate(x):
             expected = byzsgd.aggregate(vectors, "guarded-mda", 1, deviations=deviations)
             models = {client: ({"weight": vectors[client]}, True) for client in np.roll(range(4), seed)}
@@ -392,7 +401,8 @@ class Attacks(unittest.TestCase):
     HONEST = np.random.default_rng(1).normal(size=(7, 5)).astype("f4")
 
     def test_formulas(self):
-        mean, deviation = self.HONEST.mean(0), self.HONEST.std(0, ddof=1)
+        mean = self.HONEST.mean(0)
+        deviation = self.HONEST.std(0, ddof=1)
         for name, expected in {
             "little-is-enough:z=1.5": mean - 1.5 * deviation,
             "fall-of-empires": -0.1 * mean,

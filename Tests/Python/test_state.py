@@ -24,7 +24,9 @@ class Counting(nn.Module):
 
     def __init__(self, kind):
         super().__init__()
-        self.kind, self.layer, self.total = kind, nn.Linear(4, 1), 0.0
+        self.kind = kind
+        self.layer = nn.Linear(4, 1)
+        self.total = 0.0
         self.register_buffer("queue", torch.zeros(3, dtype=torch.int64))
         self.register_buffer("cache", torch.zeros(()), persistent=False)
         self.frozen = nn.Parameter(torch.zeros(3), requires_grad=False)
@@ -90,7 +92,8 @@ class Sites(unittest.TestCase):
             )
 
         with Node(program, batch=8, local_steps=4) as node:
-            node.facts["batch"], node.gradient_facts["local_steps"] = 2, 1
+            node.facts["batch"] = 2
+            node.gradient_facts["local_steps"] = 1
             self.assertEqual([node.gradient(np.zeros(2), step)[0][1] for step in range(3)], [5 * 1, 5 * 5, 5 * 9])
 
 

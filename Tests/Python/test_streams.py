@@ -45,7 +45,8 @@ class Streams(unittest.TestCase):
         self.assertRaises(TypeError, len, share(Files()))
 
     def test_passes(self):
-        lines, generator = share(Lines()), share(iter(Lines()))
+        lines = share(Lines())
+        generator = share(iter(Lines()))
         self.assertEqual(list(lines), list(lines))
         self.assertEqual([next(generator), next(iter(generator)), *generator], list(lines))
         with self.assertRaisesRegex(byzsgd.ProgramError, "cannot start again"):

@@ -65,7 +65,8 @@ def test_stale_memory_is_never_sent(work, message):
 def test_a_state_belongs_to_its_step(tmp_path):
     def count(task):
         with open(task.state or "/dev/null") as file:
-            task.gradient["w"] = total = int(file.read() or 0) + 1
+            total = int(file.read() or 0) + 1
+            task.gradient["w"] = total
         task.save(lambda file: file.write(str(total).encode()))
 
     with Node(program(count), state=str(tmp_path)) as node:

@@ -135,7 +135,8 @@ extension FaultCatalogue {
         "Karimireddy, He and Jaggi, Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing (ICLR 2022, "
         + "arXiv 2006.09365)"
     ) { setting in
-      let (plan, quorums) = (setting.faultPlan, setting.configuration.quorums)
+      let plan = setting.faultPlan
+      let quorums = setting.configuration.quorums
       let copied = plan.neededMomentums(in: quorums) == nil ? nil : plan.honestWorkers(in: quorums).first
       return InformedAttack(
         need: copied.map { .of($0) }, batches: 1, node: setting.node, configuration: setting.configuration,

@@ -14,7 +14,8 @@ extension FaultDescription {
       name, of: roles, parameters + (disguised.map { [disguise($0)] } ?? []) + knowledge, usesHonestMomentums: true,
       summary: summary,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
-    (self.needs, searches) = (needs, true)
+    self.needs = needs
+    searches = true
   }
 }
 
@@ -25,7 +26,8 @@ extension FaultSetting {
 
   /// Opposes the sign of a moving average of the honest mean. With a `window` of 0, it raises all weights.
   fileprivate var opposingTrend: @Sendable (Moments, inout AttackState) -> Vector {
-    let (signs, window) = (signs, float("window"))
+    let signs = signs
+    let window = float("window")
     return { honest, state in
       guard window > 0 else { return Vector(repeating: -1, count: signs.count) }
       let trend = state.trend?.scaled(by: 1 - 1 / window, adding: 1, times: honest.mean) ?? honest.mean
@@ -36,7 +38,10 @@ extension FaultSetting {
 
   /// Follows `opposingTrend`, but pushes the weights of the last matrix away from zero.
   fileprivate var inflation: Direction {
-    let (opposing, inflated, signs, weight) = (opposingTrend, lastMatrix?.range, signs, float("weight"))
+    let opposing = opposingTrend
+    let inflated = lastMatrix?.range
+    let signs = signs
+    let weight = float("weight")
     return { knowledge, honest, state in
       let direction = opposing(honest, &state)
       guard let inflated, let model = knowledge.model else { return direction }
@@ -62,7 +67,9 @@ extension FaultSetting {
   /// With momentum, a layer swings around its optimum, and the more easily the larger its inputs are. The change of the
   /// mean points back to the optimum, so opposing it feeds each swing. The pushes cancel out in a rule's memory.
   fileprivate var resonance: Direction {
-    let (darkInflation, last, onset) = (darkInflation, lastMatrix?.range.lowerBound, step("onset") ?? .max)
+    let darkInflation = darkInflation
+    let last = lastMatrix?.range.lowerBound
+    let onset = step("onset") ?? .max
     let rest = float("rest")
     return { knowledge, honest, state in
       let direction = darkInflation(knowledge, honest, &state)
@@ -274,8 +281,10 @@ extension FaultCatalogue {
         "holds one unit of the last hidden layer just off, grows its outgoing weight for the whole run, and switches "
         + "it on at the end", direction: "of this plan"
     ) { setting in
-      let (layer, training) = (setting.layers.last, setting.configuration.training)
-      let (workers, end) = (setting.configuration.quorums.workers, training.steps - setting.integer("last"))
+      let layer = setting.layers.last
+      let training = setting.configuration.training
+      let workers = setting.configuration.quorums.workers
+      let end = training.steps - setting.integer("last")
       // Attackers are f of the n - f vectors that a rule averages, and as far from the others as two of those are.
       let share = 2.0.squareRoot() * Double(max(1, workers.byzantine)) / Double(workers.count - workers.byzantine)
       return setting.searching(hurriesFrom: end) { knowledge, honest, _ in

@@ -75,7 +75,8 @@ extension FaultSetting {
     goal: Double? = nil,
     splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
-    let (search, disguise) = (search, integer("disguise"))
+    let search = search
+    let disguise = integer("disguise")
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
     let rank = (index: attackers.firstIndex(of: node) ?? 0, count: attackers.count)

@@ -7,7 +7,8 @@ enum Forgery {
   /// vectors.
   static func antiCGE(_ samples: [Vector]) -> Vector {
     let mean = mean(of: samples)
-    let (length, shortest) = (mean.norm, samples.map(\.norm).min() ?? 0)
+    let length = mean.norm
+    let shortest = samples.map(\.norm).min() ?? 0
     return length > 0 ? mean.scaled(by: Float(-shortest / length)) : mean
   }
 
@@ -24,7 +25,8 @@ enum Forgery {
     }
     let limit = short.prefix(samples.count).map(size).max() ?? 0
     // No sample is further than sqrt(k) deviations from the mean.
-    var (low, high) = (Float(0), 2 * Float(samples.count).squareRoot())
+    var low = Float(0)
+    var high = 2 * Float(samples.count).squareRoot()
     for _ in 0..<20 {
       let middle = (low + high) / 2
       let forgery = short[samples.count].adding(-middle, times: short[samples.count + 1])

@@ -19,7 +19,9 @@ struct HiddenLayer: Equatable, Sendable {
   static func all(in tensors: [ParameterShape]) -> [HiddenLayer] {
     let starts = tensors.reduce(into: [0]) { starts, tensor in starts.append(starts[starts.count - 1] + tensor.count) }
     return tensors.indices.dropLast(2).compactMap { index in
-      let (weight, bias, next) = (tensors[index], tensors[index + 1], tensors[index + 2])
+      let weight = tensors[index]
+      let bias = tensors[index + 1]
+      let next = tensors[index + 2]
       // A normalisation after the layer, whose weight has one axis, would cancel a change of the biases.
       guard let units = weight.shape.first, bias.shape == [units], next.shape.count > 1 else { return nil }
       return HiddenLayer(units: units, inputs: weight.count / units, start: starts[index], outgoing: starts[index + 2])
@@ -85,7 +87,8 @@ struct HiddenLayer: Equatable, Sendable {
 
   /// What the honest momentums of one step say of the layer's mean input.
   func meanInput(in samples: [Vector], _ moments: Moments) -> MeanInput {
-    var (products, squares) = ([Float](repeating: 0, count: inputs), Float(0))
+    var products = [Float](repeating: 0, count: inputs)
+    var squares = Float(0)
     products.withUnsafeMutableBufferPointer { products in
       for sample in samples {
         sample.withUnsafeBufferPointer { sample in

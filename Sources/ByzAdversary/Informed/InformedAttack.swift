@@ -51,7 +51,8 @@ struct InformedAttack: Fault {
   /// Forged vectors of recent steps, for servers that request them again.
   private var sentForgeries: [Int: [Vector]] = [:]
   /// The newest steps of a forged momentum and of an honest machine's momentum.
-  private var (newestForged, newestOwn) = (-1, -1)
+  private var newestForged = -1
+  private var newestOwn = -1
   private var ownMomentum: Vector?
   private var ownGradient: Vector?
   private var state = AttackState()
@@ -74,8 +75,13 @@ struct InformedAttack: Fault {
   mutating func advance(to time: Duration) { clock.now = time }
 
   mutating func enterGeneration() {
-    (overheard, sentForgeries, pending, skippedStep) = ([:], [:], nil, nil)
-    (newestOverheard, newestForged, newestOwn) = (-1, -1, -1)
+    overheard = [:]
+    sentForgeries = [:]
+    pending = nil
+    skippedStep = nil
+    newestOverheard = -1
+    newestForged = -1
+    newestOwn = -1
   }
 
   mutating func rewrite(_ action: Action) -> [Action] {

@@ -32,7 +32,8 @@ enum LittleIsEnough {
   }
 
   private static func normalQuantile(_ probability: Double) -> Double {
-    var (low, high) = (0.0, 3.0)
+    var low = 0.0
+    var high = 3.0
     for _ in 0..<60 {
       let middle = (low + high) / 2
       if normalDistribution(middle) < probability { low = middle } else { high = middle }
@@ -73,7 +74,10 @@ struct LittleIsEnoughOnModels: VectorFault {
   }
 
   private mutating func learn(_ model: Vector, of sender: NodeID, step: Int) {
-    if step > self.step { (self.step, models) = (step, [:]) }
+    if step > self.step {
+      self.step = step
+      models = [:]
+    }
     if step == self.step { models[sender] = model }
   }
 }

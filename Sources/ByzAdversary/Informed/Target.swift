@@ -57,9 +57,11 @@ struct Target {
   func strongest(of shapes: [Vector], against isotropic: any AggregationRule) -> [Vector] {
     let short = Self.embedded(honest + shapes + [direction], round.distanceCache)
     var small = self
-    (small.rule, small.round) = (isotropic, Round(seed: round.seed))
+    small.rule = isotropic
+    small.round = Round(seed: round.seed)
     small.round.isTrial = true
-    (small.honest, small.direction) = (Array(short.prefix(honest.count)), short[short.count - 1])
+    small.honest = Array(short.prefix(honest.count))
+    small.direction = short[short.count - 1]
     let ranked = (0..<known).sorted { short[$0].dot(small.direction) > short[$1].dot(small.direction) }
     let groups = [Array(0..<known), Array(ranked.prefix(max(1, honest.count - byzantine)))]
     return shapes.indices.map { shape in

@@ -13,7 +13,10 @@ struct Arbitrary: Fault {
     guard let (message, receivers) = action.transmission else { return [action] }
     // Momentum counts do not influence other nodes, so this claims zeros and draws no random number.
     if case .counts(var counts) = message, share > 0 {
-      (counts.early, counts.grace, counts.late, counts.used) = (0, 0, 0, 0)
+      counts.early = 0
+      counts.grace = 0
+      counts.late = 0
+      counts.used = 0
       return [.send(.counts(counts), to: receivers)]
     }
     return receivers.flatMap { receiver in

@@ -18,7 +18,8 @@ struct Eigensystem {
     rows.withUnsafeMutableBufferPointer { rows in
       tridiagonal.diagonalise { index, cosine, sine in
         for upper in index * count..<(index + 1) * count {
-          let (left, right) = (rows[upper], rows[upper + count])
+          let left = rows[upper]
+          let right = rows[upper + count]
           rows[upper] = cosine * left - sine * right
           rows[upper + count] = sine * left + cosine * right
         }

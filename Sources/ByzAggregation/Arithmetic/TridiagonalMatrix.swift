@@ -23,7 +23,8 @@ struct TridiagonalMatrix {
     let count = matrix.count
     var values = matrix.values
     offDiagonal = Array(repeating: 0, count: count - 1)
-    var (vector, product) = (Array(repeating: 0.0, count: count), Array(repeating: 0.0, count: count))
+    var vector = Array(repeating: 0.0, count: count)
+    var product = Array(repeating: 0.0, count: count)
     for row in 0..<max(count - 2, 0) {
       let first = row + 1
       for index in first..<count { vector[index] = values[row * count + index] }
@@ -65,13 +66,16 @@ struct TridiagonalMatrix {
           var overlap = 0.0
           for index in first..<count { product[index] = 0 }
           for row in first..<count {
-            let (factor, start) = (vector[row], row * count)
+            let factor = vector[row]
+            let start = row * count
             for column in first..<count { product[column] += factor * values[start + column] }
           }
           for index in first..<count { overlap += vector[index] * product[index] }
           for index in first..<count { product[index] -= overlap / 2 * vector[index] }
           for row in first..<count {
-            let (left, right, start) = (vector[row], product[row], row * count)
+            let left = vector[row]
+            let right = product[row]
+            let start = row * count
             for column in first..<count { values[start + column] -= left * product[column] + right * vector[column] }
           }
         }
@@ -98,11 +102,13 @@ struct TridiagonalMatrix {
   ///   rows x and y become c x - s y and s x + c y.
   mutating func diagonalise(onRotation: (Int, Double, Double) -> Void = { _, _, _ in }) {
     let negligible = norm * Double.ulpOfOne / 2
-    var (last, steps) = (offDiagonal.count, 0)
+    var last = offDiagonal.count
+    var steps = 0
     while last > 0 {
       if abs(offDiagonal[last - 1]) <= negligible || steps == 50 {
         offDiagonal[last - 1] = 0
-        (last, steps) = (last - 1, 0)
+        last = last - 1
+        steps = 0
         continue
       }
       var first = last - 1
@@ -118,7 +124,8 @@ struct TridiagonalMatrix {
     let root = (half * half + corner * corner).squareRoot()
     // Wilkinson's shift: the eigenvalue of the last two rows and columns that is closer to the last element.
     let shift = diagonal[last] - corner * (corner / (half < 0 ? half - root : half + root))
-    var (head, bulge) = (diagonal[first] - shift, offDiagonal[first])
+    var head = diagonal[first] - shift
+    var bulge = offDiagonal[first]
     for index in first..<last {
       let length = (head * head + bulge * bulge).squareRoot()
       let (cosine, sine) = length > negligibleLength ? (head / length, -bulge / length) : (1, 0)
@@ -134,7 +141,9 @@ struct TridiagonalMatrix {
 
   /// Rotates two neighbouring rows and columns in the 2 x 2 block that they share.
   private mutating func rotate(_ index: Int, _ cosine: Double, _ sine: Double) {
-    let (upper, lower, between) = (diagonal[index], diagonal[index + 1], offDiagonal[index])
+    let upper = diagonal[index]
+    let lower = diagonal[index + 1]
+    let between = offDiagonal[index]
     let mixed = 2 * cosine * sine * between
     diagonal[index] = cosine * cosine * upper - mixed + sine * sine * lower
     diagonal[index + 1] = sine * sine * upper + mixed + cosine * cosine * lower

@@ -24,7 +24,8 @@ extension Guarantee {
   /// The guarantee of averaging each coordinate's n - f values nearest to a centre. The centre is between honest values
   /// and has the coefficient `centreKappa` itself.
   static func ofNearest(inputs count: Int, tolerating f: Int, dimension: Int, centreKappa: Double) -> Guarantee {
-    let (h, byzantine) = (Double(count - f), Double(f))
+    let h = Double(count - f)
+    let byzantine = Double(f)
     let root = 1 + (byzantine * centreKappa / h).squareRoot()
     let factor = dimensionFactor(inputs: count, tolerating: f, dimension: dimension)
     return .derived(

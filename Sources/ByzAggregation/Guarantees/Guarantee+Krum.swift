@@ -3,7 +3,10 @@ extension Guarantee {
   /// Documentation/concepts/guarantees.md.
   static func ofKrum(inputs count: Int, tolerating f: Int, selecting selected: Int) -> Guarantee {
     // Of a selected input and the c neighbours in its score, at least t are honest. m inputs are selected.
-    let (h, c, t, m) = (Double(count - f), Double(count - f - 2), Double(count - 2 * f - 1), Double(selected))
+    let h = Double(count - f)
+    let c = Double(count - f - 2)
+    let t = Double(count - 2 * f - 1)
+    let m = Double(selected)
     let offset = ((h - t) / t).squareRoot()
     // Bounds each selected input by its score. These bounds are the smaller ones if few inputs are selected.
     let lambda = (c / t).squareRoot() + (h - t) / h

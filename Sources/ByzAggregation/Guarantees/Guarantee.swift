@@ -20,7 +20,9 @@ public struct Guarantee: Hashable, Sendable {
   public var remark: String
 
   public init(lambda: Double? = nil, kappa: Double? = nil, remark: String) {
-    (self.lambda, self.kappa, self.remark) = (lambda, kappa, remark)
+    self.lambda = lambda
+    self.kappa = kappa
+    self.remark = remark
   }
 
   /// The bound on the honest vectors' standard deviation, divided by the norm of their mean. Below it, the aggregate

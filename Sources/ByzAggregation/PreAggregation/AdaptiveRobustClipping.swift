@@ -23,7 +23,8 @@ public struct AdaptiveRobustClipping: PreAggregation {
   public init() {}
 
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
-    let (h, k) = (Double(count - f), Double(clippedCount(of: count, tolerating: f)))
+    let h = Double(count - f)
+    let k = Double(clippedCount(of: count, tolerating: f))
     return .derived(
       inputs: count, tolerating: f, lambda: guarantee.lambda.map { $0 + k / h },
       kappa: guarantee.kappa.map { $0 + k / (h - k) }, remark: guarantee.remark)

@@ -33,7 +33,8 @@ public struct Bucketing: PreAggregation {
 
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
     // The smallest bucket gives its inputs the largest weights. It can consist of honest ones.
-    let (smallest, honest) = (Double(count % size == 0 ? size : count % size), Double(outputs(of: count) - f))
+    let smallest = Double(count % size == 0 ? size : count % size)
+    let honest = Double(outputs(of: count) - f)
     return .derived(
       inputs: count, tolerating: f,
       kappa: guarantee.kappa.map { ($0 + 1) * Double(count - f) / (honest * smallest) }, remark: guarantee.remark)

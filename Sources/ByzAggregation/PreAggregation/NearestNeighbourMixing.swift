@@ -20,7 +20,8 @@ public struct NearestNeighbourMixing: PreAggregation {
   public init() {}
 
   public func guarantee(followedBy guarantee: Guarantee, inputs count: Int, tolerating f: Int) -> Guarantee {
-    let (h, byzantine) = (Double(count - f), Double(f))
+    let h = Double(count - f)
+    let byzantine = Double(f)
     return .derived(
       inputs: count, tolerating: f, lambda: guarantee.lambda.map { 2 * byzantine / h * (1 + 2 * $0) },
       kappa: guarantee.kappa.map { 8 * byzantine / h * ($0 + 1) }, remark: guarantee.remark)

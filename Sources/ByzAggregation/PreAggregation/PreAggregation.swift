@@ -39,7 +39,8 @@ public struct PreAggregatedRule: AggregationRule {
 
   /// `rule` after `steps`, in order.
   public init(_ steps: [any PreAggregation], before rule: any AggregationRule) {
-    (self.steps, self.rule) = (steps, rule)
+    self.steps = steps
+    self.rule = rule
   }
 
   public var specification: AggregationSpecification {
@@ -93,7 +94,10 @@ public struct PreAggregatedRule: AggregationRule {
     for step in steps { vectors = step.apply(to: vectors.map(\.vector), tolerating: f, in: round).map(traced) }
     // Buckets have no lasting senders.
     var round = round
-    if steps.contains(where: { $0 is Bucketing }) { (round.deviations, round.isTrial) = ([], true) }
+    if steps.contains(where: { $0 is Bucketing }) {
+      round.deviations = []
+      round.isTrial = true
+    }
     let result = rule.aggregate(vectors.map(\.vector), tolerating: f, in: round)
     return Aggregate(
       vector: result.vector, selected: traced(result).selected, deviations: result.deviations, weights: result.weights,

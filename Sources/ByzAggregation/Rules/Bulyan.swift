@@ -36,7 +36,9 @@ public struct Bulyan: AggregationRule {
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
     // Of the n - 2f selected values, n - 4f are averaged. The median is between means of p honest values.
-    let (h, averaged, p) = (Double(count - f), Double(count - 4 * f), Double((count - 2 * f + 1) / 2 - f))
+    let h = Double(count - f)
+    let averaged = Double(count - 4 * f)
+    let p = Double((count - 2 * f + 1) / 2 - f)
     let share = min(1, Double(f) / averaged)
     let root = (h / averaged).squareRoot() + 2 * share * ((h - p) / p).squareRoot()
     let factor = Guarantee.dimensionFactor(inputs: count, tolerating: f, dimension: dimension)

@@ -45,7 +45,8 @@ public struct CovarianceFilter: AggregationRule {
 
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
-    let (h, rest) = (Double(count - f), Double(count - 2 * f))
+    let h = Double(count - f)
+    let rest = Double(count - 2 * f)
     let root = (2 + 2.squareRoot()) * (Double(f) * h).squareRoot() / rest + (Double(f) / rest).squareRoot()
     return .derived(
       inputs: count, tolerating: f, kappa: root * root,

@@ -61,7 +61,8 @@ public struct GeometricMedian: MixingRule {
     guard smoothing <= 1e-3, tolerance <= 1e-3, iterations >= 100 else {
       return Guarantee(remark: "with these parameters, it can end far from the median")
     }
-    let (n, f) = (Double(count), Double(f))
+    let n = Double(count)
+    let f = Double(f)
     return .derived(
       inputs: count, tolerating: Int(f), lambda: (n - f - 1) / (n * (n - 2 * f)).squareRoot(),
       kappa: 2 * (n - f) / (n - 2 * f), remark: "proven for the point that the steps converge to")

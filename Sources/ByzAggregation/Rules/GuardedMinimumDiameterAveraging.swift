@@ -43,7 +43,8 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   /// The rule with w = `weight` and rho = `decay`, both from 0 to 1.
   public init(weight: Double = defaultWeight, decay: Double = defaultDecay) {
     precondition([weight, decay].allSatisfy { 0...1 ~= $0 }, "parameters must be from 0 to 1")
-    (self.weight, self.decay) = (weight, decay)
+    self.weight = weight
+    self.decay = decay
   }
 
   public var specification: AggregationSpecification {
@@ -116,7 +117,8 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   package static func deviation(_ deviation: Vector, adding factor: Double, timesMoveFrom start: Vector, to end: Vector)
     -> Vector
   {
-    let (vectors, weight) = ([end, deviation, start], min(Float(factor), .greatestFiniteMagnitude))
+    let vectors = [end, deviation, start]
+    let weight = min(Float(factor), .greatestFiniteMagnitude)
     return Vector(uninitialized: commonLength(of: vectors)) { result in
       nonisolated(unsafe) let result = result
       CoordinateChunks.forEach(of: result.count, threads: 1) { _, chunk in

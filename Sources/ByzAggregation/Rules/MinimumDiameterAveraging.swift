@@ -38,7 +38,8 @@ public struct MinimumDiameterAveraging: SelectingRule {
 
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     if f == 0 { return .ofPlainAverage }
-    let (h, byzantine) = (Double(count - f), Double(f))
+    let h = Double(count - f)
+    let byzantine = Double(f)
     // The distance of the selected Byzantine inputs to the selected honest ones, plus that of the latter to the honest
     // mean.
     let root = byzantine * (2 / h).squareRoot() + (byzantine / (h - byzantine)).squareRoot()

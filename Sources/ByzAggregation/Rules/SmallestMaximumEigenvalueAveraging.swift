@@ -32,7 +32,8 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
   public func violation(inputs count: Int, tolerating f: Int) -> String? {
     if let reason = violation(inputs: count, tolerating: f, factor: 2, more: 1) { return reason }
     if f == 0 { return nil }
-    let (limit, numbers) = (Self.maxSets, "n = \(count) and f = \(f)")
+    let limit = Self.maxSets
+    let numbers = "n = \(count) and f = \(f)"
     guard let sets = Self.subsets(of: count, excluding: f, atMost: limit) else {
       return "\(name) tries C(n, f) sets of inputs and needs C(n, f) <= \(limit), but \(numbers)."
     }

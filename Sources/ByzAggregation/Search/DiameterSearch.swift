@@ -21,7 +21,8 @@ package struct DiameterSearch {
     guard excludedCount < distances.count - 1 else { return (0, Array(1..<distances.count)) }
     let candidates = distances.distinct
     var cover: [Int] = []
-    var (low, high) = (0, candidates.count - 1)  // At the largest distance the graph has no edge.
+    var low = 0
+    var high = candidates.count - 1  // At the largest distance the graph has no edge.
     while low < high {
       let middle = (low + high) / 2
       if let found = VertexCover.find(in: graph(beyond: candidates[middle]), size: excludedCount) {

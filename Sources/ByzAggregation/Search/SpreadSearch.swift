@@ -31,7 +31,8 @@ struct SpreadSearch {
     if subset.count == size { return consider(subset) }
     let next = subset.last.map { $0 + 1 } ?? 0
     for index in next...distances.count - (size - subset.count) {
-      var (widest, total) = (largest, sum)
+      var widest = largest
+      var total = sum
       for other in subset {
         widest = max(widest, distances[index, other])
         total += distances[index, other]

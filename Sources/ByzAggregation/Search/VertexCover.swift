@@ -62,7 +62,8 @@ extension VertexCover {
   private static func exceedsDegreeBound(_ graph: ConflictGraph, _ budget: Int) -> Bool {
     var numbers = Array(repeating: 0, count: graph.count)  // Of vertices by degree.
     for degree in graph.degrees { numbers[degree] += 1 }
-    var (edges, left) = (graph.edgeCount, budget)
+    var edges = graph.edgeCount
+    var left = budget
     for degree in stride(from: graph.count - 1, to: 0, by: -1) where numbers[degree] > 0 {
       edges -= degree * min(left, numbers[degree])
       left -= min(left, numbers[degree])

@@ -22,7 +22,8 @@ package final class ClusterFiles {
   /// - Parameter namespace: nil for that of kubectl's context.
   /// - Throws: if kubectl fails, or finds no claim of the run.
   package init(of topology: Topology, namespace: String?) throws {
-    (self.topology, names) = (topology, KubernetesNames(run: topology.name))
+    self.topology = topology
+    names = KubernetesNames(run: topology.name)
     kubectl = ["kubectl"] + (namespace.map { ["--namespace=\($0)"] } ?? [])
     let fields = "--output=jsonpath={.items[*].metadata.labels.byzsgd/node}"
     let claims = try output(of: ["get", "pvc", "--selector=byzsgd/run=\(names.run)", fields])
@@ -55,7 +56,8 @@ package final class ClusterFiles {
 
   private func copy(_ node: NodeID, from pod: String, to directory: RunDirectory) throws {
     let excluded = (NodeFile.all.filter(\.isPrivate).map(\.name) + ["lock*", "*.new"]).map { "--exclude=\($0)" }
-    let (archive, listing) = (try Self.temporaryFile(in: directory.path), try Self.temporaryFile())
+    let archive = try Self.temporaryFile(in: directory.path)
+    let listing = try Self.temporaryFile()
     // Status 1 says that a running node has changed a file.
     let script = #"tar "$@"; [ $? -le 1 ]"#
     let packing = ["--create", "--ignore-failed-read", "--warning=none"] + excluded
@@ -86,7 +88,8 @@ package final class ClusterFiles {
   /// Its image and its place are those of the node's Job, which the user may have patched. Without a Job, the claim
   /// names the image.
   private func reader(of node: NodeID) throws -> String {
-    let (name, inherited) = (names.name(of: node), ["imagePullSecrets", "nodeSelector", "tolerations", "affinity"])
+    let name = names.name(of: node)
+    let inherited = ["imagePullSecrets", "nodeSelector", "tolerations", "affinity"]
     let paths = (["containers[0].image"] + inherited).map { #"{.spec.template.spec.\#($0)}{"\n"}"# }
     let values = try output(of: ["get", "job", name, "--ignore-not-found", "--output=jsonpath=\(paths.joined())"])
       .split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
@@ -114,7 +117,8 @@ package final class ClusterFiles {
   }
 
   private func output(of arguments: [String], input text: String = "") throws -> String {
-    let (input, output) = (try Self.temporaryFile(), try Self.temporaryFile())
+    let input = try Self.temporaryFile()
+    let output = try Self.temporaryFile()
     try input.write(contentsOf: Data(text.utf8))
     try run(kubectl + arguments, input: input, output: output)
     return try Self.text(of: output)

@@ -35,7 +35,9 @@ package struct Manifests {
       throw Failure(
         description: "\(server) has the port \(Pod.metricsPort), at which pods serve metrics; choose another")
     }
-    (self.topology, self.settings, names) = (topology, settings, KubernetesNames(run: topology.name))
+    self.topology = topology
+    self.settings = settings
+    names = KubernetesNames(run: topology.name)
     self.site = site.map { KubernetesNames.label($0, atMost: 24) } ?? "all"
     files = try PodFiles(of: nodes, in: topology, settings)
     for case let node? in settings.dataClaims.keys where !nodes.contains(node) {

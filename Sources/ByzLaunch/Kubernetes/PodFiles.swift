@@ -25,7 +25,8 @@ struct PodFiles {
       let names = examples.map(\.description).joined(separator: ", ")
       notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
-    var (waiting, added) = (topology.code(of: nodes).map(\.path) + settings.files, Set<String>())
+    var waiting = topology.code(of: nodes).map(\.path) + settings.files
+    var added = Set<String>()
     while let path = waiting.popLast() {
       guard added.insert(path).inserted else { continue }
       let data = try add(path)
@@ -90,7 +91,8 @@ struct PodFiles {
 
   /// The fields `data` and `binaryData`. Plain text stays readable for those who apply it.
   var yaml: String {
-    var (texts, others) = (["data:"], ["binaryData:"])
+    var texts = ["data:"]
+    var others = ["binaryData:"]
     for (name, data) in contents.sorted(by: { $0.key < $1.key }) {
       let isPlain = data.allSatisfy { $0 == 10 || 32..<127 ~= $0 } && data.last == 10 && data.first ?? 0 > 32
       guard isPlain else {
@@ -112,7 +114,8 @@ extension Topology {
     for node in own {
       var placement = nodes[node] ?? NodePlacement()
       // A pod shares its limits with no other node.
-      (placement.site, placement.host) = (placement.resolvedSite, KubernetesNames(run: name).name(of: node))
+      placement.site = placement.resolvedSite
+      placement.host = KubernetesNames(run: name).name(of: node)
       placement.bind = placement.port.map { "tcp://*:\($0)" }
       placement.dataPath = try dataPath(inPodOf: node, settings)
       topology.nodes[node] = placement

@@ -23,7 +23,8 @@ public struct VectorEncoding: Sendable {
   ///   - precision: the precision of all elements but the statistics.
   ///   - statistics: how many of the last elements are statistics of the model.
   public init(_ precision: Precision = .float32, statistics: Int = 0) {
-    (self.precision, self.statistics) = (precision, statistics)
+    self.precision = precision
+    self.statistics = statistics
   }
 
   /// `vector` in the precision of the run.

@@ -53,9 +53,8 @@ extension FieldDeclaration<TrainingParameters> {
         var privacy = Privacy()
         privacy.clip = section["clip"].required("the largest norm of an example's gradient, such as 1")
           .number(in: Privacy.clips, defaultValue: 1)
-        (privacy.epsilon, privacy.noise) = (
-          number("epsilon", in: Privacy.epsilons), number("noise", in: Privacy.noises)
-        )
+        privacy.epsilon = number("epsilon", in: Privacy.epsilons)
+        privacy.noise = number("noise", in: Privacy.noises)
         privacy.delta = number("delta", in: Privacy.deltas) ?? privacy.delta
         privacy.reserve = number("reserve", in: Privacy.reserves) ?? privacy.reserve
         if privacy.noise == nil {

@@ -257,7 +257,8 @@ extension FieldDeclaration<TrainingParameters> {
           return
         }
         let section = Section<String>(field, known: ["initial", "decay_steps"])
-        let (initial, decay) = (section["initial"], section["decay_steps"])
+        let initial = section["initial"]
+        let decay = section["decay_steps"]
         if initial.value == nil { initial.reportMissing("the learning rate of step 0") }
         training.learningRate = LearningRate(
           initial: initial.number(in: .positive, defaultValue: 1),

@@ -11,7 +11,10 @@ public struct Envelope: Hashable, Sendable {
   public let generation: Int
 
   public init(_ message: Message, _ signed: SignedStatement? = nil, number: UInt32 = 0, generation: Int = 0) {
-    (self.message, self.signed, self.number, self.generation) = (message, signed, number, generation)
+    self.message = message
+    self.signed = signed
+    self.number = number
+    self.generation = generation
   }
 
   /// A message from `peer`. An empty `signature` means none.
@@ -75,7 +78,8 @@ public struct Session: Sendable {
   /// Sends and accepts the messages of `generation` from now on.
   public mutating func enter(generation: Int) {
     guard generation != self.generation else { return }
-    (self.generation, ownSignatures) = (generation, [])
+    self.generation = generation
+    ownSignatures = []
     inFlight.enterGeneration()
   }
 
@@ -129,7 +133,8 @@ public struct Session: Sendable {
   /// Checks an envelope from `peer`, and returns the event for the machine. Only a forwarded vector may be of an
   /// earlier generation (`InheritedQuorum`).
   public mutating func receive(_ envelope: Envelope, from peer: NodeID) -> Result<Event, ReceiveError> {
-    let (message, signed) = (envelope.message, envelope.signed)
+    let message = envelope.message
+    let signed = envelope.signed
     inFlight.receive(message, number: envelope.number, from: peer)
     let isInherited = if case .forwarded = message { envelope.generation < generation } else { false }
     if message.isBoundToGeneration, envelope.generation != generation, !isInherited { return .failure(.generation) }

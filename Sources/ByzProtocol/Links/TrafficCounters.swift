@@ -6,7 +6,10 @@ public struct TrafficCounters: Codable, Sendable, Equatable {
     /// Bytes of headers and payloads, without the overhead of ZeroMQ and the network.
     public var bytes = 0
 
-    public init(messages: Int = 0, bytes: Int = 0) { (self.messages, self.bytes) = (messages, bytes) }
+    public init(messages: Int = 0, bytes: Int = 0) {
+      self.messages = messages
+      self.bytes = bytes
+    }
 
     package static func + (left: Self, right: Self) -> Self {
       Self(messages: left.messages + right.messages, bytes: left.bytes + right.bytes)

@@ -8,7 +8,10 @@ struct Lingering {
   /// Whether the node has finished. It then ignores all events.
   private(set) var isOver = false
 
-  init(for peers: [NodeID]) { (self.peers, unfinished) = (peers, Set(peers)) }
+  init(for peers: [NodeID]) {
+    self.peers = peers
+    unfinished = Set(peers)
+  }
 
   var hasBegun: Bool { farewell != nil }
 

@@ -108,7 +108,8 @@ struct MomentumLedger {
   init(workers: Int) { accounts = Array(repeating: Account(), count: workers) }
 
   mutating func begin(_ step: Int, at time: Duration) {
-    (began, completed) = (time, time)
+    began = time
+    completed = time
     if step != aggregated.upperBound { aggregated = step..<step }
     for worker in accounts.indices { accounts[worker].isInGrace = false }
   }
@@ -164,7 +165,8 @@ struct MomentumLedger {
     let usual = accounts.map(\.counts.used).upperMedian
     let workers = accounts.enumerated().map { index, account in
       var counts = account.counts
-      (counts.steps, counts.medianUsed) = (steps, usual)
+      counts.steps = steps
+      counts.medianUsed = usual
       counts.neededMicroseconds = account.needed.median?.wholeMicroseconds ?? 0
       counts.allowedMicroseconds = allowed.median?.wholeMicroseconds ?? 0
       return (NodeID.worker(index), counts)

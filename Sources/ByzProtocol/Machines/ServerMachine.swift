@@ -469,7 +469,8 @@ extension ServerMachine {
       of: ordered.map(\.vector), tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
     // With momentum at the server, an aggregate does not move the model by the rate.
     if configuration.training.momentum?.location != .server {
-      let (statistics, rate) = (configuration.statistics, configuration.training.rate(at: step))
+      let statistics = configuration.statistics
+      let rate = configuration.training.rate(at: step)
       ruleMemory.recordGather(from: own.dropLast(statistics), to: median.dropLast(statistics), rate: rate)
     }
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)

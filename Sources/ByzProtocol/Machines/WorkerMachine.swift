@@ -346,7 +346,8 @@ extension WorkerMachine {
   /// of the steps between.
   private mutating func catchUp() -> [Action] {
     let newest = servers.compactMap(models.inbox.newestStep).sorted(by: >)
-    let (byzantine, quorum) = (configuration.quorums.servers.byzantine, models.quorum(of: models.wanted))
+    let byzantine = configuration.quorums.servers.byzantine
+    let quorum = models.quorum(of: models.wanted)
     let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
     let reached = max(usesFirstRule ? newest[byzantine] - 1 : 0, newest.count >= quorum ? newest[quorum - 1] : 0)
     if reached > models.wanted {

@@ -18,7 +18,9 @@ struct QuorumWait {
   /// How many of these requests a server has sent while an honest worker was past its step.
   var requestsWhileBehind = 0
   /// When a server began to wait, when it sent the first of these requests, and when it last repeated any.
-  var (startedAt, behindSince, retriedAt) = (Duration.zero, Duration.zero, Duration.zero)
+  var startedAt = Duration.zero
+  var behindSince = Duration.zero
+  var retriedAt = Duration.zero
   private var isPartRunning = false
   /// How many parts of the grace period are over.
   private(set) var passed = 0
@@ -120,7 +122,9 @@ struct WaitPolicy {
   mutating func beginStep(at time: Duration, timingLastStep isTimed: Bool = true) {
     if hasBegun, isTimed, time > began { stepTimes.record(time - began) }
     hasBegun = true
-    (began, modelExistsSince, hasModel) = (time, nil, false)
+    began = time
+    modelExistsSince = nil
+    hasModel = false
   }
 
   mutating func modelExists(at time: Duration) { modelExistsSince = modelExistsSince ?? time }

@@ -5,7 +5,10 @@ public struct GenerationRecord: Hashable, Sendable {
   /// The highest generation that a server is ready to enter; at least `entered`.
   public var ready: Int
 
-  public init(entered: Int = 0, ready: Int = 0) { (self.entered, self.ready) = (entered, max(entered, ready)) }
+  public init(entered: Int = 0, ready: Int = 0) {
+    self.entered = entered
+    self.ready = max(entered, ready)
+  }
 }
 
 /// A node's message about generations (`GenerationAgreement`).

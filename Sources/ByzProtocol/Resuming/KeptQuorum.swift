@@ -36,7 +36,9 @@ struct KeptQuorum {
 
   mutating func keep(_ vectors: [(sender: NodeID, vector: Vector)], of step: Int, as kind: VectorKind = .model) {
     guard step > self.step else { return }
-    (self.kind, self.step, self.vectors) = (kind, step, vectors)
+    self.kind = kind
+    self.step = step
+    self.vectors = vectors
   }
 
   func holds(_ kind: VectorKind, _ step: Int, from server: NodeID) -> Bool {

@@ -298,7 +298,8 @@ extension ResumeVote {
     let marked = numbers.dropFirst()
     guard numbers[0] <= 1, zip(marked, marked.dropFirst()).allSatisfy(<), marked.allSatisfy({ $0 / 2 < UInt64(steps) })
     else { return nil }
-    let (saved, ready) = (marked.filter { $0 % 2 == 0 }, marked.filter { $0 % 2 == 1 })
+    let saved = marked.filter { $0 % 2 == 0 }
+    let ready = marked.filter { $0 % 2 == 1 }
     guard saved.count <= Self.maxSteps, ready.count <= Self.maxSteps else { return nil }
     self.init(
       saved: Set(saved.map { Int($0 / 2) }), ready: Set(ready.map { Int($0 / 2) }), isWaiting: numbers[0] == 1)

@@ -46,7 +46,12 @@ struct EquivocationDetector {
   }
 
   /// Discards the known statements. Proofs stay.
-  mutating func enter(generation: Int) { (self.generation, known, oldest, unreported) = (generation, [:], 0, []) }
+  mutating func enter(generation: Int) {
+    self.generation = generation
+    known = [:]
+    oldest = 0
+    unreported = []
+  }
 
   /// Whether it is too early to report a statement, because others would not keep it.
   func isEarly(_ signed: SignedStatement, at step: Int) -> Bool { signed.statement.step > step + Self.lead }
@@ -137,7 +142,8 @@ struct EquivocationDetector {
   }
 
   private mutating func store(_ new: Known) {
-    let (step, slot) = (new.signed.statement.step, slot(of: new.signed))
+    let step = new.signed.statement.step
+    let slot = slot(of: new.signed)
     guard step >= oldest else { return }
     let slots = 2 * quorums.servers.count + quorums.workers.count
     known[step, default: Array(repeating: nil, count: slots)][slot] = new

@@ -3,7 +3,10 @@ public struct SigningPosition: Hashable, Comparable, Sendable {
   public var generation: Int
   public var step: Int
 
-  public init(generation: Int = 0, step: Int = 0) { (self.generation, self.step) = (generation, step) }
+  public init(generation: Int = 0, step: Int = 0) {
+    self.generation = generation
+    self.step = step
+  }
 
   public static func < (one: Self, other: Self) -> Bool { (one.generation, one.step) < (other.generation, other.step) }
 }

@@ -79,14 +79,19 @@ struct SigningGuard {
     self.configuration = configuration
     reservationInterval = signing.reservationInterval
     let partners = id.role == .server ? configuration.quorums.workers : configuration.quorums.servers
-    (needed, byzantine) = (partners.count - partners.byzantine, partners.byzantine)
+    needed = partners.count - partners.byzantine
+    byzantine = partners.byzantine
     incarnation = signing.signer.sign(Statement(by: id, of: .incarnation, signing.incarnation))
     generation = signing.generation
     reserved = signing.reserved ?? SigningPosition()
     state = signing.reserved.map { .signing(from: $0) } ?? .unconfirmed(by: [])
   }
 
-  mutating func enter(generation: Int) { (self.generation, deferred, seen) = (generation, [], [:]) }
+  mutating func enter(generation: Int) {
+    self.generation = generation
+    deferred = []
+    seen = [:]
+  }
 
   /// Appends `action`, or what the node does instead if it may not sign the vector in it.
   mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
@@ -95,7 +100,8 @@ struct SigningGuard {
     }
     let position = SigningPosition(generation: generation, step: step)
     if let safePosition, position >= safePosition, !isSigning {
-      (state, hasLostRecords) = (.signing(from: safePosition), true)
+      state = .signing(from: safePosition)
+      hasLostRecords = true
     }
     switch state {
     case .unconfirmed:
@@ -130,12 +136,14 @@ struct SigningGuard {
     }
     // A server that restarts shortly before the end must still be able to sign the final model.
     let end = max(position.step + 1, min(position.step + reservedSteps, configuration.training.steps))
-    (reserved, reservedAt) = (SigningPosition(generation: generation, step: end), time)
+    reserved = SigningPosition(generation: generation, step: end)
+    reservedAt = time
     return [.reserve(below: reserved)]
   }
 
   private mutating func performDeferred(at time: Duration) -> [Action] {
-    var (waiting, actions) = ([Action](), [Action]())
+    var waiting = [Action]()
+    var actions = [Action]()
     swap(&waiting, &deferred)
     for action in waiting { perform(action, at: time, in: &actions) }
     return actions
@@ -172,7 +180,11 @@ extension SigningGuard {
     if case .unconfirmed = state, unable.count > byzantine { noteLoss() }
   }
 
-  private mutating func noteLoss() { (state, hasLostRecords, deferred) = (.lost, true, []) }
+  private mutating func noteLoss() {
+    state = .lost
+    hasLostRecords = true
+    deferred = []
+  }
 
   private mutating func allowSigning(from position: SigningPosition) {
     safePosition = min(safePosition ?? position, position)

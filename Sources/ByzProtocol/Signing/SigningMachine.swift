@@ -32,7 +32,8 @@ public struct SigningMachine: Machine {
     self.machine = machine
     self.configuration = configuration
     signer = signing.signer
-    (inherited, generation) = (InheritedQuorum(configuration), signing.generation)
+    inherited = InheritedQuorum(configuration)
+    generation = signing.generation
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
     peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
@@ -151,7 +152,10 @@ public struct SigningMachine: Machine {
     self.generation = generation
     signingGuard.enter(generation: generation)
     equivocationDetector.enter(generation: generation)
-    (signatures, early, step, reportedAt) = ([:], [:], 0, 0)
+    signatures = [:]
+    early = [:]
+    step = 0
+    reportedAt = 0
   }
 
   /// Passes a message to the machine, and keeps its signature while the machine keeps the vector as `subject`.

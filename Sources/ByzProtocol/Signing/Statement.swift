@@ -83,7 +83,8 @@ public struct Evidence: Hashable, Sendable {
 
   /// Nil if the statements do not contradict each other. Their signatures are not checked.
   public init?(_ first: SignedStatement, _ second: SignedStatement) {
-    let (one, other) = (first.statement, second.statement)
+    let one = first.statement
+    let other = second.statement
     guard one.isProvable, one.author == other.author, one.subject == other.subject,
       one.generation == other.generation, one.hash != other.hash
     else {
@@ -136,8 +137,12 @@ extension SignedStatement {
   public static let length = 112
 
   public var bytes: [UInt8] {
-    var (kind, step) = (UInt8(0), 0)
-    if case .vector(let ownKind, let ownStep) = statement.subject { (kind, step) = (ownKind.rawValue, ownStep) }
+    var kind = UInt8(0)
+    var step = 0
+    if case .vector(let ownKind, let ownStep) = statement.subject {
+      kind = ownKind.rawValue
+      step = ownStep
+    }
     let role: UInt8 = statement.author.role == .server ? 0 : 1
     let numbers = [statement.author.index, step, statement.generation]
     return [role, kind, 0, 0] + numbers.flatMap { withUnsafeBytes(of: UInt32(clamping: $0).littleEndian, Array.init) }

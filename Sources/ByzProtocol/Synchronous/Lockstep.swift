@@ -24,13 +24,16 @@ struct Lockstep {
   private var isOver = false
 
   init(with others: [NodeID], _ configuration: ProtocolConfiguration) {
-    (self.others, self.configuration) = (others, configuration)
+    self.others = others
+    self.configuration = configuration
   }
 
   mutating func begin(_ step: Int) -> [Action] {
     // Servers start one after the other, so the first announcement may be lost.
     if self.step == nil { for server in others { note(server, reached: step) } }
-    (self.step, timeout, isOver) = (step, .max, false)
+    self.step = step
+    timeout = .max
+    isOver = false
     return [.send(.request(.momentum, step: step), to: others)]
   }
 

@@ -67,7 +67,9 @@ struct PullAttempt {
   /// Restarts the timeout; false if honest servers were known to have the model when it began.
   mutating func restartTimeout(isModelKnown: Bool) -> Bool {
     if wasModelKnown { return false }
-    (passed, isTimedOut, wasModelKnown) = (0, false, isModelKnown)
+    passed = 0
+    isTimedOut = false
+    wasModelKnown = isModelKnown
     return true
   }
 
@@ -113,7 +115,9 @@ struct PullAttempt {
   private mutating func move(to next: NodeID) {
     server = next
     moves += 1
-    (passed, hasModelArrived, isTimedOut) = (0, false, false)
+    passed = 0
+    hasModelArrived = false
+    isTimedOut = false
   }
 
   mutating func reject(_ model: Vector, _ reason: ModelRejection, gradient: (vector: Vector, loss: Double)?) {

@@ -41,7 +41,9 @@ struct PullFilters {
 
   mutating func setReference(_ candidate: WorkerMachine.Candidate, gradient: Vector, momentum: Vector) {
     guard configuration.training.mode.isSynchronous else { return }
-    let (step, gradient, momentum) = (candidate.step, trained(gradient), trained(momentum))
+    let step = candidate.step
+    let gradient = trained(gradient)
+    let momentum = trained(momentum)
     let rate = configuration.training.rate(at: step)
     // A worker that has skipped steps needs a new reference.
     if configuration.isReference(step) || outliers.reference == nil || previous?.step != step - 1 {
@@ -54,7 +56,10 @@ struct PullFilters {
 
   /// Discards the previous step if its gradient was not finite. So the next model is a median, and the next gradient
   /// the filters' reference.
-  mutating func forget() { (previous, comparison) = (nil, nil) }
+  mutating func forget() {
+    previous = nil
+    comparison = nil
+  }
 
   /// Records the Lipschitz filter's coefficient k of a certified model.
   mutating func observe(_ candidate: WorkerMachine.Candidate, gradient: Vector) {

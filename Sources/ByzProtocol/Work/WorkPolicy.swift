@@ -53,7 +53,8 @@ struct WorkPolicy {
 
   init(_ configuration: ProtocolConfiguration, limit: Double) {
     self.configuration = configuration
-    (self.limit, share) = (limit, limit)
+    self.limit = limit
+    share = limit
     work = configuration.work.reduced(to: limit)
   }
 
@@ -61,7 +62,12 @@ struct WorkPolicy {
   var currentShare: Double { work.share(of: configuration.work) }
 
   /// Sets the full work for the current step and all later ones.
-  mutating func keepFullWork() { (adapts, limit, share, work) = (false, 1, 1, configuration.work) }
+  mutating func keepFullWork() {
+    adapts = false
+    limit = 1
+    share = 1
+    work = configuration.work
+  }
 
   mutating func note(_ arrival: Arrival, from server: NodeID, at time: Duration) {
     lateSince[server] = arrival.timing == .late ? time : nil
@@ -80,7 +86,8 @@ struct WorkPolicy {
 
   /// The share of the work that fits into the time since a majority of the servers began the step without this worker.
   private func lostShare(at time: Duration) -> Double {
-    let (reports, half) = (lateSince.values.sorted(), configuration.quorums.servers.count / 2)
+    let reports = lateSince.values.sorted()
+    let half = configuration.quorums.servers.count / 2
     guard reports.count > half, let full = times.lastFull, full > .zero else { return 0 }
     return (time - reports[half]) / full
   }
@@ -107,7 +114,8 @@ struct WorkPolicy {
     let quorumTime = Duration.microseconds(median { $0[Self.window - 1].quorumMicroseconds })
     let grace = min(
       quorumTime * configuration.settings.graceShare, .milliseconds(configuration.settings.graceMilliseconds))
-    let (time, wasEarly) = (full * rounded(share), 4 * count(.early) >= Self.window)
+    let time = full * rounded(share)
+    let wasEarly = 4 * count(.early) >= Self.window
     let previous = trial.judge(wasEarly: wasEarly, load: time / quorumTime)
     if times.isFixed, let time = times.atLimit, time <= quorumTime + grace {
       restart(with: limit)
@@ -146,7 +154,9 @@ struct WorkPolicy {
     self.share = share
     // Like any other worker, one at its limit may use the grace period.
     if share == limit { trial.cancel() }
-    (arrivals, steps, roundTrip) = ([:], 0, nil)
+    arrivals = [:]
+    steps = 0
+    roundTrip = nil
     times.restart()
   }
 }

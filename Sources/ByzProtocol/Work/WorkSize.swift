@@ -6,7 +6,10 @@ public struct WorkSize: Hashable, Sendable {
   public let localSteps: Int
 
   /// Both numbers are at least 1.
-  public init(batch: Int, localSteps: Int = 1) { (self.batch, self.localSteps) = (batch, localSteps) }
+  public init(batch: Int, localSteps: Int = 1) {
+    self.batch = batch
+    self.localSteps = localSteps
+  }
 
   /// Batch normalisation needs two examples.
   private static let smallestBatch = 2

@@ -17,7 +17,10 @@ struct WorkTrial {
   /// Whether a rise to `load` is worth a trial. Equal loads differ a little from one measurement to the next.
   func permits(load: Double) -> Bool { failed.map { load < 0.98 * $0.load } ?? true }
 
-  mutating func begin(from share: Double) { (previous, decisions) = (share, 0) }
+  mutating func begin(from share: Double) {
+    previous = share
+    decisions = 0
+  }
 
   mutating func cancel() { previous = nil }
 

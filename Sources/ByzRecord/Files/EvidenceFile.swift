@@ -133,8 +133,11 @@ public struct Conviction: Codable, Sendable, Equatable {
 
   public init?(_ evidence: Evidence, provenTo holders: [NodeID], proof: String? = nil) {
     guard case .vector(let kind, let step) = evidence.subject else { return nil }
-    (node, self.kind, self.step) = ("\(evidence.author)", kind.signedName, step)
-    (provenTo, self.proof) = (holders.map(\.description), proof)
+    node = "\(evidence.author)"
+    self.kind = kind.signedName
+    self.step = step
+    provenTo = holders.map(\.description)
+    self.proof = proof
   }
 
   package var whereProven: String {

@@ -31,7 +31,8 @@ final class NodeMetrics {
     training = topology.training
     noSteps = Tally(of: id.role, in: topology.quorums)
     omitted = noSteps
-    let (spared, path) = (2 * NodeFile.checkpoint.limit(in: topology), directory.recent(of: id))
+    let spared = 2 * NodeFile.checkpoint.limit(in: topology)
+    let path = directory.recent(of: id)
     permanent = try MetricsLog(
       path: directory.metrics(of: id), isContinued: isContinued, clock: clock, logger: logger, sparing: spared,
       bound: .limit(NodeFile.metrics.limit(in: topology)))
@@ -45,7 +46,10 @@ final class NodeMetrics {
         return nil
       }
     }
-    if access(path, F_OK) == 0 { (recent, openRecent) = (openRecent?(), nil) }
+    if access(path, F_OK) == 0 {
+      recent = openRecent?()
+      openRecent = nil
+    }
   }
 
   /// Writes the line of `event`.
@@ -71,7 +75,8 @@ final class NodeMetrics {
     if isKept {
       permanent.write(event, at: seconds)
     } else if let open = openRecent {
-      (recent, openRecent) = (open(), nil)
+      recent = open()
+      openRecent = nil
     }
     recent?.write(event, at: seconds)
   }
@@ -82,7 +87,8 @@ final class NodeMetrics {
     guard omitted.steps > 0 else { return }
     let accuracy = bestAccuracy == writtenAccuracy ? nil : bestAccuracy
     permanent.write(.omitted(step: lastOmitted, omitted, bestAccuracy: accuracy), at: seconds)
-    (omitted, writtenAccuracy) = (noSteps, bestAccuracy)
+    omitted = noSteps
+    writtenAccuracy = bestAccuracy
   }
 
   private func keeps(_ event: MetricsEvent) -> Bool {

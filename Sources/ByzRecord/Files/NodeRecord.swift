@@ -34,9 +34,11 @@ package final class NodeRecord {
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
   /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
-  private var (workShare, omittedWork) = (1.0, 0.0)
+  private var workShare = 1.0
+  private var omittedWork = 0.0
   /// Those of all processes of a worker, and those that its metrics have.
-  private var (fallbacks, writtenFallbacks) = (Fallbacks(), Fallbacks())
+  private var fallbacks = Fallbacks()
+  private var writtenFallbacks = Fallbacks()
   /// Those of all processes of a server, and the number that its metrics have.
   private var repeated = RepeatedSteps()
   private var writtenRepeats = 0
@@ -195,7 +197,8 @@ package final class NodeRecord {
     }
     let now = clock.time()
     if known.firstStepAt == nil {
-      (known.firstStep, known.firstStepAt) = (step, now)
+      known.firstStep = step
+      known.firstStepAt = now
       // The resource usage of earlier processes is unknown here.
       if metrics.permanent.previousStarts > 0 { milestones = milestones.drop { $0 < step } }
     }
@@ -319,22 +322,26 @@ package final class NodeRecord {
   package func summary(_ outcome: Outcome, reason: String?, _ traffic: TrafficCounters) -> NodeSummary {
     queue.wait()
     var summary = known
-    (summary.outcome, summary.reason) = (outcome, reason)
+    summary.outcome = outcome
+    summary.reason = reason
     // Steps that are repeated after a restart count again.
     summary.nonfinite = min(fallbacks.nonfinite, topology.training.steps).ifPositive
-    (summary.unusableExamples, summary.resets) = (fallbacks.unusableExamples.ifPositive, fallbacks.resets.ifPositive)
+    summary.unusableExamples = fallbacks.unusableExamples.ifPositive
+    summary.resets = fallbacks.resets.ifPositive
     if unmovedModel != nil { summary.unmoved = true }
     if quorumsUsed > 0 {
       summary.arrived = shares(arrivals)
       if omittedWork > 0 { summary.work = 1 - omittedWork / Double(quorumsUsed) }
       if id.role == .server {
         summary.selected = shares(selections)
-        (summary.deviations, summary.sameAs) = (comparison.deviations, comparison.sameAs)
+        summary.deviations = comparison.deviations
+        summary.sameAs = comparison.sameAs
         summary.weights = comparison.weights
         summary.suppressed = suppressed.shares
       }
     }
-    (summary.sent, summary.dropped) = (traffic.sent, traffic.dropped)
+    summary.sent = traffic.sent
+    summary.dropped = traffic.dropped
     if metrics.permanent.missingLines > 0 { summary.missingLines = metrics.permanent.missingLines }
     return summary
   }

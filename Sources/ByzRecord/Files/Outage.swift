@@ -14,8 +14,11 @@ public struct Outage: Codable, Equatable, Sendable {
   public var hasRestarted: Bool
 
   package init(hosts: [String], beganAt: Double, seconds: Double, hasEnded: Bool = true, hasRestarted: Bool = false) {
-    (self.hosts, self.beganAt, self.seconds) = (hosts, beganAt, seconds)
-    (self.hasEnded, self.hasRestarted) = (hasEnded, hasRestarted)
+    self.hosts = hosts
+    self.beganAt = beganAt
+    self.seconds = seconds
+    self.hasEnded = hasEnded
+    self.hasRestarted = hasRestarted
   }
 
   /// For example `2026-03-01 14:02:11  alpha was unreachable for 93 s`, in local time.
@@ -33,7 +36,8 @@ public struct Outage: Codable, Equatable, Sendable {
 
 /// `seconds` since 1970 as local time, in a `format` of `strftime`.
 package func localTime(_ seconds: time_t, format: String) -> String {
-  var (seconds, local) = (seconds, tm())
+  var seconds = seconds
+  var local = tm()
   localtime_r(&seconds, &local)
   var text = [CChar](repeating: 0, count: 32)
   let length = strftime(&text, text.count, format, &local)

@@ -74,7 +74,8 @@ public final class RunCollection {
     for (name, file) in kept {
       do {
         let source = try nodeDirectory.file(name)
-        let (limit, target) = (file.limit(in: topology), "\(directory.nodeDirectory(of: node))/\(name)")
+        let limit = file.limit(in: topology)
+        let target = "\(directory.nodeDirectory(of: node))/\(name)"
         if file.name == NodeFile.summary.name {
           let data = try source.read(atMost: limit)
           let summary = try NodeSummary(data, of: node, in: topology)

@@ -16,7 +16,10 @@ public struct RunDirectory: Sendable {
 
   public init(path: String) { self.init(path: path, beneath: path) }
 
-  package init(path: String, beneath root: String) { (self.path, self.root) = (path, root) }
+  package init(path: String, beneath root: String) {
+    self.path = path
+    self.root = root
+  }
 
   public var topology: String { "\(path)/topology.yaml" }
   public var summary: String { "\(path)/summary.json" }

@@ -32,7 +32,9 @@ extension RunHistory {
       let joinedAt = nodes[worker]?.joinedAt ?? 0
       return (0..<parts).map { part in
         let shares = servers.compactMap { server -> MomentumShare? in
-          var (steps, arrived, used) = (0, 0, 0)
+          var steps = 0
+          var arrived = 0
+          var used = 0
           for (step, tally) in server[part] where step >= joinedAt {
             steps += tally.steps
             arrived += tally.arrived[worker.index]
@@ -60,7 +62,8 @@ extension RunHistory {
     var shares: [String: Double] = [:]
     for server in topology.quorums.serverIDs {
       let joinedAt = nodes[server]?.joinedAt ?? 0
-      var (steps, arrived) = (0, 0)
+      var steps = 0
+      var arrived = 0
       for (step, tally) in nodes[worker]?.tallies.values ?? [:] where step >= joinedAt {
         steps += tally.steps
         arrived += tally.arrived[server.index]

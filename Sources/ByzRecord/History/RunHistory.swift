@@ -49,9 +49,11 @@ public struct RunHistory: Sendable {
   public mutating func update(portion: Int = .max) {
     for node in nodes.keys { nodes[node]?.update(portion: portion) }
     do {
-      (summary, summaryProblem) = (try directory.findSummary(), nil)
+      summary = try directory.findSummary()
+      summaryProblem = nil
     } catch {
-      (summary, summaryProblem) = (nil, error)
+      summary = nil
+      summaryProblem = error
     }
     convictions = summary?.convicted ?? directory.convictions(in: topology)
   }

@@ -85,6 +85,7 @@ package struct UnderusedWorkers {
 /// The range of `values`, for example `60 % to 75 %`.
 package func range(of values: [Double], _ text: (Double) -> String) -> String {
   guard let minimum = values.min(), let maximum = values.max() else { return "none" }
-  let (low, high) = (text(minimum), text(maximum))
+  let low = text(minimum)
+  let high = text(maximum)
   return low == high ? low : "\(low) to \(high)"
 }

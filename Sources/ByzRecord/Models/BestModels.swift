@@ -29,7 +29,9 @@ package final class BestModels: Sendable {
 
   /// Continues with the models that earlier processes of `server` have written.
   package init(of server: NodeID, in topology: Topology, directory: RunDirectory) {
-    (self.server, self.topology, self.directory) = (server, topology, directory)
+    self.server = server
+    self.topology = topology
+    self.directory = directory
     let steps = directory.steps(of: .best, server, in: topology)
     let costs = steps.isEmpty ? [:] : directory.costs(of: server, in: topology)
     entries = Mutex(steps.map { Entry(step: $0, cost: costs[$0] ?? .infinity) })
@@ -37,7 +39,8 @@ package final class BestModels: Sendable {
 
   /// Keeps `model` if it is among the best. Of equally good models, it keeps the later one.
   package func note(_ result: Evaluation, of model: Vector, step: Int) {
-    let (training, maxCount) = (topology.training, topology.settings.keptBestModels)
+    let training = topology.training
+    let maxCount = topology.settings.keptBestModels
     // A step without a line in the metrics could not be ranked.
     guard maxCount > 0, step < training.steps, training.keepsEvaluation(of: step),
       let cost = training.bestBy.cost(accuracy: result.accuracy, loss: result.loss, metrics: result.metrics)

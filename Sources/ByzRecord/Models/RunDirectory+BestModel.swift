@@ -19,10 +19,12 @@ extension RunDirectory {
   ///
   /// - Throws: as `medianModel`.
   public func bestModel(in topology: Topology) throws -> BestModel {
-    let (ranked, needed) = (ranking(in: topology).steps, topology.modelsNeeded)
+    let ranked = ranking(in: topology).steps
+    let needed = topology.modelsNeeded
     // If a step was repeated, its checkpoint may not be the model that was ranked.
     let files = modelFiles([.best, .checkpoint], in: topology)
-    var (warnings, problems) = ([topology.skippedEvaluations(among: ranked)].compactMap(\.self), [String]())
+    var warnings = [topology.skippedEvaluations(among: ranked)].compactMap(\.self)
+    var problems = [String]()
     for candidate in ranked {
       guard let model = medianModel(of: candidate.step, files, in: topology, problems: &problems) else { continue }
       if candidate != ranked[0] {
@@ -52,7 +54,8 @@ extension RunDirectory {
 
   /// Adds the step that `bestModel` takes if all files are intact, or a warning if the metric is missing.
   func addBestStep(to summary: inout RunSummary, in topology: Topology) {
-    let (ranked, files) = (ranking(in: topology).steps, modelFiles([.checkpoint, .best], in: topology))
+    let ranked = ranking(in: topology).steps
+    let files = modelFiles([.checkpoint, .best], in: topology)
     summary.best = ranked.first { files[$0.step, default: []].count >= topology.modelsNeeded }
     // A run that stops between two evaluations has a newer model than the last measured one.
     if let step = summary.best?.step, step == ranked.map(\.step).max(), step != lastStep(of: files, in: topology) {

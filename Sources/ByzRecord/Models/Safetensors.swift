@@ -149,7 +149,8 @@ enum Safetensors {
 
     private init(size: Int, path: String, read: @escaping (Range<Int>) throws -> Data) throws {
       func malformed(_ reason: String) -> Malformed { Malformed(path: path, reason: reason) }
-      (self.path, self.read) = (path, read)
+      self.path = path
+      self.read = read
       guard size >= 8 else { throw malformed("it is too short") }
       let length = headerLength(in: try read(0..<8))
       guard length <= UInt64(size - 8) else { throw malformed("its header is cut off") }

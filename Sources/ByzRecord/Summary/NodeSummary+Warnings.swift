@@ -22,7 +22,8 @@ extension NodeSummary {
 extension [NodeSummary] {
   /// Each warning of the nodes' programs once, after the nodes that have it. The texts are untrusted.
   var programWarnings: [String] {
-    var (texts, nodes) = ([String](), [String: [String]]())
+    var texts = [String]()
+    var nodes = [String: [String]]()
     for summary in self {
       for text in summary.warnings ?? [] {
         if nodes[text] == nil { texts.append(text) }

@@ -26,7 +26,8 @@ extension ResourceUsage {
     func bytes(_ field: String, _ file: String) -> Int {
       processes.reduce(0) { $0 + 1024 * Self.kilobytes(of: field, in: "/proc/\($1)/\(file)") }
     }
-    let (resident, proportional) = (bytes("VmRSS:", "status"), bytes("Pss:", "smaps_rollup"))
+    let resident = bytes("VmRSS:", "status")
+    let proportional = bytes("Pss:", "smaps_rollup")
     self.init(
       step: step, residentBytes: resident, proportionalBytes: proportional, processor: step == 1 ? processor() : before)
   }

@@ -237,7 +237,8 @@ struct SummaryBuilder {
     let workers = topology.quorums.workerIDs.compactMap { honest[$0] }
     let ordered = servers.sorted { ($0.step, -($0.lastStepAt ?? 0)) < ($1.step, -($1.lastStepAt ?? 0)) }
     let typical = verdict.outcome == .completed ? ordered.first : ordered.middle
-    let (steps, seconds) = (typical?.step ?? history.step, typical?.seconds)
+    let steps = typical?.step ?? history.step
+    let seconds = typical?.seconds
     let sent: [String: TrafficCounters.Sent] = honest.values.reduce(into: [:]) {
       $0.merge($1.sent, uniquingKeysWith: +)
     }

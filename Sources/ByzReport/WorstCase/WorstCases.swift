@@ -106,7 +106,10 @@ public struct WorstCases: Encodable, Sendable {
     public let name: String
     public let reason: String
 
-    package init(name: String, reason: String) { (self.name, self.reason) = (name, reason) }
+    package init(name: String, reason: String) {
+      self.name = name
+      self.reason = reason
+    }
   }
 
   /// The topology's name.

@@ -66,7 +66,10 @@ struct Checker {
   mutating func lose(_ number: Int) { nodes[number].isLost = true }
 
   mutating func resume() {
-    (models, gatherModels, fingerprints, front) = ([:], [:], [:], 0)
+    models = [:]
+    gatherModels = [:]
+    fingerprints = [:]
+    front = 0
     for number in roster.all { restart(number, isResuming: true) }
   }
 
@@ -178,7 +181,8 @@ extension Checker {
       if contributors.contains(roster.id(number)) {
         checkGather(parameters, before: step, by: number)
       } else {
-        let (n, f) = (quorums.servers.count, quorums.servers.byzantine)
+        let n = quorums.servers.count
+        let f = quorums.servers.byzantine
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
         let patience = VirtualTime(milliseconds: Double(4 * configuration.settings.delay.milliseconds))
         let fewest = now >= nodes[number].advancedAt + patience ? 1 : max(n - f, 2 * f - 1)
@@ -362,7 +366,8 @@ extension Checker {
     if step <= previous && !(step == 0 && previous == 0) {
       report(.monotonicity, number, "went from step \(previous) to step \(step)")
     }
-    (nodes[number].step, nodes[number].advancedAt) = (step, now)
+    nodes[number].step = step
+    nodes[number].advancedAt = now
   }
 
   /// Includes `model` in the honest servers' range, and its rounded form, which workers receive.

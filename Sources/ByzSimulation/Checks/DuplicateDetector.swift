@@ -15,7 +15,10 @@ struct DuplicateDetector {
   private let retainedSteps: Int
   private var links: [Int: Link] = [:]
 
-  init(nodes: Int, retaining retainedSteps: Int) { (self.nodes, self.retainedSteps) = (nodes, retainedSteps) }
+  init(nodes: Int, retaining retainedSteps: Int) {
+    self.nodes = nodes
+    self.retainedSteps = retainedSteps
+  }
 
   /// Records a message, and returns whether its vector is still in flight.
   mutating func isDuplicate(_ envelope: Envelope, from sender: Int, to receiver: Int) -> Bool {

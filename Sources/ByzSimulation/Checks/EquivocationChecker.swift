@@ -70,9 +70,11 @@ struct EquivocationChecker {
     let authors: [NodeID]
     switch report {
     case .updated(let step, _, let contributors, _, _):
-      (subject, authors) = (.vector(.momentum, step: step - 1), contributors)
+      subject = .vector(.momentum, step: step - 1)
+      authors = contributors
     case .estimated(let step, _, let contributors, _, _), .adopted(let step, _, let contributors):
-      (subject, authors) = (.vector(.model, step: step), contributors)
+      subject = .vector(.model, step: step)
+      authors = contributors
     case .resumed, .rejected, .forged, .nonFinite, .counted, .adapted: return
     }
     defer {

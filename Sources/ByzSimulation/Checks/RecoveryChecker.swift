@@ -39,15 +39,23 @@ struct RecoveryChecker {
     _ configuration: ProtocolConfiguration, isHonest: [Bool], settlingTime: VirtualTime, quietTime: VirtualTime,
     planEnd: VirtualTime
   ) {
-    (quorums, steps) = (configuration.quorums, configuration.training.steps)
+    quorums = configuration.quorums
+    steps = configuration.training.steps
     roster = Roster(configuration.quorums)
     self.isHonest = isHonest
-    (self.settlingTime, self.quietTime, self.planEnd) = (settlingTime, quietTime, planEnd)
+    self.settlingTime = settlingTime
+    self.quietTime = quietTime
+    self.planEnd = planEnd
   }
 
   private var honestServers: Int { (0..<roster.servers).count { isHonest[$0] } }
 
-  mutating func beginExecution() { (servers, complainers, newestGeneration, front) = ([:], [:], 0, 0) }
+  mutating func beginExecution() {
+    servers = [:]
+    complainers = [:]
+    newestGeneration = 0
+    front = 0
+  }
 
   mutating func stop(_ node: Int) { servers[node] = nil }
 
@@ -85,7 +93,10 @@ struct RecoveryChecker {
     case .send(.resumption(let vote), _):
       return checkVote(vote, of: node).map { (.rollback, $0) }
     case .report(.updated(let step, _, _, _, _)):
-      if step > front { (front, futileGenerations) = (step, 0) }
+      if step > front {
+        front = step
+        futileGenerations = 0
+      }
       return checkUpdate(to: step, at: time).map { (.rollback, $0) }
     case .warn(.waits):
       servers[node]?.hasReportedWait = true
@@ -106,7 +117,8 @@ struct RecoveryChecker {
     guard roster.isServer(node) else { return "entered generation \(generation) before any honest server" }
     if time > max(enteredAt, planEnd) + quietTime { futileGenerations += 1 }
     longestGeneration = max(longestGeneration, VirtualTime(microseconds: time.microseconds - enteredAt.microseconds))
-    (newestGeneration, enteredAt) = (generation, time)
+    newestGeneration = generation
+    enteredAt = time
     // With one server, it enters without sending its complaint.
     let count = complainers[generation - 1, default: []].union([node]).count
     let needed = honestServers - quorums.servers.byzantine

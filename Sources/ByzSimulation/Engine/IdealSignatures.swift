@@ -43,7 +43,8 @@ struct IdealSignatures {
   /// Returns whether the author, an honest node, has signed another vector of this kind, step and generation.
   mutating func contradicts(_ new: SignedStatement) -> Bool {
     guard case .vector(let kind, let step) = new.statement.subject else { return false }
-    let (author, generation) = (new.statement.author, new.statement.generation)
+    let author = new.statement.author
+    let generation = new.statement.generation
     let previous = signed[author, default: [:]][generation, default: [:]].updateValue(
       new, forKey: new.statement.subject)
     signed[author]?[generation]?[.vector(kind, step: step - Self.retainedSteps)] = nil

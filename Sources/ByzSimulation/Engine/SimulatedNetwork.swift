@@ -19,7 +19,8 @@ struct SimulatedNetwork {
     slow = roster.all.map { schedule.slow[roster.id($0)] ?? 0 }
     cuts = schedule.cuts.map { cut in (cut, roster.all.map { cut.nodes.contains(roster.id($0)) }) }
     generator = SeededGenerator(seed: seed, path: [RandomPurpose.network])
-    (sendingUntil, receivingUntil) = (slow.map { _ in 0 }, slow.map { _ in 0 })
+    sendingUntil = slow.map { _ in 0 }
+    receivingUntil = slow.map { _ in 0 }
   }
 
   /// The arrival time of a message that is sent now; nil if it is lost.

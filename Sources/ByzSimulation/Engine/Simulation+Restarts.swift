@@ -14,7 +14,9 @@ extension Simulation {
     let isFree = restart.hasDisk && configuration.quorums.hasServerMajority
     guard nodes[node].condition == .running, isFree || !nodes[node].isSettled else { return }
     if nodes[node].isSettled {
-      (nodes[node].isSettled, nodes[node].hasLeft, hasLateCrash) = (false, false, true)
+      nodes[node].isSettled = false
+      nodes[node].hasLeft = false
+      hasLateCrash = true
       if isHonest[node] { unfinishedNodes += 1 }
     }
     if !isFree {
@@ -39,7 +41,8 @@ extension Simulation {
     } else if let step = nodes[node].unsyncedStep, network.uniform() < 0.3 {
       nodes[node].disk.loseCheckpoint(of: step)
     }
-    (nodes[node].condition, nodes[node].unsyncedStep) = (.down, nil)
+    nodes[node].condition = .down
+    nodes[node].unsyncedStep = nil
     nodes[node].incarnation += 1
     recovery.stop(node)
     try trace(.stopped, at: node)
@@ -69,7 +72,9 @@ extension Simulation {
       try crash(node, isOrderly: outage.isOrderly ? true : nil)
       if outage.joining.contains(roster.id(node)) { nodes[node].disk = Disk() }
       nodes[node].honestAgainAt = nil
-      (nodes[node].step, nodes[node].isSettled, nodes[node].hasLeft) = (0, false, false)
+      nodes[node].step = 0
+      nodes[node].isSettled = false
+      nodes[node].hasLeft = false
       let delay = outage.after * (1 + Double(network.uniform()))
       queue.insert(.start(node, hasDisk: true), at: now + VirtualTime(milliseconds: delay))
     }
@@ -117,7 +122,8 @@ extension Simulation {
     nodes[node].machine = try newMachine(of: node, resuming: checkpoints, after: nodes[node])
     nodes[node].session = newSession(of: node, in: generation)
     nodes[node].condition = .running
-    (nodes[node].step, nodes[node].hasSentVector) = (0, false)
+    nodes[node].step = 0
+    nodes[node].hasSentVector = false
     checker.restart(node, isResuming: isResuming)
     for proof in nodes[node].disk.proofs { checker.note(proof, by: node) }
     recovery.begin(generation, with: checkpoints?.map(\.step) ?? [0], by: node, at: now)

@@ -288,9 +288,11 @@ public final class Simulation {
     guard nodes[delivery.receiver].incarnation == delivery.incarnation, !isWithheld,
       nodes[delivery.receiver].condition == .running
     else { return try lose(delivery) }
-    let (envelope, node) = (delivery.envelope, delivery.receiver)
+    let envelope = delivery.envelope
+    let node = delivery.receiver
     duplicateDetector?.arrive(envelope, from: delivery.sender, to: node)
-    let (sender, claimed) = (roster.id(delivery.sender), roster.id(delivery.claimed))
+    let sender = roster.id(delivery.sender)
+    let claimed = roster.id(delivery.claimed)
     let owner = hooks.authenticatesPeers ? sender : claimed
     // If the link drops the false claim, the attacker repeats the message under its own name. So trying costs it
     // nothing.

@@ -33,7 +33,10 @@ struct TraceDigest {
     vector.withUnsafeBufferPointer { elements in
       let bytes = UnsafeRawBufferPointer(elements)
       // The compiler keeps variables of this closure in registers.
-      var (first, second, third, fourth) = (value, value &+ 1, value &+ 2, value &+ 3)
+      var first = value
+      var second = value &+ 1
+      var third = value &+ 2
+      var fourth = value &+ 3
       for offset in stride(from: 0, to: 4 * end, by: 32) {
         mix(&first, bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
         mix(&second, bytes.loadUnaligned(fromByteOffset: offset + 8, as: UInt64.self))

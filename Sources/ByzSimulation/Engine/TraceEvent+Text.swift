@@ -3,7 +3,8 @@ import ByzProtocol
 /// A line of a readable trace, such as `    12.345 ms  server-2  receives momentum 3 from worker-1`.
 extension TraceEvent: CustomStringConvertible {
   public var description: String {
-    let (whole, fraction) = (time.microseconds / 1000, time.microseconds % 1000)
+    let whole = time.microseconds / 1000
+    let fraction = time.microseconds % 1000
     let digits = "\(whole).\(String(repeating: "0", count: 3 - "\(fraction)".count))\(fraction)"
     let padding = String(repeating: " ", count: max(0, 10 - digits.count))
     let name = "\(node)"

@@ -29,7 +29,8 @@ extension Swarm {
       GuardedMinimumDiameterAveraging(), MinimumDiameterAveraging(), CoordinatewiseMedian(),
     ]
     let dimension = draw.integer(1...3)
-    var (slowness, sites) = (draw.stream(.slowness), draw.stream(.sites))
+    var slowness = draw.stream(.slowness)
+    var sites = draw.stream(.sites)
     training.localSteps = slowness.localSteps()
     schedule.bandwidth = slowness.bandwidth(dimension: dimension)
     draw.addOutages(to: &schedule, &settings, quorums, steps: steps)
@@ -60,7 +61,8 @@ struct Draw {
 
   init(seed: UInt64, isSynchronous: Bool = false) {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.scenario] + (isSynchronous ? [1] : []))
-    let (first, second) = (generator.uniform(), generator.uniform())
+    let first = generator.uniform()
+    let second = generator.uniform()
     isTight = !isSynchronous && first < 0.3
     attackStart = Double(second)
     self.seed = seed
@@ -141,8 +143,10 @@ extension Draw {
     if schedule.outages.isEmpty { settings.checkpointEvery = draw.pick([1, 3, 10, 30]) }
     let duration = schedule.duration(of: steps)
     for _ in 0..<draw.integer(1...3) {
-      let (first, share) = (draw.time(within: 2 * duration), draw.pick([0.3, 0.6, 1] as [Float]))
-      let (spread, after) = (draw.pick([0, 0, duration / 4]), draw.milliseconds(upTo: 400))
+      let first = draw.time(within: 2 * duration)
+      let share = draw.pick([0.3, 0.6, 1] as [Float])
+      let spread = draw.pick([0, 0, duration / 4])
+      let after = draw.milliseconds(upTo: 400)
       for node in quorums.nodeIDs where draw.happens(share) {
         let at = first + (spread > 0 ? draw.time(within: spread) : 0)
         schedule.restarts.append(Schedule.Restart(node, at: at, after: after * draw.pick([1, 1, 2]), hasDisk: true))
@@ -176,7 +180,8 @@ extension Draw {
   ) {
     settings.adaptAboveMilliseconds = 0
     guard happens(0.33) else { return }
-    (settings.adaptAboveMilliseconds, settings.graceShare) = (1, pick([0, 0.25, 0.25, 1]))
+    settings.adaptAboveMilliseconds = 1
+    settings.graceShare = pick([0, 0.25, 0.25, 1])
     training.batch = pick([1, 8, 32])
     for worker in some(of: quorums.workerIDs) {
       schedule.workerGradients[worker] = pick([0, 1.3, 3, 10]) * max(1, schedule.gradient)

@@ -60,7 +60,8 @@ extension Topology {
 
   /// One node fewer, and one Byzantine node fewer if the bounds require it.
   private var smaller: [Topology] {
-    let (servers, workers) = (quorums.servers, quorums.workers)
+    let servers = quorums.servers
+    let workers = quorums.workers
     let candidates =
       servers.smaller.map { Quorums(servers: $0, workers: workers) }
       + workers.smaller.map { Quorums(servers: servers, workers: $0) }

@@ -59,7 +59,8 @@ public enum Swarm {
     do {
       let simulation = try Simulation(
         of: topology, hooks: hooks, observer: observe, gradients: { try topology.gradientSource(of: $0) })
-      (simulation.checksInvariants, simulation.endsAtViolation) = (true, endsAtViolation)
+      simulation.checksInvariants = true
+      simulation.endsAtViolation = endsAtViolation
       return try simulation.run()
     } catch {
       preconditionFailure("analytic gradients cannot fail: \(error)")

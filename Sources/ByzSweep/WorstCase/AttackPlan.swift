@@ -22,7 +22,10 @@ public struct AttackPlan {
     ///   - code: arguments of `--code`.
     ///   - consent: the Python files that may run, also those of the rules to compare.
     public init(path: String, assignments: [String], code: [String], consent: CodeConsent) {
-      (self.path, self.assignments, self.code, self.consent) = (path, assignments, code, consent)
+      self.path = path
+      self.assignments = assignments
+      self.code = code
+      self.consent = consent
     }
 
     /// The arguments of `--set` for a run without faults.

@@ -24,7 +24,8 @@ struct WorkerDelay {
 
   /// - Parameter topology: described, and without an `obstacle(in:)`.
   init(in topology: Topology) {
-    let (schedule, population) = (topology.schedule, topology.quorums.workers)
+    let schedule = topology.schedule
+    let population = topology.quorums.workers
     workers = min(population.byzantine, population.count - population.quorum)
     let gradient = schedule.workerGradients.values.reduce(schedule.gradient, max) * Double(topology.training.localSteps)
     let transfer = schedule.bandwidth.map { 32 * Double(topology.model.dimension) / ($0 * 1000) } ?? 0

@@ -39,7 +39,10 @@ public final class WorstCaseSearch {
     _ plan: AttackPlan, by metric: WorstCases.Metric?, isQuick: Bool, jobs: Int, directory: SweepDirectory,
     executable: String, display: Display
   ) throws {
-    (self.plan, self.jobs, self.directory, self.display) = (plan, jobs, directory, display)
+    self.plan = plan
+    self.jobs = jobs
+    self.directory = directory
+    self.display = display
     wantedMetric = metric
     delayedCount = isQuick ? 2 : 3
     sweep = try Sweep(
@@ -68,7 +71,8 @@ public final class WorstCaseSearch {
       try sweep.run(adding: labels, until: interruption)
       return !interruption.isRaised
     }
-    let (first, others) = (plan.seeds.prefix(1), plan.seeds.dropFirst())
+    let first = plan.seeds.prefix(1)
+    let others = plan.seeds.dropFirst()
     let honest = plan.seeds.flatMap { labels(of: plan.defences.map { Experiment(defence: $0) }, seeds: [$0]) }
     let timed = max(jobs, plan.defences.count)
     guard try run("without attack, to estimate the time", Array(honest.prefix(timed))) else { return false }

@@ -30,7 +30,8 @@ package struct LockClaims {
 
   package init(path: String) {
     let name = path.pathNames.last ?? ""
-    (directory, prefix) = (path.dropLast(name.count) + ".", "\(name).claim_")
+    directory = path.dropLast(name.count) + "."
+    prefix = "\(name).claim_"
   }
 
   /// Whether `code`, the error of a call that locks, means that the lock is taken, and not that locks are missing.

@@ -21,7 +21,10 @@ package struct TailReader: Sendable {
   ///   - limit: the most bytes that are read of the file in total.
   ///   - last: how many bytes before the end the first reading begins.
   package init(path: String, beneath root: String? = nil, atMost limit: Int = .max, last: Int = .max) {
-    (self.path, self.root, self.limit, self.last) = (path, root, limit, last)
+    self.path = path
+    self.root = root
+    self.limit = limit
+    self.last = last
   }
 
   /// Calls `body` with each line completed since the last call, without its line feed.

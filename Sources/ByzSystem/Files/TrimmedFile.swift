@@ -23,7 +23,8 @@ package func trimFile(at path: String, above limit: Int, firstLine: @autoclosure
   guard status.st_size - byz_next_data(file, 0) > limit / 2 else { return }
   let first = Array(firstLine().utf8)
   var buffer = [UInt8](repeating: 0, count: 1 << 16)
-  var (source, target) = (Int(status.st_size) - limit / 2, first.count)
+  var source = Int(status.st_size) - limit / 2
+  var target = first.count
   while target < limit, case let count = pread(file, &buffer, buffer.count, off_t(source)), count != 0 {
     guard count > 0 else { return }
     source += count

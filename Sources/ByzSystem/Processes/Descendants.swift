@@ -3,7 +3,8 @@ import Foundation
 /// All descendants of this process, such as a Python program and its helpers.
 package enum Descendants {
   package static func identifiers(of process: pid_t) -> [pid_t] {
-    var (family, next) = ([process], 0)
+    var family = [process]
+    var next = 0
     // A process can get another parent meanwhile, and must not be counted twice.
     while next < family.count {
       for child in children(of: family[next]) where !family.contains(child) { family.append(child) }

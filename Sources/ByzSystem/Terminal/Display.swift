@@ -47,7 +47,8 @@ public final class Display {
       let lines = view?(size) ?? [String(line.prefix(size.columns))]
       guard lines != shown else { return }
       writer.write(rewinding + lines.joined(separator: "\u{1B}[K\n") + "\u{1B}[K\u{1B}[J")
-      (shown, self.line) = (lines, line)
+      shown = lines
+      self.line = line
     } else if line != self.line,
       isMilestone
         || lastPlain.map({ MonotonicTime.now.milliseconds - $0.milliseconds >= Self.plainMilliseconds }) ?? true
@@ -79,6 +80,7 @@ public final class Display {
   /// Ends the progress and leaves its one-line form.
   package func finish() {
     if !shown.isEmpty { writer.write(rewinding + "\u{1B}[J\(line.prefix(size.columns))\n") }
-    (shown, line) = ([], "")
+    shown = []
+    line = ""
   }
 }

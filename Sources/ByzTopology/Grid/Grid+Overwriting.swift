@@ -5,7 +5,8 @@ extension [Grid.Axis] {
   /// Reports settings and options without an effect, since an axis sets the same field later.
   func reportOverwritten(_ settings: [Assignment], options: [Assignment], to problems: Problems) {
     for (number, axis) in enumerated() {
-      let (earlier, later) = (settings + self[..<number].flatMap(\.assignments), axis.assignments)
+      let earlier = settings + self[..<number].flatMap(\.assignments)
+      let later = axis.assignments
       let reasons = [
         (earlier, "set by the axis '\(axis.name)', too"),
         (options, "varied by the axis '\(axis.name)'; choose its values with --only"),

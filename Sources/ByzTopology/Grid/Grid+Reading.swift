@@ -18,7 +18,8 @@ extension Grid {
     yaml text: String? = nil, file path: String, varying varied: String? = nil, overriding assignments: [String] = [],
     only restrictions: [String] = []
   ) throws(TopologyError) {
-    let (start, file) = (Origin.line(1, of: path), TopologyFile(path: path))
+    let start = Origin.line(1, of: path)
+    let file = TopologyFile(path: path)
     guard let tree = try Tree.parse(file.text(given: text), origin: { .line($0, of: path) }), !tree.isNull else {
       throw start.error("the file is empty; a grid needs the keys topology and axes")
     }
@@ -43,7 +44,8 @@ extension Grid {
     axes.reportOverwritten(settings, options: options, to: problems)
     let columns = root["columns"].columns(of: axes)
     let metric = root["figure"].metric()
-    var (base, restricted) = (topology.tree, axes)
+    var base = topology.tree
+    var restricted = axes
     for assignment in settings + options {
       do { try assignment.apply(to: &base) } catch { problems.add(error) }
     }

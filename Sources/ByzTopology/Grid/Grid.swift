@@ -98,7 +98,8 @@ extension Grid {
     runningBy consent: CodeConsent? = nil, skippingErrors skipsErrors: Bool = false
   ) throws(TopologyError) -> [Combination] {
     var found: [Combination] = []
-    var (errors, violations) = (CombinationErrors(total: choices.count), CombinationErrors(total: choices.count))
+    var errors = CombinationErrors(total: choices.count)
+    var violations = CombinationErrors(total: choices.count)
     for choice in choices {
       let labels = zip(axes, choice).map { axis, index in axis.values[index].label }
       do {

@@ -37,7 +37,8 @@ package enum AddressSyntax {
 
   static func isHostAndPort(_ text: Substring, binding: Bool) -> Bool {
     guard let colon = text.lastIndex(of: ":") else { return false }
-    let (host, port) = (text[..<colon], text[text.index(after: colon)...])
+    let host = text[..<colon]
+    let port = text[text.index(after: colon)...]
     guard port.utf8.allSatisfy({ "0123456789".utf8.contains($0) }), let number = Int(port), 1...65535 ~= number
     else { return false }
     if host == "*" { return binding }

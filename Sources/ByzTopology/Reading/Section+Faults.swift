@@ -29,7 +29,10 @@ struct FaultValues {
       let fault = member.fault(in: directory)
       if let fault, let violation = FaultCatalogue.violation(of: fault, on: nodes[0]) { member.report(violation) }
       // Later entries replace earlier ones.
-      for node in nodes { (specifications[node], lastFields[node]) = (fault, member) }
+      for node in nodes {
+        specifications[node] = fault
+        lastFields[node] = member
+      }
     }
   }
 

@@ -25,7 +25,9 @@ struct PopulationValues {
   /// - Parameter directory: the directory to which paths are relative.
   init(_ field: Field, role: Role, directory: String) {
     let section = Section<String>(field, known: ["count", "byzantine", "nodes"])
-    let (counted, bound, listed) = (section["count"], section["byzantine"], section["nodes"])
+    let counted = section["count"]
+    let bound = section["byzantine"]
+    let listed = section["nodes"]
     byzantine = bound.integer(in: 0...PopulationValues.counts.upperBound, defaultValue: 0)
     citedField = bound.origin.isOption && bound.value != nil ? bound : listed.value == nil ? counted : listed
     if listed.value == nil {
@@ -38,7 +40,8 @@ struct PopulationValues {
     } else {
       // Overrides come last, so the later field is more likely wrong.
       (counted.origin.isOption ? counted : listed).report("give either count or nodes, not both")
-      (count, listing) = (1, [])
+      count = 1
+      listing = []
     }
   }
 

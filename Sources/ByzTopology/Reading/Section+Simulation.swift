@@ -76,7 +76,8 @@ struct ScheduleValues {
     if items?.isEmpty == true { named.report("is empty; name at least one node") }
     let nodes = (items ?? []).compactMap { $0.required("a node, such as server-0").nodeID() }
     mentions.append((nodes, named))
-    let (from, to) = (section["from_ms"].milliseconds(defaultValue: 0), section["to_ms"].time("the time when it ends"))
+    let from = section["from_ms"].milliseconds(defaultValue: 0)
+    let to = section["to_ms"].time("the time when it ends")
     if to < from { section["to_ms"].report("a cut from \(from) ms cannot end at \(to) ms") }
     schedule.cuts.append(
       Schedule.Cut(
@@ -117,7 +118,8 @@ extension Field {
   fileprivate func delay(defaultValue: ClosedRange<Double>) -> ClosedRange<Double> {
     guard value != nil else { return defaultValue }
     let section = Section<String>(self, known: ["from", "to"])
-    let (from, to) = (section["from"].milliseconds(defaultValue: 0), section["to"].time("the longest delay"))
+    let from = section["from"].milliseconds(defaultValue: 0)
+    let to = section["to"].time("the longest delay")
     guard from <= to else {
       section["to"].report("the longest delay, \(to) ms, is below the shortest, \(from) ms")
       return defaultValue
@@ -138,7 +140,8 @@ extension Field {
     let section = Section<String>(self, known: ["delays", "hold_ms", "silent_at_gap", "silent_after_catch_ups"])
     typealias Target = Schedule.NetworkAdversary.Target
     let delays = section["delays"].choice(of: Target.self) ?? Target.none
-    let (gap, catchUps) = (section["silent_at_gap"], section["silent_after_catch_ups"])
+    let gap = section["silent_at_gap"]
+    let catchUps = section["silent_after_catch_ups"]
     if gap.value != nil && catchUps.value != nil {
       catchUps.report("give either silent_at_gap or silent_after_catch_ups")
     }

@@ -6,7 +6,9 @@ extension Topology {
   ///
   /// The section `simulation` is never reported, since real and simulated runs share topologies.
   package var ignoredFields: [String] {
-    let (servers, isSynchronous, changed) = (quorums.servers, training.mode.isSynchronous, changedFields)
+    let servers = quorums.servers
+    let isSynchronous = training.mode.isSynchronous
+    let changed = changedFields
     let retainedSteps = protocolConfiguration.settings.retainedSteps
     func idle(_ fields: [String], if isIdle: Bool, _ reason: String) -> String? {
       let fields = isIdle ? fields.filter { changed.contains($0) } : []

@@ -74,7 +74,8 @@ extension Topology {
   }
 
   private static func population(_ role: Role, bound: String) -> JSONValue {
-    let (name, placements) = (role.rawValue, NodePlacement.schema)
+    let name = role.rawValue
+    let placements = NodePlacement.schema
     return .mapping([
       "count": .integer(in: PopulationValues.counts).described(
         "Number of \(name)s, unless `nodes` lists them. All nodes must agree on it."),
@@ -172,7 +173,8 @@ extension NodePlacement {
 
 extension Schedule {
   fileprivate static var schema: JSONValue {
-    let (time, share) = (JSONValue.number(in: .milliseconds), JSONValue.number(in: .belowOne))
+    let time = JSONValue.number(in: .milliseconds)
+    let share = JSONValue.number(in: .belowOne)
     let delay = JSONValue.mapping(["from": time, "to": time], required: ["to"]).described(
       "Range from which the delay of each message is drawn.")
     let parts: JSONValue = [

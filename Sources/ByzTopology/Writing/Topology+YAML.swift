@@ -23,7 +23,8 @@ extension Topology {
 
   /// The quorums that differ from their default.
   package var chosenQuorums: [(role: Role, quorum: Int, default: Int)] {
-    let (servers, workers) = (quorums.servers, quorums.workers)
+    let servers = quorums.servers
+    let workers = quorums.workers
     let derived = Quorums(
       servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: training.mode,
       signed: settings.areVectorsSigned)

@@ -56,7 +56,8 @@ extension TopologyDraft {
   /// - Throws: if an entry is written in a way that permits no insertion, or the insertion would change anything else.
   public func inserting(_ keys: [NodeID: PublicKey]) throws(TopologyError) -> String {
     let entries = try nodeEntries()
-    let (lines, field) = (ScalarLines(text), NodeKey.publicKey.rawValue)
+    let lines = ScalarLines(text)
+    let field = NodeKey.publicKey.rawValue
     var insertions: [Insertion] = []
     for (id, key) in keys {
       guard let entry = entries[id] else {

@@ -69,7 +69,8 @@ extension TopologyTemplate {
     if hosts.isEmpty && !usesServices {
       return "--host: name at least one host, as in --host alpha --host ada@beta.example"
     }
-    let (counts, bounds) = (PopulationValues.counts, 0...PopulationValues.counts.upperBound)
+    let counts = PopulationValues.counts
+    let bounds = 0...PopulationValues.counts.upperBound
     for (option, number, range) in [
       ("--servers", servers, counts), ("--workers", workers, counts), ("--byzantine-servers", byzantineServers, bounds),
       ("--byzantine-workers", byzantineWorkers, bounds),

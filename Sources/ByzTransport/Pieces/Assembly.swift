@@ -20,7 +20,10 @@ struct Assembly {
   private var replacedAt: ContinuousClock.Instant?
 
   /// - Parameter totals: the sizes that a vector can have, in bytes.
-  init(of totals: [Int], pieceLength: Int = Pieces.length) { (self.totals, self.pieceLength) = (totals, pieceLength) }
+  init(of totals: [Int], pieceLength: Int = Pieces.length) {
+    self.totals = totals
+    self.pieceLength = pieceLength
+  }
 
   /// Adds a piece of the vector with `header`. A first piece discards the unfinished vector.
   ///
@@ -29,7 +32,8 @@ struct Assembly {
     _ piece: UnsafeRawBufferPointer, at position: Pieces.Position, of header: [UInt8],
     now: ContinuousClock.Instant = .now
   ) -> Outcome {
-    let (offset, total) = (position.offset, position.total)
+    let offset = position.offset
+    let total = position.total
     guard totals.contains(total), offset < total, piece.count == min(pieceLength, total - offset) else {
       return .misplaced
     }

@@ -22,7 +22,10 @@ struct SendQueue {
   }
 
   /// Forgets the old connection, with which pieces and credits may be lost. The peer requests the broken vector again.
-  mutating func reconnect() { (current, credited) = (nil, sent) }
+  mutating func reconnect() {
+    current = nil
+    credited = sent
+  }
 
   /// Passes messages to `send` until it returns false, or none is ready.
   mutating func flush(_ send: (OutgoingMessage) throws -> Bool) throws {

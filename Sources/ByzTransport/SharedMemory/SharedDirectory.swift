@@ -25,10 +25,12 @@ struct SharedDirectory: Equatable {
     let parent = String(address[..<end].dropFirst("ipc://".count))
     let memory = Transport.memoryDirectory(ofSocketsIn: parent)
     if let directory = PrivateDirectory("\(parent)/\(Transport.vectorDirectory)") {
-      (path, self.directory) = ("\(parent)/\(Transport.vectorDirectory)", directory)
+      path = "\(parent)/\(Transport.vectorDirectory)"
+      self.directory = directory
     } else if let directory = PrivateDirectory(memory).flatMap({ PrivateDirectory(Transport.vectorDirectory, in: $0) })
     {
-      (path, self.directory) = ("\(memory)/\(Transport.vectorDirectory)", directory)
+      path = "\(memory)/\(Transport.vectorDirectory)"
+      self.directory = directory
     } else {
       return nil
     }

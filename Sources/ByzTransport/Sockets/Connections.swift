@@ -256,7 +256,8 @@ extension Connections {
   /// Linux applies the timeout for acknowledgements to a closed window, too. A forwarder in front of a slow link closes
   /// its window for seconds, and a large vector would never get through.
   private mutating func adaptTimeout(of descriptor: Int32) {
-    var (info, length) = (tcp_info(), socklen_t(MemoryLayout<tcp_info>.size))
+    var info = tcp_info()
+    var length = socklen_t(MemoryLayout<tcp_info>.size)
     guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 else { return }
     let isBackedUp = info.tcpi_backoff > 0 && info.tcpi_unacked == 0
     guard isBackedUp != connections[descriptor]?.isBackedUp else { return }

@@ -34,11 +34,13 @@ final class Dialer {
     self.endpoint = endpoint
     let target = HostAndPort(endpoint.address)
     guard let target, let proxy = endpoint.proxy.flatMap({ HostAndPort($0, scheme: "socks5") }) else {
-      (addresses, relay) = (target.flatMap { $0.numericHost == nil ? HostAddresses(of: $0) : nil }, nil)
+      addresses = target.flatMap { $0.numericHost == nil ? HostAddresses(of: $0) : nil }
+      relay = nil
       return
     }
     let relay = try SocksRelay(to: target, through: proxy)
-    (addresses, self.relay) = (nil, relay)
+    addresses = nil
+    self.relay = relay
     context.relays.append(relay)
     try socket.set(ZMQ_HANDSHAKE_IVL, to: Int32(SocksRelay.timeout + 5) * 1_000)
   }
@@ -59,7 +61,9 @@ final class Dialer {
     case ZMQ_EVENT_CONNECTED: isConnected = true
     case ZMQ_EVENT_HANDSHAKE_SUCCEEDED: failures = -1
     case ZMQ_EVENT_DISCONNECTED: isConnected = false
-    case ZMQ_EVENT_CONNECT_RETRIED: (failures, isConnected) = (failures + 1, false)
+    case ZMQ_EVENT_CONNECT_RETRIED:
+      failures = failures + 1
+      isConnected = false
     default: break
     }
     return event
@@ -72,13 +76,15 @@ final class Dialer {
     }
     guard let next = nextAddress() else { return }
     if next != current { try dial(next) }
-    (failures, dialedAt) = (0, now)
+    failures = 0
+    dialedAt = now
   }
 
   /// Closes the connection, discards the messages that libzmq has queued, and connects again.
   func redial() throws {
     if let next = nextAddress() { try dial(next) }
-    (failures, dialedAt) = (0, .now)
+    failures = 0
+    dialedAt = .now
   }
 
   private func nextAddress() -> String? {
@@ -89,6 +95,7 @@ final class Dialer {
   private func dial(_ address: String) throws {
     if let current { try socket.disconnect(from: current) }
     try socket.connect(to: address)
-    (current, isConnected) = (address, false)
+    current = address
+    isConnected = false
   }
 }

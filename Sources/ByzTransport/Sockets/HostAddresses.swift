@@ -13,7 +13,8 @@ struct HostAndPort: Sendable {
     guard url.hasPrefix("\(scheme)://"), let colon = rest.lastIndex(of: ":"),
       let port = UInt16(rest[colon...].dropFirst())
     else { return nil }
-    (host, self.port) = (rest[..<colon].filter { $0 != "[" && $0 != "]" }, port)
+    host = rest[..<colon].filter { $0 != "[" && $0 != "]" }
+    self.port = port
   }
 
   /// The 4 or 16 bytes of the host's IP address; nil for a name.

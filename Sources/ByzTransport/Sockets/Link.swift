@@ -97,7 +97,9 @@ final class DialedLink {
 
   private func redial() throws {
     // The messages that libzmq had queued are lost, so the next connection counts as a reconnection.
-    (isAbandoned, wasConnected, isHolding) = (false, true, true)
+    isAbandoned = false
+    wasConnected = true
+    isHolding = true
     connections.forgetAll()
     try dialer.redial()
   }
@@ -127,7 +129,10 @@ final class DialedLink {
       case ZMQ_EVENT_HANDSHAKE_SUCCEEDED:
         reconnected = wasConnected
         if reconnected { queue.reconnect() }
-        (wasConnected, isAbandoned, isHolding, problem) = (true, false, false, nil)
+        wasConnected = true
+        isAbandoned = false
+        isHolding = false
+        problem = nil
         // The hello names this node to the peer. If the queue is full, the messages in it do so.
         _ = try socket.send(hello)
       case ZMQ_EVENT_HANDSHAKE_FAILED_AUTH:
@@ -135,7 +140,8 @@ final class DialedLink {
       case ZMQ_EVENT_DISCONNECTED:
         _ = connections.closed(event.value)
         // A long vector before the next hello would delay the server's heartbeats.
-        (isAbandoned, isHolding) = (true, true)
+        isAbandoned = true
+        isHolding = true
         problem = problem ?? .lost
       default:
         // A connection may have opened just before the dialer left its address.

@@ -32,7 +32,8 @@ final class SocksRelay: Sendable {
     self.target = target
     self.proxy = HostAddresses(of: proxy)
     var local = sockaddr_in()
-    (local.sin_family, local.sin_addr.s_addr) = (sa_family_t(AF_INET), UInt32(0x7F00_0001).bigEndian)
+    local.sin_family = sa_family_t(AF_INET)
+    local.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
     guard let listener = Stream(family: AF_INET),
       withUnsafeBytes(of: local, { listener.call(bind, with: $0) }), listen(listener.descriptor, 16) == 0,
       let own = Stream.name(of: listener.descriptor, getsockname)
@@ -85,7 +86,8 @@ final class SocksRelay: Sendable {
       remote.setTimeout(seconds: 0)
       let isNewest = state.withLock { state in
         guard state.streams.first === local else { return false }
-        (state.streams, state.problem) = ([local, remote], nil)
+        state.streams = [local, remote]
+        state.problem = nil
         return true
       }
       guard isNewest else { return }
@@ -170,7 +172,8 @@ private final class Stream: Sendable {
     of descriptor: Int32,
     _ function: (Int32, UnsafeMutablePointer<sockaddr>?, UnsafeMutablePointer<socklen_t>?) -> Int32
   ) -> (host: UInt32, port: UInt16)? {
-    var (name, length) = (sockaddr_in6(), socklen_t(MemoryLayout<sockaddr_in6>.size))
+    var name = sockaddr_in6()
+    var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
     return withUnsafeMutableBytes(of: &name) { bytes in
       guard function(descriptor, bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self), &length) == 0 else {
         return nil

@@ -9,7 +9,9 @@ final class SharedBytes {
   private let owner: AnyObject?
 
   init(_ bytes: UnsafeRawBufferPointer, of owner: AnyObject, file: VectorFile? = nil) {
-    (self.bytes, self.owner, self.file) = (bytes, owner, file)
+    self.bytes = bytes
+    self.owner = owner
+    self.file = file
   }
 
   convenience init(_ file: VectorFile) { self.init(UnsafeRawBufferPointer(file.bytes), of: file, file: file) }

@@ -37,8 +37,13 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       throws
     {
       if function.isInFile { try PermittedCode.check(function.location) }
-      (place, name, parameters) = (function.location, function.name, function.parameters)
-      (self.facts, self.count, self.length, self.further) = (Facts(facts), count, length, further)
+      place = function.location
+      name = function.name
+      parameters = function.parameters
+      self.facts = Facts(facts)
+      self.count = count
+      self.length = length
+      self.further = further
     }
 
     struct Rows: Encodable {
@@ -59,9 +64,16 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
 
     init(_ facts: CustomFunction.Facts) {
       let attack = facts.attack
-      (n, f, seed) = (facts.n, facts.f, facts.seed)
-      (step, steps, rate, rule, receiver) = (attack?.step, attack?.steps, attack?.rate, attack?.rule, attack?.receiver)
-      (names, shapes) = (attack?.tensors.map(\.name), attack?.tensors.map(\.shape))
+      n = facts.n
+      f = facts.f
+      seed = facts.seed
+      step = attack?.step
+      steps = attack?.steps
+      rate = attack?.rate
+      rule = attack?.rule
+      receiver = attack?.receiver
+      names = attack?.tensors.map(\.name)
+      shapes = attack?.tensors.map(\.shape)
     }
   }
 
@@ -104,7 +116,10 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   /// Ends the process. The next call starts a new one.
   public func release() { lock.withLock { end() } }
 
-  private func end() { (memory, process) = (nil, nil) }
+  private func end() {
+    memory = nil
+    process = nil
+  }
 
   private func started() throws -> PythonProcess {
     let process = try process ?? PythonProcess.startForFunctions()
@@ -114,7 +129,8 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
 
   private func result(of function: CustomFunction, _ first: [Vector], _ facts: CustomFunction.Facts) throws -> Vector {
     let process = try started()
-    let (count, length) = (first.count, first[0].count)
+    let count = first.count
+    let length = first[0].count
     let further: [(name: String, rows: [Vector])] =
       facts.attack.map {
         [("model", [$0.model].compactMap(\.self)), ("own", [$0.own].compactMap(\.self)), ("deviations", $0.deviations)]

@@ -31,7 +31,8 @@ package struct Ledger: Sendable, Equatable {
     guard name.wholeMatch(of: /[A-Za-z0-9][A-Za-z0-9._-]{0,99}/) != nil else {
       throw Failure(description: "the name of a ledger must be like x-rays-2025, not '\(name.shown())'")
     }
-    (self.name, path) = (name, "\(Self.root)/\(name)")
+    self.name = name
+    path = "\(Self.root)/\(name)"
   }
 
   /// Those of this user, by name.
@@ -105,5 +106,8 @@ package struct PrivateRun: Encodable, Sendable {
   /// The directory of the site's ledger.
   var ledger: String?
 
-  package init(_ settings: Privacy, name: String) { (self.settings, self.name) = (settings, name) }
+  package init(_ settings: Privacy, name: String) {
+    self.settings = settings
+    self.name = name
+  }
 }

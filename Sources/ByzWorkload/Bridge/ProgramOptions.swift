@@ -11,7 +11,8 @@ package struct ProgramOptions: Hashable, Sendable {
   package static let processCounts = 1...1024
 
   package init(arguments: [String] = [], processes: Int? = nil) {
-    (self.arguments, self.processes) = (arguments, processes)
+    self.arguments = arguments
+    self.processes = processes
   }
 
   /// Reads the two fields, and reports their errors.

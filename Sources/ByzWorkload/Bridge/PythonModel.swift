@@ -354,7 +354,9 @@ private final class PythonGradientSource: DescendingSource {
     try Ledger.admit(run.privacy?.settings)
     var run = run
     run.privacy?.ledger = try Ledger.current().path
-    (self.model, self.worker, self.run) = (model, worker, run)
+    self.model = model
+    self.worker = worker
+    self.run = run
   }
 
   struct Answer: Decodable {
@@ -383,7 +385,8 @@ private final class PythonGradientSource: DescendingSource {
       var sample = GradientSample(
         gradient: gradient, loss: loss ?? .nan, skippedExamples: max(0, skippedExamples ?? 0),
         validation: try validation?.evaluation(by: program), ignoresWork: unread?.isEmpty == false)
-      (sample.warnings, sample.epsilon) = (warnings ?? [], epsilon)
+      sample.warnings = warnings ?? []
+      sample.epsilon = epsilon
       return sample
     }
   }
@@ -437,8 +440,10 @@ private final class PythonGradientSource: DescendingSource {
     lastSteps[draw] = step
     // Validation and saving count gradients, and the step's last one stands for all.
     var request = request(step: (step + 1) * localSteps - 1, draw: draw, poison: poison, work: work)
-    (request.step, request.descent) = (step, descent)
-    (request.localSteps, request.fullLocalSteps) = (work?.localSteps ?? localSteps, localSteps)
+    request.step = step
+    request.descent = descent
+    request.localSteps = work?.localSteps ?? localSteps
+    request.fullLocalSteps = localSteps
     let (answer, gradient): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)
     return kept(try answer.sample(of: gradient, by: model.program.path), draw: draw)
   }
@@ -484,7 +489,8 @@ private final class PythonGradientSource: DescendingSource {
     restartProgram(of: 0, unlessBefore: run.steps)
     guard endedDraws.insert(0).inserted else { return nil }
     var request = request(step: run.steps, draw: 0, poison: nil, work: nil)
-    (request.task, request.savesState) = (.finish, request.savesState.map { _ in false })
+    request.task = .finish
+    request.savesState = request.savesState.map { _ in false }
     let (answer, _): (Answer, Vector) = try model.perform(request, seed: run.seed, at: parameters)
     return try answer.validation?.evaluation(by: model.program.path)
   }

@@ -35,7 +35,10 @@ package struct PythonNeeds: Decodable {
 
     package init(sources: [String], patterns: [String]?, opened: String?, excluded: [String], withData: Bool) {
       self.withData = withData
-      (self.sources, self.patterns, self.opened, self.excluded) = (sources, patterns, opened, excluded)
+      self.sources = sources
+      self.patterns = patterns
+      self.opened = opened
+      self.excluded = excluded
     }
   }
 

@@ -7,10 +7,22 @@ struct PythonPoison: Encodable {
 
   init(_ poison: Poison) {
     switch poison {
-    case .flippedLabels: (kind, source, target) = ("label-flip", nil, nil)
-    case .backdoor(let label): (kind, source, target) = ("backdoor", nil, label)
-    case .relabel(let old, let new): (kind, source, target) = ("relabel", old, new)
-    case .margin(let label): (kind, source, target) = ("margin", label, nil)
+    case .flippedLabels:
+      kind = "label-flip"
+      source = nil
+      target = nil
+    case .backdoor(let label):
+      kind = "backdoor"
+      source = nil
+      target = label
+    case .relabel(let old, let new):
+      kind = "relabel"
+      source = old
+      target = new
+    case .margin(let label):
+      kind = "margin"
+      source = label
+      target = nil
     }
   }
 }

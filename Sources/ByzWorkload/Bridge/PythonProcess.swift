@@ -48,7 +48,8 @@ final class PythonProcess {
     let process = try PythonProcess(path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
-    (process.descends, process.protects) = (answer.descends, answer.protects)
+    process.descends = answer.descends
+    process.protects = answer.protects
     return (process, answer.trained)
   }
 

@@ -24,7 +24,10 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let memory: SlotFile
   }
 
-  init(_ path: String, _ options: ProgramOptions = ProgramOptions()) { (self.path, self.options) = (path, options) }
+  init(_ path: String, _ options: ProgramOptions = ProgramOptions()) {
+    self.path = path
+    self.options = options
+  }
 
   /// How many processes have been started so far.
   var starts: Int { lock.withLock { startCount } }
@@ -127,7 +130,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     }
     let result = try makeVector { _ in }
     var request = request
-    (request.parameters, request.result) = (visible.flatMap(location), location(of: result))
+    request.parameters = visible.flatMap(location)
+    request.result = location(of: result)
     if let store = VectorStore.current?.settings, store.movesLastingVectors { request.scratch = store.directory }
     return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
   }

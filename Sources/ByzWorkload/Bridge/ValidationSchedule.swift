@@ -10,7 +10,9 @@ public struct ValidationSchedule: Sendable {
   ///   - steps: the length of the run.
   ///   - gradientsPerStep: how many gradients the worker requests in a full step.
   public init(every: Int, steps: Int, gradientsPerStep: Int) {
-    (self.every, self.steps, self.gradientsPerStep) = (every, steps, gradientsPerStep)
+    self.every = every
+    self.steps = steps
+    self.gradientsPerStep = gradientsPerStep
   }
 
   /// Whether to measure before the gradient with this number. Only a step's first gradient is at the common model. A

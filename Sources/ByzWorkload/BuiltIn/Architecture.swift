@@ -40,7 +40,8 @@ extension [ParameterShape] {
     let differences = map { tensor in
       let range = start..<start + tensor.count
       start = range.upperBound
-      let (left, right) = (left.part(range), right.part(range))
+      let left = left.part(range)
+      let right = right.part(range)
       return (tensor.name, left.distance(to: right) / Swift.max(left.norm, right.norm, .leastNormalMagnitude))
     }
     guard let (name, share) = differences.max(by: { $0.1 < $1.1 }), share > 1e-3 else { return nil }

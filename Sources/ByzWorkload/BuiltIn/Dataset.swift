@@ -28,7 +28,8 @@ struct Dataset: Sendable {
 
   func writeInputs(ofImage index: Int, to inputs: inout [Float], at start: Int) {
     // Slices check their bounds once, and pointers not at all.
-    let (first, count) = (index * pixelsPerImage, pixelsPerImage)
+    let first = index * pixelsPerImage
+    let count = pixelsPerImage
     inputs.withUnsafeMutableBufferPointer { inputs in
       pixels.withUnsafeBufferPointer { pixels in
         Self.inputOfByte.withUnsafeBufferPointer { table in

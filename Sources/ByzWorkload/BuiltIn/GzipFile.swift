@@ -19,7 +19,8 @@ final class GzipFile {
       throw DatasetError(file: path, problem: isFile ? "cannot be opened: out of memory" : "is not a file")
     }
     gzbuffer(handle, 1 << 17)
-    (self.path, self.handle) = (path, handle)
+    self.path = path
+    self.handle = handle
   }
 
   deinit { gzclose_r(handle) }

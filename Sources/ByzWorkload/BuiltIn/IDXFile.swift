@@ -23,7 +23,8 @@ final class IDXFile {
     self.content = content
     recordSize = recordShape.reduce(1, *)
     // 0x08 stands for bytes, and the last digit for the number of dimensions.
-    let (magic, expected) = (try file.readWord(), 0x801 + recordShape.count)
+    let magic = try file.readWord()
+    let expected = 0x801 + recordShape.count
     guard magic == expected else {
       throw file.error(
         String(format: "begins with 0x%08lx, not with 0x%08lx as an IDX file of \(content)", magic, expected))

@@ -9,7 +9,10 @@ struct Matrix {
   let isTransposed: Bool
 
   init(_ elements: UnsafeMutablePointer<Float>, rows: Int, columns: Int, isTransposed: Bool = false) {
-    (self.elements, self.rows, self.columns, self.isTransposed) = (elements, rows, columns, isTransposed)
+    self.elements = elements
+    self.rows = rows
+    self.columns = columns
+    self.isTransposed = isTransposed
   }
 
   var count: Int { rows * columns }

@@ -59,7 +59,10 @@ final class NetworkEvaluator: Evaluator {
   ///   - chunkSize: how many examples each thread converts to floats at a time, at least 1. 500 MNIST images take 1.6
   ///     MB. It can affect the last bits of the loss; `threads` cannot.
   init(model: Perceptron, dataset: Dataset, poison: Poison? = nil, threads: Int = 1, chunkSize: Int = 500) {
-    (self.model, self.dataset, self.poison, self.chunkSize) = (model, dataset, poison, chunkSize)
+    self.model = model
+    self.dataset = dataset
+    self.poison = poison
+    self.chunkSize = chunkSize
     batches = Array(repeating: Batch(), count: threads)
   }
 
@@ -85,7 +88,8 @@ final class NetworkEvaluator: Evaluator {
 
   /// Among the examples whose true label `isCounted`, the share that is classified as `label`; nil if there are none.
   private func share(of predictions: [Int?], equalTo label: Int, among isCounted: (Int) -> Bool) -> Double? {
-    var (hits, count) = (0, 0)
+    var hits = 0
+    var count = 0
     for (prediction, truth) in zip(predictions, dataset.labels) where isCounted(Int(truth)) {
       count += 1
       if prediction == label { hits += 1 }

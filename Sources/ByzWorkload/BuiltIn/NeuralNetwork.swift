@@ -19,7 +19,10 @@ public struct NeuralNetwork: Hashable, Sendable {
     _ architecture: Architecture, on dataset: NamedDataset, in dataPath: String,
     sharing partition: DataPartition = .equal
   ) {
-    (self.architecture, self.dataset, self.dataPath, self.partition) = (architecture, dataset, dataPath, partition)
+    self.architecture = architecture
+    self.dataset = dataset
+    self.dataPath = dataPath
+    self.partition = partition
   }
 }
 
@@ -94,7 +97,8 @@ extension NeuralNetwork: Workload {
 
   /// The missing data files: workers need the training examples, servers the test set.
   public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
-    let (training, test) = (Set(trainingPaths.map { $0 ?? dataPath }), Set(testPaths.map { $0 ?? dataPath }))
+    let training = Set(trainingPaths.map { $0 ?? dataPath })
+    let test = Set(testPaths.map { $0 ?? dataPath })
     return training.union(test).sorted().flatMap { path in
       let splits = MNIST.Split.allCases.filter { ($0 == .training ? training : test).contains(path) }
       return dataset.files.missingFiles(in: path, splits: splits).map {

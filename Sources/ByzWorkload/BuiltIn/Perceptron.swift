@@ -59,7 +59,8 @@ struct Perceptron: Sendable {
   /// The class of each example according to the model, nil if its outputs are NaN, and the sum of the losses.
   func score(_ parameters: Vector, on batch: Batch) -> (predictions: [Int?], lossSum: Double) {
     withValues(at: parameters, on: batch) { _, values, _ in
-      var (predictions, lossSum) = ([Int?](), 0.0)
+      var predictions = [Int?]()
+      var lossSum = 0.0
       for (row, label) in batch.labels.enumerated() {
         let outputs = values[layers.count].row(row)
         let softmax = Softmax(outputs)

@@ -49,7 +49,8 @@ class SeedTorch:
     """
 
     def __init__(self, seed):
-        self.seed, self.is_searching = seed, False
+        self.seed = seed
+        self.is_searching = False
 
     def find_spec(self, name, path, target=None):
         """Called for each import, and by programs that only look whether a module exists."""

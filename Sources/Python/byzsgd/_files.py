@@ -17,7 +17,8 @@ def open_within(directory, *names, limit):
     parent = os.open(directory or ".", os.O_RDONLY | os.O_DIRECTORY)
     try:
         for name in names[:-1]:
-            parent, previous = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent), parent
+            previous = parent
+            parent = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=previous)
             os.close(previous)
         # Opening a pipe without a writer would block.
         descriptor = os.open(names[-1], os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=parent)
@@ -27,7 +28,8 @@ def open_within(directory, *names, limit):
         raise
     finally:
         os.close(parent)
-    file, status = open(descriptor, "rb"), os.fstat(descriptor)  # noqa: SIM115 (the caller closes it)
+    file = open(descriptor, "rb")
+    status = os.fstat(descriptor)  # noqa: SIM115 (the caller closes it)
     if stat.S_ISREG(status.st_mode) and status.st_size <= limit:
         return file
     file.close()

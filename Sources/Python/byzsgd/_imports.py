@@ -23,7 +23,9 @@ def imported_files(words: set[str]) -> list[str]:
         os.path.join(os.path.realpath(directory), "")
         for directory in (sysconfig.get_path("stdlib"), site.getusersitepackages(), *site.getsitepackages())
     )
-    pending, seen, files = set(words), {"__main__"}, set()
+    pending = set(words)
+    seen = {"__main__"}
+    files = set()
     while pending:
         seen.add(name := pending.pop())
         if not (spec := find(name)):

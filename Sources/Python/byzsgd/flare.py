@@ -47,7 +47,10 @@ class Robust(ModelAggregator):
         super().__init__()
         self._rounds = Rounds(rule, f, before, _array, self.warning, roles)
         # NVIDIA FLARE writes the attributes with the names of parameters into the job.
-        self.rule, self.f, self.before, self.roles = rule, f, before, self._rounds.roles
+        self.rule = rule
+        self.f = f
+        self.before = before
+        self.roles = self._rounds.roles
         self._results: dict[str, FLModel] = {}
         self._last: dict[str, Any] = {}
 

@@ -50,11 +50,13 @@ def fit(run: JoinedRun, model: keras.Model, x: Any, y: Any = None, **options: An
         raise ProgramError("in a run, compile the model without steps_per_execution")
     accumulate = getattr(model.optimizer, "gradient_accumulation_steps", None) or 1
     training = Fit(run.loop, options.get("epochs", 1) - options.get("initial_epoch", 0), accumulate)
-    size, shuffles = options.pop("batch_size", None) or 32, options.pop("shuffle", True)
+    size = options.pop("batch_size", None) or 32
+    shuffles = options.pop("shuffle", True)
     if y is not None:
         x = DataLoader(TensorDataset(*(_tensor(part) for part in (x, y))), size, shuffle=bool(shuffles))
         options.setdefault("validation_batch_size", size if options.get("validation_data") is not None else None)
-    training.loader.batches, training.loader.ends_with_pass = x, False
+    training.loader.batches = x
+    training.loader.ends_with_pass = False
     others = list(options.pop("callbacks", None) or [])
     # The other callbacks reset their state when the training begins, so this one restores it after them.
     callbacks = [*others, _Joining(training, options.get("initial_epoch", 0), others)]
@@ -102,7 +104,9 @@ class _Variables:
 class _Joining(keras.callbacks.Callback):
     def __init__(self, training: Fit, first_epoch: int, others: list[Any]) -> None:
         super().__init__()
-        self._fit, self._first_epoch, self._others = training, first_epoch, others
+        self._fit = training
+        self._first_epoch = first_epoch
+        self._others = others
 
     def on_train_begin(self, logs: Any = None) -> None:
         optimizer = self.model.optimizer

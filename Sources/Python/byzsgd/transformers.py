@@ -41,7 +41,8 @@ class JoinCallback(transformers.TrainerCallback):
             return {name: value for name, value in trainer.evaluate().items() if not name.endswith(_TIMES)}
 
         self.run = join(trainer.model, test=test if trainer.eval_dataset is not None else None, **options)
-        self._trainer, self._own_loader = trainer, trainer.get_train_dataloader
+        self._trainer = trainer
+        self._own_loader = trainer.get_train_dataloader
         self._fit: Fit | None = None
         self._loss: float | None = None
         if self.run.is_in_run:
@@ -52,7 +53,9 @@ class JoinCallback(transformers.TrainerCallback):
 
     def _loader(self) -> Any:
         """Replaces `get_train_dataloader`, which `train` calls before it builds its schedule."""
-        batches, arguments, loop = self._own_loader(), self._trainer.args, self.run.loop
+        batches = self._own_loader()
+        arguments = self._trainer.args
+        loop = self.run.loop
         if not self._trainer.is_in_train or loop is None or self._fit:
             return batches
         count = math.ceil(arguments.num_train_epochs) if arguments.max_steps <= 0 else None
@@ -62,7 +65,8 @@ class JoinCallback(transformers.TrainerCallback):
             loop.steps_alone = arguments.max_steps
         elif count == loop.clock.epochs:
             loop.steps_alone = math.ceil(arguments.num_train_epochs * (self._fit.loader.steps_alone or 0))
-        self._own_max_steps, arguments.max_steps = arguments.max_steps, max(1, self._fit.steps)
+        self._own_max_steps = arguments.max_steps
+        arguments.max_steps = max(1, self._fit.steps)
         return _WithoutLength(self._fit.loader)
 
     def on_train_begin(
@@ -118,7 +122,8 @@ class JoinCallback(transformers.TrainerCallback):
         """Ends the loop. The model stays as the trainer has left it."""
         if self._fit:
             self._fit.end()
-            self._fit, args.max_steps = None, self._own_max_steps
+            self._fit = None
+            args.max_steps = self._own_max_steps
 
 
 class _WithoutLength:

@@ -115,7 +115,8 @@ struct AttackCommand: Command {
       path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
     let all = try defences.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
-    let (first, quorums) = (all[0], all[0].quorums)
+    let first = all[0]
+    let quorums = all[0].quorums
     try require(
       quorums.workers.byzantine + quorums.servers.byzantine > 0,
       "\(topology): workers.byzantine and servers.byzantine are 0, so there is nothing to attack; raise one of them")

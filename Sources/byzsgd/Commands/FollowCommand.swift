@@ -51,7 +51,8 @@ struct FollowCommand: Command {
     try require(
       reach.ssh == nil || record.shell == .ssh,
       "--ssh: this run was launched over \(record.shell.rawValue)")
-    let (display, options) = (Display(isQuiet: terminal.quiet), try reach.completed(for: record))
+    let display = Display(isQuiet: terminal.quiet)
+    let options = try reach.completed(for: record)
     func nodeGroup(_ record: LaunchRecord) throws -> RemoteNodes {
       try RemoteNodes(topology, in: directory, record, program: options.program(over: record.shell), display: display)
     }

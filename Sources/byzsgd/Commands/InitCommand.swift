@@ -61,7 +61,9 @@ struct InitCommand: Command {
     var template = TopologyTemplate(
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
-    (template.port, template.program, template.workersOfHosts) = (port, model, counts)
+    template.port = port
+    template.program = model
+    template.workersOfHosts = counts
     template.usesServices = kubernetes
     let own = URL(filePath: template.dataPath, relativeTo: URL(filePath: output)).path
     let installed = FileManager.default.fileExists(atPath: own) ? nil : try installedExample(template.dataPath)

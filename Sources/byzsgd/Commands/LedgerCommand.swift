@@ -35,7 +35,8 @@ struct LedgerCommand: Command {
   }
 
   private func set(_ limit: String, of ledger: Ledger) throws -> Int32 {
-    let (epsilon, delta) = (Double(limit), delta ?? Privacy.defaultDelta)
+    let epsilon = Double(limit)
+    let delta = delta ?? Privacy.defaultDelta
     try require(
       epsilon.map(Privacy.epsilons.contains) ?? (limit == "none"),
       "--limit '\(limit.shown())': must be none, or \(Privacy.epsilons.description)")

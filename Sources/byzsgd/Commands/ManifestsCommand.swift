@@ -58,9 +58,11 @@ struct ManifestsCommand: Command {
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
-    let (path, overrides) = (options.topology, options.overrides)
+    let path = options.topology
+    let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    let (described, settings) = (try options.readDescribed(), try settings())
+    let described = try options.readDescribed()
+    let settings = try settings()
     if let problem = described.signatureProblem ?? described.programProblem {
       throw UsageFailure(description: "\(path): \(problem)")
     }
@@ -93,7 +95,9 @@ struct ManifestsCommand: Command {
     settings.memory = try memory.map { try checked($0, "--memory", /[1-9][0-9]*[MGT]i?/, like: "4Gi or 500Mi") }
     settings.dataPath = try data.map { try checked($0, "--data", /\/.*/, like: "/opt/data, an absolute path") }
     try require(cpus ?? 1 > 0 && gpus >= 0, "--cpus must be at least 1, and --gpus at least 0")
-    (settings.processors, settings.gpus, settings.files) = (cpus, gpus, files.map(RunDirectory.absolute))
+    settings.processors = cpus
+    settings.gpus = gpus
+    settings.files = files.map(RunDirectory.absolute)
     for text in dataClaims {
       let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
       let node = try parts.dropLast().first.map {

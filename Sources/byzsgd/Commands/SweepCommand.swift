@@ -75,7 +75,8 @@ struct SweepCommand: Command {
   /// The grid, the selected combinations, and the others.
   private func read() throws -> (Grid, [Grid.Combination], [Grid.Combination]) {
     try checkingUsage {
-      let (path, assignments) = (grid, fields.assignments + arguments.assignments)
+      let path = grid
+      let assignments = fields.assignments + arguments.assignments
       let grid = try Grid(file: path, overriding: assignments, only: restrictions)
       if let name = grid.axes.map(\.name).first(where: Sweep.columnNames.contains) {
         throw UsageFailure(

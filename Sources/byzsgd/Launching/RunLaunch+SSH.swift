@@ -126,7 +126,8 @@ extension RunLaunch {
   }
 
   func run(_ tried: TriedLaunch, keys: [NodeID: SecretKey]) throws -> Int32 {
-    let (topology, record) = (tried.topology, tried.record)
+    let topology = tried.topology
+    let record = tried.record
     try require(
       !tried.results.hasProblems, "no node was started, because some hosts cannot run theirs:\n\(tried.results)")
     if tried.results.isNotable && !options.terminal.quiet { note("\(tried.results)") }
@@ -160,7 +161,8 @@ extension RunLaunch {
   ///   changed here.
   private func checkHosts(of previous: StoppedRun, _ program: HostProgram) throws {
     guard let record = previous.record else { return }
-    let (directory, topology) = (previous.directory, previous.topology)
+    let directory = previous.directory
+    let topology = previous.topology
     let path = RunDirectory.shown(directory.path)
     try require(
       record.goal != .removed,

@@ -74,7 +74,8 @@ extension RunLaunch {
     for assignment in options.assignments { arguments += ["--set", assignment] }
     for fault in options.overrides.faults { arguments += ["--fault", fault] }
     for file in options.code.files { arguments += ["--code", RunDirectory.absolute(file)] }
-    let (reach, port) = (options.hosts.reach, options.hosts.port.map(String.init))
+    let reach = options.hosts.reach
+    let port = options.hosts.port.map(String.init)
     for case (let name, let value?) in [
       ("--program", reach.program), ("--slurm", reach.slurm), ("--srun", reach.srun), ("--port", port),
       ("--host-directory", reach.hostDirectory),

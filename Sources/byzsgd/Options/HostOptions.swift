@@ -53,8 +53,10 @@ struct RemoteShellOptions: ParsableArguments {
   func completed(for record: LaunchRecord) throws -> RemoteShellOptions {
     let previous = RemoteShellSettings.saved(for: record)
     var options = self
-    (options.ssh, options.program) = (ssh ?? previous?.ssh, program ?? previous?.program)
-    (options.slurm, options.srun) = (slurm ?? previous?.slurm, srun ?? previous?.srun)
+    options.ssh = ssh ?? previous?.ssh
+    options.program = program ?? previous?.program
+    options.slurm = slurm ?? previous?.slurm
+    options.srun = srun ?? previous?.srun
     options.hostDirectory = hostDirectory ?? previous?.hostDirectory
     try require(
       options.hostDirectory == record.parent,

@@ -24,8 +24,10 @@ struct DrawnHosts {
     /// The number of logins that are reset.
     var resets = 0
     /// Until when it rejects logins, and until when it says nothing.
-    var (downUntil, hangsUntil) = (0, 0)
-    var (preparations, starts) = (0, 0)
+    var downUntil = 0
+    var hangsUntil = 0
+    var preparations = 0
+    var starts = 0
     var session: (answersAt: Int, hasOrder: Bool, desire: HostDesire?)?
     var attempts: [Int] = []
   }
@@ -87,7 +89,8 @@ struct DrawnHosts {
 
   /// The connection just falls silent.
   mutating func reboot(_ index: Int, for milliseconds: Int) {
-    (hosts[index].session, hosts[index].downUntil) = (nil, now + milliseconds)
+    hosts[index].session = nil
+    hosts[index].downUntil = now + milliseconds
     if hosts[index].facts.hasNodes { hosts[index].facts.phase = hosts[index].facts.phase == .stopping ? .ended : .down }
   }
 
@@ -125,7 +128,9 @@ struct DrawnHosts {
     case .prepare:
       host.facts = HostStatus(launchedAt: desire.launchedAt, phase: .down)
       host.preparations += 1
-    case .start: (host.facts.phase, host.starts) = (.starting, host.starts + 1)
+    case .start:
+      host.facts.phase = .starting
+      host.starts = host.starts + 1
     case .stop: host.facts.phase = status.phase == .running ? .stopping : .ended
     case .remove: host.facts = HostStatus(phase: .absent)
     case .refuse:

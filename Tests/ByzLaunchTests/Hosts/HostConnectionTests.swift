@@ -76,7 +76,8 @@ import Testing
 
   /// An earlier exit does not tell how a restarted node ends, and a host that shuts down may come back.
   @Test(arguments: ["again", "returns 9", "exit 0", "stopped"]) func exitsOfNodesOnALostHost(text: String) {
-    let (host, said) = (HostView(nodes: [.server(0)], mayRun: true, hasLaunch: true), NodeExit("\(text)\n"))
+    let host = HostView(nodes: [.server(0)], mayRun: true, hasLaunch: true)
+    let said = NodeExit("\(text)\n")
     #expect(host.nodeExit(said: said, on: "a", isLost: false) == (["again", "stopped"].contains(text) ? nil : said))
     let last = said?.isFinal == true ? said : .unknown("its host a is lost")
     #expect(host.nodeExit(said: said, on: "a", isLost: true) == last)
@@ -86,7 +87,8 @@ import Testing
   @Test(arguments: [nil, .down, .starting, .running, .stopping] as [HostStatus.Phase?], [true, false])
   func aFailureCountsOnlyIfTheHostWillNotRevokeIt(phase: HostStatus.Phase?, isSeen: Bool) {
     var host = HostView(nodes: [.server(0)], mayRun: true, hasLaunch: true)
-    (host.status, host.isSeen) = (phase.map { HostStatus(launchedAt: 1, phase: $0) }, isSeen && phase != nil)
+    host.status = phase.map { HostStatus(launchedAt: 1, phase: $0) }
+    host.isSeen = isSeen && phase != nil
     let counts = isSeen && (phase == .running || phase == .stopping)
     #expect((host.nodeExit(said: .ended(.exited(1)), on: "a", isLost: false) != nil) == counts)
   }

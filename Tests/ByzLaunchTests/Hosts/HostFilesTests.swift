@@ -71,7 +71,8 @@ import Testing
     var stream = DirectoryStream(of: nodes, in: remote, topology)
     var written: [String: [UInt8]] = [:]
     for _ in 0..<20 {
-      let (node, file) = (nodes[generator.index(below: 2)], ["log.txt", "metrics.jsonl"][generator.index(below: 2)])
+      let node = nodes[generator.index(below: 2)]
+      let file = ["log.txt", "metrics.jsonl"][generator.index(below: 2)]
       let new = (0..<generator.index(below: 3_000)).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
       written["\(node)/\(file)", default: []] += new
       try write(written["\(node)/\(file)"] ?? [], to: file, of: node)
@@ -98,7 +99,8 @@ import Testing
     var generator = SeededGenerator(seed: seed)
     var files = HostFiles(of: nodes, in: directory, topology)
     var stream = DirectoryStream(of: nodes, in: remote, topology)
-    let (there, here) = (remote.recent(of: .server(0)), directory.recent(of: .server(0)))
+    let there = remote.recent(of: .server(0))
+    let here = directory.recent(of: .server(0))
     var number = 0
     for _ in 0..<40 {
       let log = LineFile(try FileHandle.appending(to: there))
@@ -219,7 +221,8 @@ import Testing
   @Test func filesAreBounded() throws {
     for name in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
       let kind = try #require(NodeFile.called(name, in: topology)).file
-      let (file, limit) = (name + (kind.isLarge ? ModelStream.partSuffix : ""), kind.limit(in: topology))
+      let file = name + (kind.isLarge ? ModelStream.partSuffix : "")
+      let limit = kind.limit(in: topology)
       var files = HostFiles(of: nodes, in: directory, topology)
       #expect(throws: Failure.self) {
         try files.write([UInt8](repeating: 1, count: limit + 1), node: "server-0", file: file, offset: 0)

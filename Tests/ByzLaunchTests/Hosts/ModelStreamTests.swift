@@ -20,7 +20,8 @@ import Testing
 
   init() throws {
     topology = try Self.topology(dimension: 1)
-    (directory, remote) = (RunDirectory(path: "\(rootPath)/here"), RunDirectory(path: "\(rootPath)/there"))
+    directory = RunDirectory(path: "\(rootPath)/here")
+    remote = RunDirectory(path: "\(rootPath)/there")
     for run in [directory, remote] { try run.makeDirectories(for: topology) }
   }
 
@@ -119,7 +120,8 @@ import Testing
     if reconnects { connections = [:] }
     try pass(0, isRunning: false)
     #expect(contents(directory, 10) == contents(remote, 10))
-    (connections, bytesSent) = ([:], 0)
+    connections = [:]
+    bytesSent = 0
     try pass(0, isRunning: false)
     #expect(bytesSent == 0)
   }
@@ -127,7 +129,8 @@ import Testing
   /// A checkpoint appears each second. The hosts can send every 5th, 12th and 40th, and the last loses its connection
   /// after each piece.
   @Test func hostsOfDifferentSpeedsMeetAtOneStep() throws {
-    var (steps, maxFiles) = (Set<Int>(), 0)
+    var steps = Set<Int>()
+    var maxFiles = 0
     for second in 1...200 {
       now = MonotonicTime(milliseconds: 1_000 * second)
       for (server, period) in [1, 12, 40].enumerated() {

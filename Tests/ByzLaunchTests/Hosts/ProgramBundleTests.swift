@@ -31,7 +31,9 @@ import Testing
     defer { try? manager.removeItem(at: cache) }
     func digest(_ digit: Character) -> String { String(repeating: digit, count: 16) }
     let now = Date()
-    let (running, marked, arriving) = (digest("a"), digest("b"), digest("c") + ".12")
+    let running = digest("a")
+    let marked = digest("b")
+    let arriving = digest("c") + ".12"
     let hours = [running: 2.0, marked: 0.5, arriving: 2, "settings": 99, digest("d"): 2, digest("e") + ".13": 25]
     for (name, age) in hours {
       let path = "\(cache.path)/\(name)"
@@ -40,8 +42,10 @@ import Testing
       try run(["cp", "/bin/sh", "\(path)/byzsgd"], in: path)
       try manager.setAttributes([.modificationDate: now - age * 3_600], ofItemAtPath: path)
     }
-    let (process, input) = (Process(), Pipe())
-    (process.executableURL, process.standardInput) = (cache.appending(path: "\(running)/byzsgd"), input)
+    let process = Process()
+    let input = Pipe()
+    process.executableURL = cache.appending(path: "\(running)/byzsgd")
+    process.standardInput = input
     try process.run()
     ProgramCache(directory: cache).removeUnused(now: now)
     kill(process.processIdentifier, SIGKILL)
@@ -68,7 +72,8 @@ import Testing
 
   @discardableResult
   private func run(_ arguments: [String], in home: String, input: String = "/dev/null") throws -> String {
-    let (process, output) = (Process(), Pipe())
+    let process = Process()
+    let output = Pipe()
     process.executableURL = URL(filePath: "/usr/bin/env")
     process.arguments = arguments
     process.environment = ["HOME": home, "PATH": "/usr/bin:/bin"]

@@ -15,7 +15,11 @@ import Testing
     let kind: Swarm.Kind
 
     init(_ bug: PlantedBug, _ invariant: Violation.Invariant, seed: UInt64, steps: Int, _ kind: Swarm.Kind) {
-      (self.bug, self.invariant, self.seed, self.steps, self.kind) = (bug, invariant, seed, steps, kind)
+      self.bug = bug
+      self.invariant = invariant
+      self.seed = seed
+      self.steps = steps
+      self.kind = kind
     }
 
     var testDescription: String { bug.rawValue }

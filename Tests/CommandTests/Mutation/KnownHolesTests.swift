@@ -71,7 +71,8 @@ import Testing
   /// set yet, 32 zeros, so anyone at a server's address could be that server.
   @Test func aServerNeedsItsKey() throws {
     let listener = try #require(TCPConnection(listeningAt: victims.port(of: 0)))
-    var (heard, fooled) = (0, 0)
+    var heard = 0
+    var fooled = 0
     for _ in 0..<400 where heard < 30 {
       guard let connection = listener.accepted() else { continue }
       let peer = ZMTPPeer(.listening, over: connection, keys: (own: SecretKey(), other: nil))

@@ -87,7 +87,8 @@ private enum Run {
     let vector = Vector([1, -2, 0.5, 0, 1e30, 3])
     let payload = vector.withUnsafeBufferPointer { Array(UnsafeRawBufferPointer($0)) }
     let half = payload.indices.filter { $0 % 4 > 1 }.map { payload[$0] }
-    let (server, worker) = (single.with(node: .server(1)), single.with(node: .worker(2)))
+    let server = single.with(node: .server(1))
+    let worker = single.with(node: .worker(2))
     func frames(_ codec: Codec, _ message: Message) -> [[UInt8]] {
       let header = codec.header(of: message, number: 7)
       switch message {
@@ -102,7 +103,11 @@ private enum Run {
       }
     }
     var counts = MomentumCounts()
-    (counts.steps, counts.early, counts.grace, counts.late, counts.used) = (50, 30, 10, 5, 20)
+    counts.steps = 50
+    counts.early = 30
+    counts.grace = 10
+    counts.late = 5
+    counts.used = 20
     let digest = Array<UInt8>(0x40..<0x60)
     let otherRun = Codec(node: .server(1), digest: digest, configuration: configuration(.float32))
     return VectorKind.allCases.flatMap { kind in

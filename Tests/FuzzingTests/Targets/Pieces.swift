@@ -9,7 +9,8 @@ extension FuzzTarget {
     name: "pieces",
     seeds: { [[1, 0, 6, 4, 1, 2, 3, 4, 1, 4, 6, 2, 5, 6], [1, 0, 11, 4, 1, 2, 3, 4, 2, 4, 11, 4, 0]] }
   ) { input in
-    var (assembly, rest) = (Assembly(of: [6, 11], pieceLength: 4), [UInt8](input)[...])
+    var assembly = Assembly(of: [6, 11], pieceLength: 4)
+    var rest = [UInt8](input)[...]
     var expected: (header: UInt8, total: Int, bytes: [UInt8])?
     while rest.count >= 4 {
       let fields = Array(rest.prefix(4))

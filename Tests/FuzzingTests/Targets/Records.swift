@@ -117,7 +117,8 @@ extension FuzzTarget {
 
   /// The files of a host after a run. Before each file is a line with its path, such as `=server-0/log.txt`.
   static let collection = FuzzTarget(name: "collection", seeds: { [try SampleRun.subdirectory()] }) { input in
-    let (host, result) = ("\(Scratch.path)/host", RunDirectory(path: "\(Scratch.path)/collected"))
+    let host = "\(Scratch.path)/host"
+    let result = RunDirectory(path: "\(Scratch.path)/collected")
     for path in [host, result.path] { try? FileManager.default.removeItem(atPath: path) }
     try FileManager.default.createDirectory(atPath: "\(host)/nodes", withIntermediateDirectories: true)
     writeFiles(in: input, to: "\(host)/nodes")

@@ -17,7 +17,8 @@ def distance():
 
 arguments = options()
 torch.manual_seed(0)
-generator, critic = nn.Linear(4, 8), nn.Sequential(nn.Linear(8, 16), nn.ReLU(), nn.Linear(16, 1))
+generator = nn.Linear(4, 8)
+critic = nn.Sequential(nn.Linear(8, 16), nn.ReLU(), nn.Linear(16, 1))
 run = byzsgd.join([generator, critic], test=distance)
 loader = run.loader(DataLoader(examples(arguments.examples, 0), BATCH, shuffle=True))
 optimizers = [torch.optim.Adam(part.parameters(), 3e-3) for part in (critic, generator)]

@@ -9,7 +9,8 @@ import torch
 from torch import nn
 from torch.utils.data import TensorDataset
 
-EPOCHS, BATCH = 6, 16
+EPOCHS = 6
+BATCH = 16
 
 
 def options(**choices):

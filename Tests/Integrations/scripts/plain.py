@@ -16,10 +16,13 @@ phases = [EPOCHS] if arguments.phases == "1" else [2, EPOCHS - 2]
 model[0].requires_grad_(len(phases) == 1)
 run = byzsgd.join(model, test=lambda: evaluate(model), epochs=EPOCHS, trained_later="0.*")
 
-data, trained, sampler = examples(arguments.examples, 0), model, None
+data = examples(arguments.examples, 0)
+trained = model
+sampler = None
 if "RANK" in os.environ:
     torch.distributed.init_process_group("gloo")
-    trained, sampler = nn.parallel.DistributedDataParallel(model), DistributedSampler(data)
+    trained = nn.parallel.DistributedDataParallel(model)
+    sampler = DistributedSampler(data)
 loader = run.loader(DataLoader(data, BATCH, shuffle=not sampler, sampler=sampler), arguments.accumulate)
 for epochs in phases:
     optimizer = torch.optim.AdamW(model.parameters(), 1e-2)

@@ -24,7 +24,8 @@ def collate(rows):
 
 
 arguments = options(precision=["32", "bf16"], keep=["last", "best"], length=["epochs", "steps", "phases"])
-model, keeps_best = Model(), arguments.keep == "best"
+model = Model()
+keeps_best = arguments.keep == "best"
 for epochs in [2, EPOCHS - 2] if arguments.length == "phases" else [EPOCHS]:
     settings = TrainingArguments(
         "results",

@@ -5,7 +5,8 @@ import numpy as np
 from torch import nn
 
 # Only the 5 x 5 squares in the middle of an image.
-SQUARES, PATTERNS = 25, 512
+SQUARES = 25
+PATTERNS = 512
 
 
 def tokens(images):

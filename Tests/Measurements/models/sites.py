@@ -23,7 +23,8 @@ def test():
 
 
 model = nn.Sequential(nn.Flatten(), nn.Linear(784, 64), nn.ReLU(), nn.Linear(64, 10))
-tested, sizes = examples("t10k", slice(None)), [int(size) for size in sys.argv[1:]]
+tested = examples("t10k", slice(None))
+sizes = [int(size) for size in sys.argv[1:]]
 run = byzsgd.join(model, test=test)
 first = sum(sizes[: run.worker.index])
 own = TensorDataset(*examples("train", slice(first, first + sizes[run.worker.index])))

@@ -43,7 +43,9 @@ struct DirectoryStream {
   mutating func sendChanges(clock: () -> MonotonicTime = { .now }, _ send: (HostEvent, [UInt8]) throws -> Void) rethrows
     -> Bool
   {
-    var (isAll, hasSentModel, running) = (true, false, [NodeID]())
+    var isAll = true
+    var hasSentModel = false
+    var running = [NodeID]()
     for node in nodes {
       // Opened first: a node writes its exit last, so its other files are complete.
       let exitFile = try? directory.open(directory.ending(of: node))
@@ -89,7 +91,8 @@ struct DirectoryStream {
     _ send: (HostEvent, [UInt8]) throws -> Void
   ) rethrows {
     guard let source = opened ?? (try? directory.open("\(directory.nodeDirectory(of: node))/\(name)")) else { return }
-    let (key, end) = ("\(node)/\(name)", min(source.size, file.limit(in: topology)))
+    let key = "\(node)/\(name)"
+    let end = min(source.size, file.limit(in: topology))
     var offset = lengths[key] ?? 0
     if !file.grows && versions[key] != source.version {
       // A launcher that got as many bytes from an earlier stream presumably has this version.
@@ -98,7 +101,10 @@ struct DirectoryStream {
       lengths[key] = offset
     }
     let head = file.isTrimmed ? FileHead(of: source) : nil
-    if let head, offset > source.size || !head.matches(key, in: lengths) { (offset, lengths[key]) = (0, 0) }
+    if let head, offset > source.size || !head.matches(key, in: lengths) {
+      offset = 0
+      lengths[key] = 0
+    }
     // `offset` comes from the launcher, and may have any value.
     guard offset >= 0 else { return }
     while offset < end {

@@ -53,7 +53,8 @@ struct HostDirectory {
   func status(isStarting: Bool) -> HostStatus {
     guard access(path, F_OK) == 0 else { return HostStatus(phase: .absent) }
     // A supervisor removes the order before it ends, so the lock is read first.
-    let (isHeld, launch) = (lock.holder != nil, launch)
+    let isHeld = lock.holder != nil
+    let launch = launch
     let phase: HostStatus.Phase =
       switch (hasOrder, isHeld || isStarting) {
       case (true, true): isHeld && launch?.wasStarted == true ? .running : .starting

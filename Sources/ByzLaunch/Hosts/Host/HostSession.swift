@@ -28,7 +28,8 @@ package final class HostSession {
   private var hasMoreToSend = false
   /// Whether the nodes have ended for good. The session may outlive its launcher, and must not touch a later launch.
   private var hasEnded = false
-  private var (lastReceived, lastSent) = (MonotonicTime.now, MonotonicTime.now)
+  private var lastReceived = MonotonicTime.now
+  private var lastSent = MonotonicTime.now
 
   private enum SessionEnd: Error {
     case disconnected
@@ -159,7 +160,9 @@ extension HostSession {
     supervisor?.process.reap()
     // Read before files are sent: once the supervisor has ended, the files of the nodes are complete.
     var status = hostDirectory.status(isStarting: supervisor?.process.isRunning == true)
-    (status.hasRestarted, status.preflight, hasMoreToSend) = (hasRestarted, preflightReport, false)
+    status.hasRestarted = hasRestarted
+    status.preflight = preflightReport
+    hasMoreToSend = false
     guard let desire = request?.desire else { return try report(status) }
     let step = hasEnded && desire.goal != .removed ? .nothing : desire.step(on: status, hasOrder: order != nil)
     try take(step)
@@ -213,7 +216,8 @@ extension HostSession {
     let process = try ChildProcess(
       "the supervisor", [executable, "host", hostDirectory.path, "--supervise"], input: pipe?.reading,
       errors: hostDirectory.log, hasOwnSession: order.isDetached)
-    (supervisor, hasRestarted) = ((process, pipe?.writing), wasStarted)
+    supervisor = (process, pipe?.writing)
+    hasRestarted = wasStarted
   }
 
   private func stop() {

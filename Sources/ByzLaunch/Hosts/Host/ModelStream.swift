@@ -54,7 +54,10 @@ struct ModelStream {
   /// - Parameter serverCount: the number of servers that share the connection. While they run, they use it for at most
   ///   a quarter of the time together.
   init(of server: NodeID, in directory: RunDirectory, _ topology: Topology, lengths: [String: Int], serverCount: Int) {
-    (self.server, self.directory, self.topology, self.lengths) = (server, directory, topology, lengths)
+    self.server = server
+    self.directory = directory
+    self.topology = topology
+    self.lengths = lengths
     pauseFactor = 4 * serverCount - 1
     modelStep = lengths[Self.modelStepKey] ?? 0
     let names = NodeFile.names(of: server, among: lengths.keys)
@@ -90,7 +93,9 @@ struct ModelStream {
     -> Bool
   {
     guard let current = transfer else { return false }
-    let (model, offset, startedAt) = (current.model, current.offset, current.startedAt ?? now)
+    let model = current.model
+    let offset = current.offset
+    let startedAt = current.startedAt ?? now
     let count = min(DirectoryStream.pieceSize, model.source.size - offset)
     // A file that cannot be read is given up.
     if let data = try? model.source.part(from: offset, atMost: count), data.count == count {
@@ -100,7 +105,8 @@ struct ModelStream {
       transfer = Transfer(model: model, offset: offset + count, startedAt: startedAt)
       if !isLast { return true }
     }
-    (transfer, sent[model.name]) = (nil, model.source.version)
+    transfer = nil
+    sent[model.name] = model.source.version
     let pause = max(Self.pauseMillisecondsMin, pauseFactor * (now.milliseconds - startedAt.milliseconds))
     pauseEnd = MonotonicTime(milliseconds: now.milliseconds + pause)
     return false
@@ -110,7 +116,8 @@ struct ModelStream {
   mutating func forgetCopies(outdatedBy file: NodeFile) {
     let keys = Array(lengths.keys) + sent.keys.map { "\(server)/\($0)" }
     for name in NodeFile.names(of: server, among: NodeFile.outdated(by: file, of: server, among: keys, in: topology)) {
-      (lengths["\(server)/\(name)"], sent[name]) = (nil, nil)
+      lengths["\(server)/\(name)"] = nil
+      sent[name] = nil
     }
   }
 
@@ -206,7 +213,8 @@ extension Topology {
   /// - Parameter steps: in ascending order.
   func keptCopies(of steps: [Int], modelStep: Int) -> Set<Int> {
     let needed = steps.filter { $0 >= modelStep }
-    var (kept, roundest) = (Set(needed.suffix(Checkpoint.maxCount) + [modelStep]), -1)
+    var kept = Set(needed.suffix(Checkpoint.maxCount) + [modelStep])
+    var roundest = -1
     for step in needed.reversed() {
       guard let roundness = roundness(of: step), roundness > roundest else { continue }
       kept.insert(step)

@@ -32,7 +32,8 @@ package struct ProgramCache: Sendable {
     let manager = FileManager.default
     for name in (try? manager.contentsOfDirectory(atPath: directory.path)) ?? [] {
       let path = "\(directory.path)/\(name)"
-      let (digest, rest) = (name.prefix(16), name.dropFirst(16))
+      let digest = name.prefix(16)
+      let rest = name.dropFirst(16)
       var status = stat()
       guard digest.count == 16, digest.allSatisfy(\.isHexDigit), rest.isEmpty || rest.hasPrefix("."),
         lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR,

@@ -42,7 +42,8 @@ struct PythonSearch: Codable {
       "\($0)/python3"
     }
     let others = listed.split(separator: "\n").map(String.init) + Self.environments.flatMap { paths(expanded($0)) }
-    var (best, seen) = ((python: String, missing: [String])?.none, Set<String>())
+    var best = (python: String, missing: [String])?.none
+    var seen = Set<String>()
     for python in active + [ofLauncher] + inPath + others.map({ "\($0)/bin/python3" })
     where seen.insert(python).inserted && (active.contains(python) || inPath.contains(python) || isTrusted(python)) {
       guard !python.contains("/") || access(python, X_OK) == 0, let missing = try? PythonNeeds.missing(all, in: python)

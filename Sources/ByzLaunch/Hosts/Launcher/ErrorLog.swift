@@ -17,7 +17,8 @@ final class ErrorLog {
     unlink(path)
     file = try FileHandle.appending(to: path)
     let pipe = try PrivatePipe()
-    (reading, writing) = (pipe.reading, pipe.writing)
+    reading = pipe.reading
+    writing = pipe.writing
     _ = fcntl(reading, F_SETFL, O_NONBLOCK)
   }
 

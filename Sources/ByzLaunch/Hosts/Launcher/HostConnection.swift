@@ -54,13 +54,17 @@ final class HostConnection {
     self.log = try ErrorLog(path: log)
     firstCommands = requests[...]
     // A host is tried again and again, so a failed attempt must not leave descriptors open.
-    var (own, others) = ([self.log.reading], [self.log.writing])
+    var own = [self.log.reading]
+    var others = [self.log.writing]
     defer { for descriptor in own + others { close(descriptor) } }
     let toHost = try PrivatePipe()
-    (own, others) = (own + [toHost.writing], others + [toHost.reading])
+    own = own + [toHost.writing]
+    others = others + [toHost.reading]
     let fromHost = try PrivatePipe()
-    (own, others) = (own + [fromHost.reading], others + [fromHost.writing])
-    (input, output) = (toHost.writing, fromHost.reading)
+    own = own + [fromHost.reading]
+    others = others + [fromHost.writing]
+    input = toHost.writing
+    output = fromHost.reading
     for descriptor in [input, output] { _ = fcntl(descriptor, F_SETFL, O_NONBLOCK) }
     process = try ChildProcess(
       "what reaches \(host.name)", command.arguments, input: toHost.reading, output: fromHost.writing,
@@ -154,7 +158,10 @@ extension HostConnection {
       return false
     }
     events.append(bytes.prefix(count))
-    if let archive, events.takeRequest(ProgramBundle.request) { (inFlight, self.archive) = (archive, nil) }
+    if let archive, events.takeRequest(ProgramBundle.request) {
+      inFlight = archive
+      self.archive = nil
+    }
     while isOpen, let (event, bytes) = try events.next() { try note(event, bytes) }
     return true
   }
@@ -173,7 +180,10 @@ extension HostConnection {
     if inFlight.isEmpty, let next = firstCommands.popFirst() { inFlight = next }
     guard !inFlight.isEmpty else { return outbox = unwritten(of: outbox) }
     inFlight = unwritten(of: inFlight)
-    if isInputClosed { (firstCommands, outbox) = ([], Data()) }
+    if isInputClosed {
+      firstCommands = []
+      outbox = Data()
+    }
   }
 
   /// Writes as much of `data` as the pipe takes, and returns the rest; nothing if the host has closed its input. Its

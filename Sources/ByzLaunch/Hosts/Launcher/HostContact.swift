@@ -12,7 +12,8 @@ final class HostContact {
   var seenAt = Date().timeIntervalSince1970
   private var isMissing = false
   /// Only the first reason of an outage is shown, and the first that the host itself gives.
-  private var (hasShownFailure, hasShownRefusal) = (false, false)
+  private var hasShownFailure = false
+  private var hasShownRefusal = false
   private var hasShownRestart = false
 
   init(_ host: RemoteHost) { self.host = host }
@@ -24,9 +25,15 @@ final class HostContact {
     if connection.work() { events.append(.active(hasAnswered: connection.hasAnswered, status: connection.status)) }
     switch connection.state {
     case .open: break
-    case .lost(let reason): (failure, events) = (reason, events + [.lost])
-    case .refused(let reason): (failure, events) = ("it reported: \(reason)", events + [.refused])
-    case .failed(let reason): (failure, events) = (reason, events + [.violated])
+    case .lost(let reason):
+      failure = reason
+      events = events + [.lost]
+    case .refused(let reason):
+      failure = "it reported: \(reason)"
+      events = events + [.refused]
+    case .failed(let reason):
+      failure = reason
+      events = events + [.violated]
     }
     return events
   }
@@ -34,7 +41,8 @@ final class HostContact {
   /// Records outages. Returns messages about what has changed since the last call.
   func news(_ view: HostView, in machine: LaunchMachine, log: inout OutageLog, at now: Int) -> [String] {
     var messages: [String] = []
-    let (name, hasRestarted) = (host.name, view.status?.hasRestarted == true)
+    let name = host.name
+    let hasRestarted = view.status?.hasRestarted == true
     if hasRestarted && !hasShownRestart { messages.append("the nodes on \(name) had died, and are started again") }
     hasShownRestart = hasRestarted
     if view.isUnreachable(at: now) != isMissing {
@@ -46,11 +54,15 @@ final class HostContact {
         }
       } else {
         let seconds = log.end(of: name, hasRestarted: hasRestarted, now: Date().timeIntervalSince1970)
-        (hasShownFailure, hasShownRefusal) = (false, false)
+        hasShownFailure = false
+        hasShownRefusal = false
         if failure == nil { messages.append("\(name) is back after \(Int(seconds.rounded())) s") }
       }
     }
-    if case .refused = connection?.state, !hasShownRefusal { (hasShownFailure, hasShownRefusal) = (false, true) }
+    if case .refused = connection?.state, !hasShownRefusal {
+      hasShownFailure = false
+      hasShownRefusal = true
+    }
     if let failure, !hasShownFailure, !view.hasEnded, machine.concerns(view) {
       hasShownFailure = true
       messages.append("\(machine.isLost(view, at: now) ? "lost the host " : "")\(name): \(failure)")

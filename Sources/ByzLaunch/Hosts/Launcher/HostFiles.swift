@@ -79,7 +79,8 @@ struct HostFiles {
       throw Failure(description: "it sent \(file) of \(node), which must stay on its host")
     }
     let endsModel = kind.isLarge && !file.hasSuffix(ModelStream.partSuffix)
-    let (key, limit) = ("\(node)/\(file)" + (endsModel ? ModelStream.partSuffix : ""), kind.limit(in: topology))
+    let key = "\(node)/\(file)" + (endsModel ? ModelStream.partSuffix : "")
+    let limit = kind.limit(in: topology)
     // Files that do not grow, or are trimmed, may be replaced, starting at offset 0.
     guard offset == received[key] ?? 0 || offset == 0 && (!kind.grows || kind.isTrimmed) else {
       throw Failure(description: "it sent \(key) from offset \(offset) instead of \(received[key] ?? 0)")
@@ -156,7 +157,8 @@ struct HostFiles {
 
   private mutating func remove(_ key: String) {
     unlink(path(of: key))
-    (received[key], buffered[key]) = (nil, nil)
+    received[key] = nil
+    buffered[key] = nil
     abandoned.remove(key)
   }
 

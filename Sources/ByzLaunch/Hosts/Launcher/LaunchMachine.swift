@@ -46,13 +46,17 @@ struct LaunchMachine {
   private static let firstPause = 500, maxPause = 8_000, maxPauseOfStranger = 300_000
 
   init(hosts: [HostView], launchedAt: Double, of topology: Topology, isDetached: Bool) {
-    (self.hosts, self.topology, self.isDetached) = (hosts, topology, isDetached)
+    self.hosts = hosts
+    self.topology = topology
+    self.isDetached = isDetached
     desire = HostDesire(launchedAt: launchedAt, goal: .known)
   }
 
   /// - Parameter transfer: how long the files for `goal` take at 10 Mbit/s.
   mutating func pursue(_ goal: LaunchGoal, transfer: Int = 0, at now: Int) {
-    (desire.goal, since, self.transfer) = (goal, now, transfer)
+    desire.goal = goal
+    since = now
+    self.transfer = transfer
     for index in hosts.indices {
       var host = hosts[index]
       if host.mayRun { host.failures = 0 }
@@ -186,14 +190,22 @@ extension LaunchMachine {
     switch (event, host.link) {
     case (.opened, _):
       host.link = .open(since: now, activeAt: now)
-      (host.hasAnswered, host.status, host.isSeen, host.applied) = (false, nil, false, nil)
+      host.hasAnswered = false
+      host.status = nil
+      host.isSeen = false
+      host.applied = nil
     case (.applied, _):
       host.applied = desire.goal
     case (.active(let hasAnswered, let status), .open(let since, _)):
       host.link = .open(since: since, activeAt: now)
-      if hasAnswered { (host.hasAnswered, host.mayRun, host.answeredAt) = (true, true, host.answeredAt ?? now) }
+      if hasAnswered {
+        host.hasAnswered = true
+        host.mayRun = true
+        host.answeredAt = host.answeredAt ?? now
+      }
       guard let status else { return }
-      (host.status, host.isSeen) = (status, host.isSeen || status.isSent)
+      host.status = status
+      host.isSeen = host.isSeen || status.isSent
       if status.launchedAt == desire.launchedAt { host.hasLaunch = true }
       if host.reachedAt == nil && hasReached(host) { host.reachedAt = now }
     // A host that has its launch may refuse for a while, for example until its home directory is mounted.

@@ -47,7 +47,8 @@ package struct LaunchRecord: Codable {
     name: String, shell: RemoteShell.Kind, hosts: [RemoteHost], in parent: String? = nil,
     resuming previous: LaunchRecord? = nil
   ) {
-    (self.shell, self.parent) = (shell, parent)
+    self.shell = shell
+    self.parent = parent
     let mark = String(UInt32.random(in: 0...UInt32.max), radix: 36)
     directory = previous?.directory ?? "\(Self.runs)/\(name)-\(RunDirectory.timestamp())-\(mark)"
     // Hosts tell by this time which launch is the later one, and another launcher's clock may be ahead.

@@ -80,7 +80,8 @@ extension Topology {
 /// - Parameter flags: those of `getaddrinfo`.
 func bindErrors(host: String, port: String? = nil, type: __socket_type, flags: Int32 = 0) -> [Int32] {
   var hints = addrinfo()
-  (hints.ai_socktype, hints.ai_flags) = (Int32(type.rawValue), flags)
+  hints.ai_socktype = Int32(type.rawValue)
+  hints.ai_flags = flags
   var list: UnsafeMutablePointer<addrinfo>?
   guard getaddrinfo(host, port, &hints, &list) == 0, let first = list?.pointee else { return [] }
   defer { freeaddrinfo(list) }

@@ -18,7 +18,9 @@ package final class RemoteNodes {
 
     /// - Parameter preflight: hosts without a result in it have their preflight first.
     package init(_ upload: Upload, keys: [NodeID: SecretKey] = [:], after preflight: PreflightResults? = nil) {
-      (self.upload, self.keys, self.preflight) = (upload, keys, preflight)
+      self.upload = upload
+      self.keys = keys
+      self.preflight = preflight
     }
 
     func hasPassed(_ host: RemoteHost) -> Bool { preflight?.unreachable.contains { $0.host == host } == false }
@@ -42,8 +44,12 @@ package final class RemoteNodes {
     _ topology: Topology, in directory: RunDirectory, _ record: LaunchRecord, program: HostProgram,
     orders: Orders? = nil, display: Display
   ) throws {
-    (self.topology, self.directory, self.record) = (topology, directory, record)
-    (self.program, self.orders, self.display) = (program, orders, display)
+    self.topology = topology
+    self.directory = directory
+    self.record = record
+    self.program = program
+    self.orders = orders
+    self.display = display
     contacts = (record.hosts + record.formerHosts.map(\.host)).map(HostContact.init)
     let members = record.hosts.map { host in
       var view = HostView(nodes: host.nodes, mayRun: orders == nil, hasLaunch: orders == nil)
@@ -102,7 +108,8 @@ package final class RemoteNodes {
 
   package func wait(milliseconds: Int = Display.refreshMilliseconds) {
     let deadline = now + milliseconds
-    let (known, reached) = (exits.count, machine.hosts.map(\.reachedAt))
+    let known = exits.count
+    let reached = machine.hosts.map(\.reachedAt)
     // What has arrived meanwhile is read first. Otherwise a busy launcher would take hosts for silent.
     var timeout = 0
     repeat {
@@ -133,7 +140,8 @@ package final class RemoteNodes {
       machine.note(.opened, of: index, at: now)
       contact.connection?.reap()
       do {
-        (contact.connection, contact.failure) = (try connect(to: contact.host, withOrder: withOrder), nil)
+        contact.connection = try connect(to: contact.host, withOrder: withOrder)
+        contact.failure = nil
       } catch {
         contact.failure = "\(error)"
         machine.note(.lost, of: index, at: now)

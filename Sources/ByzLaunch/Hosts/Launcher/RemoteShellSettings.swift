@@ -19,7 +19,11 @@ package struct RemoteShellSettings: Codable, Equatable {
 
   package init(ssh: String?, program: String?, slurm: String? = nil, srun: String? = nil, hostDirectory: String? = nil)
   {
-    (self.ssh, self.program, self.slurm, self.srun, self.hostDirectory) = (ssh, program, slurm, srun, hostDirectory)
+    self.ssh = ssh
+    self.program = program
+    self.slurm = slurm
+    self.srun = srun
+    self.hostDirectory = hostDirectory
   }
 
   /// Saves the settings for a launch of `topology`, unless there are none to save or to replace.

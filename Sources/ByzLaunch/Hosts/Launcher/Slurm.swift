@@ -78,12 +78,14 @@ extension Topology {
     for node in quorums.nodeIDs {
       let host = hosts[node.index % hosts.count]
       var placement = nodes[node] ?? NodePlacement()
-      (placement.host, placement.publicKey, placement.bind, placement.bus) = (
-        host.name, keys[node]?.publicKey, nil, nil
-      )
+      placement.host = host.name
+      placement.publicKey = keys[node]?.publicKey
+      placement.bind = nil
+      placement.bus = nil
       if node.role == .server {
         let server = ServerAddress(host: host.address, port: firstPort + node.index)
-        (placement.address, placement.bind) = (server.address, server.bind)
+        placement.address = server.address
+        placement.bind = server.bind
       }
       placement.proxy = nil
       placements[node] = placement

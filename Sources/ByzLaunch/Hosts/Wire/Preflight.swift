@@ -66,7 +66,8 @@ package struct Preflight {
 
   /// The errors of the user's program on the data of each node, and of the initial model.
   private func errors(of order: HostOrder, in topology: Topology) -> [String] {
-    var (errors, testPaths) = ([String](), Set<String?>())
+    var errors = [String]()
+    var testPaths = Set<String?>()
     let model = topology.model
     defer { model.release() }
     for node in order.nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
@@ -77,7 +78,8 @@ package struct Preflight {
         guard model is PythonModel else { continue }
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
-        let (start, run) = (try model.initialParameters(seed: topology.seed), topology.trial(of: node))
+        let start = try model.initialParameters(seed: topology.seed)
+        let run = topology.trial(of: node)
         if node.role == .server {
           _ = try model.evaluator(in: run).evaluate(start)
         } else {

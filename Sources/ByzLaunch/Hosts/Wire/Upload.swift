@@ -29,7 +29,9 @@ package struct Upload {
   /// - Parameter opened: see `PythonNeeds.Request`.
   /// - Throws: if a variable is not set, or the files cannot be read or are too large.
   package init(of topology: Topology, over shell: RemoteShell.Kind, policy: StartPolicy, opened: String?) throws {
-    (self.topology, self.policy, isCopied) = (topology, policy, shell == .ssh)
+    self.topology = topology
+    self.policy = policy
+    isCopied = shell == .ssh
     let settings = topology.launch
     environment = ProcessInfo.processInfo.environment.filter { settings.environment.contains($0.key) }
     if let unset = settings.environment.first(where: { ProcessInfo.processInfo.environment[$0] == nil }) {

@@ -76,7 +76,8 @@ class Rounds:
             for role in (TRAINED, STATISTIC, COUNTER)
         )
         vectors, others = (np.empty((len(models), size(part)), np.float32) for part in (trained, statistics))
-        clients, counts = [], []
+        clients = []
+        counts = []
         # In the order of the clients' names, so that the result does not depend on who answers first.
         for client, (model, is_difference) in sorted(models.items()):
             try:
@@ -104,7 +105,8 @@ class Rounds:
     def _aggregate(self, vectors, clients, seed):
         """The rule's result for the changes of the trained arrays, with its memory of earlier rounds."""
         if self._previous is not None and len(self._previous) != vectors.shape[1]:
-            self._previous, self._deviations = None, {}  # A new model.
+            self._previous = None
+            self._deviations = {}  # A new model.
         deviations = np.zeros_like(vectors)
         for row, client in zip(deviations, clients):
             row[:] = self._deviations.get(client, 0)
@@ -133,7 +135,8 @@ class Rounds:
             if new.shape != old.shape:
                 raise ValueError(f"{name} has the shape {new.shape} instead of {old.shape}")
             if old.dtype.kind in "biu":
-                new, old = new.astype(np.int64), old.astype(np.int64)
+                new = new.astype(np.int64)
+                old = old.astype(np.int64)
             # Equal infinite values, as in a mask, do not change.
             changes[name] = (
                 new

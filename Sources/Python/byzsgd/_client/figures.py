@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from .run import Run, Sweep
 
 # The maximum numbers of rows and columns, and of characters in a cell. A run directory may come from another person.
-MAX_CELLS, MAX_TEXT = 200, 200
+MAX_CELLS = 200
+MAX_TEXT = 200
 
 
 class Figure(str):

@@ -41,7 +41,8 @@ def environment() -> dict[str, str]:
 
 def main() -> NoReturn:
     """Replaces this process by the program, with the same arguments."""
-    program, variables = executable(), environment()
+    program = executable()
+    variables = environment()
     # It may name this command, which would start itself forever.
     variables.pop("BYZSGD_EXECUTABLE", None)
     # Python ignores these signals, and the program would inherit that.

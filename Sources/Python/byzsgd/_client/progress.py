@@ -20,7 +20,8 @@ from .program import executable
 # The last characters of standard error that are kept. A terminal gets several kilobytes per second.
 KEPT = 1 << 16
 # The starts of the messages with which the program fails. The second one is for wrong arguments, and begins the output.
-ERROR, WRONG_USAGE = "byzsgd: ", "Error: "
+ERROR = "byzsgd: "
+WRONG_USAGE = "Error: "
 # The end of a line, or a control sequence for a terminal, after which a message can begin.
 BREAK = re.compile(r"\r?\n|\r|\x1b\[[\d;]*[A-Za-z]")
 # A line that replaces the previous one.
@@ -56,7 +57,8 @@ class Log:
     """Shows what the program prints on standard error, a line at a time. It omits errors, which become exceptions."""
 
     def __init__(self):
-        self.text = self.rest = ""
+        self.text = ""
+        self.rest = ""
         self.has_failed = False
 
     def add(self, text):
@@ -88,7 +90,8 @@ class Notebook(Log):
 
     def __init__(self):
         super().__init__()
-        self.messages, self.handle = [], None
+        self.messages = []
+        self.handle = None
 
     def show(self, line):
         if not PROGRESS.match(line):

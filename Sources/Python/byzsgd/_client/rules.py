@@ -29,7 +29,8 @@ if TYPE_CHECKING:
     PreAggregations = Union[Specification, Iterable[Specification]]
 
 # With more elements, no guarantee depends on their number.
-MAX_LENGTH, MAX_SEED = 1 << 40, (1 << 64) - 1
+MAX_LENGTH = 1 << 40
+MAX_SEED = (1 << 64) - 1
 
 
 def aggregate(
@@ -76,9 +77,11 @@ def aggregate(
             infinity: remove such vectors before the call.
         FileNotFoundError: The library of rules is not installed.
     """
-    spelled, inputs = _spelled(rule, before), Vectors(vectors, roles)
+    spelled = _spelled(rule, before)
+    inputs = Vectors(vectors, roles)
     tolerated = 0 if f is None else _integer(f, "f")
-    seed, threads = _integer(seed, "seed", MAX_SEED), _integer(threads, "threads")
+    seed = _integer(seed, "seed", MAX_SEED)
+    threads = _integer(threads, "threads")
     previous = previous if previous is None else inputs.layers(previous, "previous")
     shape = len(inputs.rows), inputs.dimension
     if deviations is not None and not (
@@ -161,11 +164,14 @@ def attack(
         ValueError: An argument is invalid, or a vector has a NaN or an infinity.
         FileNotFoundError: The library of rules is not installed.
     """
-    specification, spelled, inputs = _specification(name), _spelled(rule, before), Vectors(honest, roles)
+    specification = _specification(name)
+    spelled = _spelled(rule, before)
+    inputs = Vectors(honest, roles)
     count = len(inputs.rows)
     if f is None:
         f = max(1, (count - 1) // 2) if n is None else max(0, _integer(n, "n") - count)
-    f, seed = _integer(f, "f"), _integer(seed, "seed", MAX_SEED)
+    f = _integer(f, "f")
+    seed = _integer(seed, "seed", MAX_SEED)
     n = count + f if n is None else _integer(n, "n")
     return inputs.map(lambda rows, _: _call("attack", rows, specification.encode(), n, f, spelled, seed), _median)
 
@@ -224,7 +230,8 @@ def _spelled(rule: Specification, before: PreAggregations = ()) -> bytes:
     if isinstance(rule, Mapping) and "rule" in rule:
         if set(rule) - {"rule", "before"} or "before" in rule and before:
             raise ValueError(f"{rule!r} must have only 'rule' and 'before', and 'before' only once")
-        rule, before = rule["rule"], rule.get("before", before)
+        before = rule.get("before", before)
+        rule = rule["rule"]
     steps = [before] if isinstance(before, (str, Mapping)) else before
     return "\n".join(_specification(part) for part in (rule, *steps)).encode()
 
@@ -250,8 +257,11 @@ def _specification(part: Specification) -> str:
 @functools.cache
 def _library() -> ctypes.CDLL:
     loaded = ctypes.CDLL(library())
-    size, pointer, text = ctypes.c_ssize_t, ctypes.c_void_p, ctypes.c_char_p
-    vectors, answer = (pointer, size, size), (pointer, size)
+    size = ctypes.c_ssize_t
+    pointer = ctypes.c_void_p
+    text = ctypes.c_char_p
+    vectors = (pointer, size, size)
+    answer = (pointer, size)
     loaded.byzsgd_aggregate.argtypes = [*vectors, text, size, ctypes.c_uint64, pointer, pointer, size, pointer, *answer]
     loaded.byzsgd_attack.argtypes = [*vectors, text, size, size, text, ctypes.c_uint64, pointer, *answer]
     loaded.byzsgd_catalogue.argtypes = [size, size, size, text, *answer]
@@ -260,7 +270,8 @@ def _library() -> ctypes.CDLL:
 
 def _call(function: str, rows: list[Floats], *arguments: object) -> Floats:
     """The vector that a function of the library computes from others of the same length."""
-    result, reason = np.empty_like(rows[0]), ctypes.create_string_buffer(1 << 12)
+    result = np.empty_like(rows[0])
+    reason = ctypes.create_string_buffer(1 << 12)
     pointers = (ctypes.c_void_p * len(rows))(*(row.ctypes.data for row in rows))
     status = getattr(_library(), f"byzsgd_{function}")(
         pointers, len(rows), len(result), *arguments, result.ctypes.data, reason, len(reason)

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     import pandas
 
 # Maximum sizes in bytes, above those of all valid files.
-MAX_SUMMARY, MAX_METRICS, MAX_LINE = 64 << 20, 4 << 30, 1 << 18
+MAX_SUMMARY = 64 << 20
+MAX_METRICS = 4 << 30
+MAX_LINE = 1 << 18
 
 
 def listed(rows: list[dict[str, Any]], frame: bool) -> list[dict[str, Any]] | pandas.DataFrame:

@@ -65,7 +65,8 @@ class Arguments:
 
 def start(command, source, steps, fields, faults, options):
     """Calls the program's `command` for the file, text or dictionary `source`."""
-    arguments, kind = Arguments(), "grid" if command == "sweep" else "topology"
+    arguments = Arguments()
+    kind = "grid" if command == "sweep" else "topology"
     fields = {**({} if steps is None else {"training.steps": steps}), **(fields or {})}
     if words := options.pop("arguments", None):
         if isinstance(words, str):

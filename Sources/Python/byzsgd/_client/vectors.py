@@ -112,7 +112,8 @@ class Vectors:
 
     def _check_shapes(self, layers: Layers, name: str) -> None:
         for key in [*self.shapes, *layers]:
-            found, wanted = layers[key].shape if key in layers else "none", self.shapes.get(key, "none")
+            found = layers[key].shape if key in layers else "none"
+            wanted = self.shapes.get(key, "none")
             if found != wanted:
                 raise ValueError(
                     f"{name} differs from vector {self.reference}: {_named(key)}the shape is {found}, not {wanted}"

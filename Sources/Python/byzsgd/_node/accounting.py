@@ -55,7 +55,8 @@ def budget(limit: float, delta: float) -> Cost:
 @functools.lru_cache(1024)
 def noise_for(limit: float, delta: float, rate: float, gradients: int) -> float:
     """Within 0.2 % the least noise from 0.1 on with which so many gradients spend at most the epsilon `limit`."""
-    low, high = 0.1, 1e7
+    low = 0.1
+    high = 1e7
     while high > 1.002 * low:
         middle = math.sqrt(low * high)
         fits = epsilon(gradients * gradient_cost(rate, middle), delta) <= limit

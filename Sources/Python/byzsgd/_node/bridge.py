@@ -46,7 +46,8 @@ class Server:
     """
 
     def __init__(self, seed: int, path: str) -> None:
-        self.seed, self.path = seed, path
+        self.seed = seed
+        self.path = path
 
 
 @dataclass(frozen=True)
@@ -72,7 +73,8 @@ class Vector:
 
     def __init__(self, memory: Any, shapes: dict[str, tuple[int, ...]]) -> None:
         self.flat = np.frombuffer(memory, np.float32, sum(size(shape) for shape in shapes.values()))
-        self.tensors, start = {}, 0
+        self.tensors = {}
+        start = 0
         for name, shape in shapes.items():
             self.tensors[name] = self.flat[start : start + size(shape)].reshape(shape)
             start += size(shape)
@@ -134,7 +136,8 @@ def keep_freed_memory(environment: Mapping[str, str]) -> None:
     the next one.
     """
     if not any(name in environment for name in ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_", "GLIBC_TUNABLES")):
-        trim_threshold, mmap_threshold = -1, -3
+        trim_threshold = -1
+        mmap_threshold = -3
         library = ctypes.CDLL(None)
         library.mallopt(trim_threshold, 128 << 20)
         library.mallopt(mmap_threshold, 32 << 20)
@@ -184,8 +187,12 @@ class Task:
     _gradient: Gradient | None
 
     def __init__(self, bridge: Bridge, request: dict[str, Any]) -> None:
-        self._bridge, self.seed = bridge, bridge.seed
-        self.worker = self.server = self._gradient = self._validation = None
+        self._bridge = bridge
+        self.seed = bridge.seed
+        self.worker = None
+        self.server = None
+        self._gradient = None
+        self._validation = None
         self.validates = request.get("validates", False)
         # The request, and its reduced amounts of work that the program has not read yet.
         self._request = request
@@ -196,7 +203,8 @@ class Task:
         self._has_read_poison = False
         # For the answer: the number of the worker's examples that cannot be used, how often its optimizer was reset,
         # and how many steps its script takes alone.
-        self.left_out = self.resets = 0
+        self.left_out = 0
+        self.resets = 0
         self.steps_alone: int | None = None
         # What a private worker has spent on the run, if that has changed.
         self.epsilon: float | None = None
@@ -211,13 +219,18 @@ class Task:
         partition = request["partition"], request["partition_value"]
         self.worker = Worker(request["worker"], request["workers"], self.seed, request["path"], partition)
         # Whether the task only delivers the final model, and whether another rank writes the result.
-        self.is_final, self.follows = request["task"] == "finish", request.get("follows", False)
+        self.is_final = request["task"] == "finish"
+        self.follows = request.get("follows", False)
         self.result = self._bridge.vector(None if self.follows else request["result"])
         self._gradient = Gradient(self.result.tensors)
-        self.step, self.draw, self.steps = request["step"], request["draw"], request["steps"]
-        self.descent, self.privacy = request.get("descent"), request.get("privacy")
+        self.step = request["step"]
+        self.draw = request["draw"]
+        self.steps = request["steps"]
+        self.descent = request.get("descent")
+        self.privacy = request.get("privacy")
         self.balances_classes = request.get("balances_classes", False)
-        self.full_batch, self.full_local_steps = request["full_batch"], request["full_local_steps"]
+        self.full_batch = request["full_batch"]
+        self.full_local_steps = request["full_local_steps"]
         self.directory: str | None = request.get("state")
         self.saves_state = request.get("saves_state", False)
         # A topology cannot decide this: its author could remove the site's secret.
@@ -412,7 +425,8 @@ class Connection:
     """A node's socket, and the memory file with its vectors."""
 
     def __init__(self, socket: socket.socket, memory: int) -> None:
-        self.socket, self.memory = socket, memory
+        self.socket = socket
+        self.memory = memory
         self.lines = socket.makefile("r", encoding="utf-8")
         # By offset.
         self.vectors: dict[int | str | None, Vector] = {}
@@ -494,7 +508,8 @@ class Bridge:
 
     def new_warnings(self) -> list[str]:
         """The warnings since the last call."""
-        new, self._sent_warnings = warnings[self._sent_warnings :], len(warnings)
+        new = warnings[self._sent_warnings :]
+        self._sent_warnings = len(warnings)
         return new
 
     def vector(self, location: int | str | None) -> Vector:
@@ -528,7 +543,8 @@ class Bridge:
         descends   whether it can take the local steps of a task with `descent`
         protects   whether it obeys the `privacy` of a task
         """
-        self.initial = start = InitialModel({**initial, **statistics})
+        start = InitialModel({**initial, **statistics})
+        self.initial = start
         if not initial or any(size(shape) == 0 for shape in start.shapes.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
         self._shapes = start.shapes

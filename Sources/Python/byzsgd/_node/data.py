@@ -28,7 +28,11 @@ class Worker:
     def __init__(
         self, index: int, count: int, seed: int, path: str, partition: tuple[str, float] = ("equal", 0)
     ) -> None:
-        self.index, self.count, self.seed, self.path, self.partition = index, count, seed, path, partition
+        self.index = index
+        self.count = count
+        self.seed = seed
+        self.path = path
+        self.partition = partition
         # The number of the worker's examples by class, or in total if classes are unknown.
         self.examples: list[int] | None = None
 
@@ -91,7 +95,8 @@ def shares(
 
     `length` is the total number of examples.
     """
-    (kind, value), random = partition, np.random.default_rng([seed, 0])
+    (kind, value) = partition
+    random = np.random.default_rng([seed, 0])
     order = random.permutation(length)
     if kind == "equal":
         return [order[index::count] for index in range(count)]
@@ -118,7 +123,8 @@ def shares(
     for index, mine in enumerate(result):
         richest = max(range(count), key=lambda other: len(result[other]))
         if len(mine) == 0 and len(result[richest]) > 1:
-            result[index], result[richest] = result[richest][-1:], result[richest][:-1]
+            result[index] = result[richest][-1:]
+            result[richest] = result[richest][:-1]
     return result
 
 
@@ -131,7 +137,8 @@ class Share:
     """A part of a data set."""
 
     def __init__(self, dataset: Any, indices: NDArray[Any]) -> None:
-        self.dataset, self.indices = dataset, indices
+        self.dataset = dataset
+        self.indices = indices
 
     def __len__(self) -> int:
         return len(self.indices)

@@ -28,7 +28,9 @@ def serve(bridge):
 
 def perform(request, bridge, memory):
     """Performs a request. Returns the mapped memory, for the next request."""
-    count, length, label = request["count"], request["length"], f"{request['place']}:{request['name']}"
+    count = request["count"]
+    length = request["length"]
+    label = f"{request['place']}:{request['name']}"
     function = find(request["place"], request["name"])
     if count == 0:
         # Only checks that the function exists and accepts the parameters.
@@ -56,7 +58,8 @@ def facts_of(request, rows):
         facts["tensors"] = {name: tuple(shape) for name, shape in zip(facts.pop("names"), facts.pop("shapes"))}
         facts.setdefault("receiver", None)
     for each in request["further"]:
-        own, rows = rows[: each["count"]], rows[each["count"] :]
+        own = rows[: each["count"]]
+        rows = rows[each["count"] :]
         facts[each["name"]] = None if not len(own) else own if each["name"] == "deviations" else own[0]
     return facts
 
@@ -68,7 +71,8 @@ def local_imports(path):
     if not directory:
         yield
         return
-    own, known = _local_modules.setdefault(directory, {}), set(sys.modules)
+    own = _local_modules.setdefault(directory, {})
+    known = set(sys.modules)
     sys.path.insert(0, directory)
     sys.modules.update(own)
     try:

@@ -35,7 +35,8 @@ class InitialModel:
                 file.write(np.ascontiguousarray(array, np.float32).data)
             file.flush()
             failure.pop_all()
-            self._file, self._arrays = file, []
+            self._file = file
+            self._arrays = []
             ctypes.CDLL(None).malloc_trim(0)
 
     def write(self, flat: NDArray[np.float32]) -> None:

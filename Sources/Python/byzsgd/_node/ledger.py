@@ -74,12 +74,16 @@ class Ledger:
     """
 
     def __init__(self, directory: str) -> None:
-        self.directory, self.name, self.path = directory, os.path.basename(directory), f"{directory}/charges.jsonl"
+        self.directory = directory
+        self.name = os.path.basename(directory)
+        self.path = f"{directory}/charges.jsonl"
         self.limit: tuple[float, float] | None = None
         self.accounts: dict[str, Charge] = {}
         self.costs: dict[str, Cost] = {}
         self._first: Charge | None = None
-        self._total, self._offset, self._lines = accounting.NOTHING, 0, 0
+        self._total = accounting.NOTHING
+        self._offset = 0
+        self._lines = 0
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[BinaryIO]:
@@ -125,7 +129,8 @@ class Ledger:
                 raise ProgramError(
                     f"{self.path}, line {self._lines + 1} is damaged, so what was spent is unknown: restore the line"
                 ) from None
-            self._offset, self._lines = self._offset + len(line), self._lines + 1
+            self._offset += len(line)
+            self._lines += 1
 
     def _add(self, charge: Charge) -> None:
         previous = self.accounts.get(charge.account, dataclasses.replace(charge, gradients=0, unusable=0))
@@ -133,7 +138,8 @@ class Ledger:
             charge, gradients=previous.gradients + charge.gradients, unusable=previous.unusable + charge.unusable
         )
         self.costs[charge.account] = self.costs.get(charge.account, accounting.NOTHING) + charge.cost
-        self._first, self._total = self._first or charge, self._total + charge.cost
+        self._first = self._first or charge
+        self._total = self._total + charge.cost
 
     def append(self, charge: Charge, file: BinaryIO) -> None:
         """Writes a charge to the disk. `file` comes from `locked`."""
@@ -215,18 +221,22 @@ class Account:
     def __init__(
         self, privacy: dict[str, Any], key: str, worker: str, rate: float, planned: int, position: int
     ) -> None:
-        settings, self.ledger = privacy["settings"], Ledger(privacy["ledger"])
-        self.delta, gradients = settings["delta"], planned + math.floor(planned * settings["reserve"])
+        settings = privacy["settings"]
+        self.ledger = Ledger(privacy["ledger"])
+        self.delta = settings["delta"]
+        gradients = planned + math.floor(planned * settings["reserve"])
         self.noise = settings.get("noise") or accounting.noise_for(settings["epsilon"], self.delta, rate, gradients)
         self._terms = Charge(key, f"{privacy['name']}, {worker}", rate, self.noise, planned)
         allowed = accounting.epsilon(gradients * accounting.gradient_cost(rate, self.noise), self.delta)
         # Sums round otherwise than products.
         self._limit = settings.get("epsilon", allowed) * (1 + 1e-9)
-        self._paid = self.unusable = 0
+        self._paid = 0
+        self.unusable = 0
         with self.ledger.locked():
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
-            remaining, others = max(1, planned - position), self.ledger.outstanding(key)
+            remaining = max(1, planned - position)
+            others = self.ledger.outstanding(key)
             if not is_continued and (problem := self._excess(remaining, *others)):
                 whose = f"its gradients and those of {len(others)} other running workers" if others else "its gradients"
                 # Other workers may end before they have spent what they plan.
@@ -237,7 +247,8 @@ class Account:
 
     def _excess(self, gradients: int, *others: Charge) -> str | None:
         """The limit that so many more gradients would exceed beside `others`; None if they fit."""
-        charge, ledger = dataclasses.replace(self._terms, gradients=gradients), self.ledger
+        charge = dataclasses.replace(self._terms, gradients=gradients)
+        ledger = self.ledger
         if ledger.limit and not (bound := ledger.bound(*others, charge)) <= ledger.limit[0] * (1 + 1e-9):
             return (
                 f"the limit of the ledger {ledger.name}, epsilon {ledger.limit[0]:g}: {ledger.spent():.3f} is spent, "
@@ -271,7 +282,8 @@ class Account:
                     self._terms, gradients=count, time=int(time.time()), unusable=self.unusable
                 )
                 self.ledger.append(charge, file)
-            self._paid, self.unusable = count, 0
+            self._paid = count
+            self.unusable = 0
             spent = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
         self._paid -= 1
         return spent

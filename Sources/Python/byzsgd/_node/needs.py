@@ -153,7 +153,9 @@ class Needs:
         self.directory = os.path.dirname(program)
         self.excluded = [path for path in excluded if path.startswith(self.directory + "/")]
         # Whether each file is data.
-        self.files, self.modules, self.patterns = {}, {"at once": set(), "later": set(), "optional": set()}, set()
+        self.files = {}
+        self.modules = {"at once": set(), "later": set(), "optional": set()}
+        self.patterns = set()
         self.add(program)
 
     def may_leave(self, named):
@@ -234,7 +236,8 @@ class Needs:
         while new := self.patterns - done:
             done |= new
             for pattern, may_be_directory in new:
-                rest, is_data = re.sub(r"^([*.]/+)+", "", pattern), pattern.startswith("*/")
+                rest = re.sub(r"^([*.]/+)+", "", pattern)
+                is_data = pattern.startswith("*/")
                 # Such as `*.json` or `*s`.
                 is_vague = "*" in rest and not re.search(r"\w/|\w.*\.\w+$", rest)
                 if is_vague or is_data and not with_data or not re.search(r"\w", rest) or len(rest) > 1000:
@@ -274,7 +277,10 @@ def record_opened(listing):
 
 
 def files(sources, excluded, withData, patterns=None, opened=None):
-    found, modules, later, matched = {}, {"numpy"}, set(), set()
+    found = {}
+    modules = {"numpy"}
+    later = set()
+    matched = set()
     for source in sources:
         needs = Needs(source, excluded)
         for path in opened_files(opened):

@@ -45,7 +45,8 @@ class Peer:
     """A socket with a JSON object on each line."""
 
     def __init__(self, connection):
-        self.connection, self.lines = connection, connection.makefile("r", encoding="utf-8")
+        self.connection = connection
+        self.lines = connection.makefile("r", encoding="utf-8")
 
     def fileno(self):
         return self.connection.fileno()
@@ -63,7 +64,9 @@ class Peer:
 
 class Relay:
     def __init__(self, count, package):
-        self.count, self.node, self.ranks = count, Peer(socket.socket(fileno=os.dup(0))), {}
+        self.count = count
+        self.node = Peer(socket.socket(fileno=os.dup(0)))
+        self.ranks = {}
         name = f"byzsgd-ranks-{secrets.token_hex(16)}"
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind("\0" + name)
@@ -129,7 +132,8 @@ class Relay:
             if self.node in ready:
                 return None
             for rank in [rank for rank, peer in waiting.items() if peer in ready]:
-                answers[rank] = answer = waiting.pop(rank).receive()
+                answer = waiting.pop(rank).receive()
+                answers[rank] = answer
                 if answer is None or "error" in answer:
                     return answer and {"error": f"rank {rank}: {answer['error']}"}
         if len({"left" in answer for answer in answers.values()}) > 1:

@@ -20,12 +20,15 @@ class SharedBridge(Bridge):
     may_descend = False
 
     def __init__(self, listener):
-        self._listener, self._queue = listener, []
+        self._listener = listener
+        self._queue = []
         super().__init__()
-        self._own, self._queue = self.node, [self.node]
+        self._own = self.node
+        self._queue = [self.node]
         # By connection: the descriptor of the node's log, and the socket on which the node's process waits for the end
         # of this one.
-        self._logs, self._waiting = {self.node: os.dup(2)}, {}
+        self._logs = {self.node: os.dup(2)}
+        self._waiting = {}
         os.register_at_fork(after_in_child=lambda: [each.close() for each in (listener, *self._waiting.values())])
 
     def receive(self):
@@ -72,7 +75,8 @@ class SharedBridge(Bridge):
             waiting, (requests, memory, log) = accepted
             node = Connection(socket.socket(fileno=requests), memory)
             self._queue.append(node)
-            self._logs[node], self._waiting[node] = log, waiting
+            self._logs[node] = log
+            self._waiting[node] = waiting
 
     def _close(self, node):
         for each in node.lines, node.socket, self._waiting.pop(node):

@@ -27,7 +27,8 @@ def saved_states(directory: str | None, last: int) -> list[tuple[int, str]]:
 
 def save_state(directory: str, step: int, is_checkpoint: bool, write: Callable[[BinaryIO], object]) -> None:
     """Saves the state with which `step` begins, and removes old ones. A failure is a warning."""
-    kind, new = "state" if is_checkpoint else "recent", os.path.join(directory, "new")
+    kind = "state" if is_checkpoint else "recent"
+    new = os.path.join(directory, "new")
     try:
         # Removes an existing file, which may be a link if the run directory comes from another person.
         with contextlib.suppress(FileNotFoundError):

@@ -40,7 +40,9 @@ class Stream:
     """Every `count`-th example of an iterable, from example `index` on."""
 
     def __init__(self, dataset: Iterable[Any], index: int, count: int) -> None:
-        self.dataset, self.index, self.count = dataset, index, count
+        self.dataset = dataset
+        self.index = index
+        self.count = count
         # The position in a generator, which cannot start again, and whether it has ended.
         self._rest: Iterator[Any] | None = None
         self._has_ended = False

@@ -16,7 +16,8 @@ class StepCount:
     """
 
     def __init__(self, read: Callable[[], int], write: Callable[[int], Any]) -> None:
-        self._read, self._write = read, write
+        self._read = read
+        self._write = write
 
     @property
     def last_epoch(self) -> int:
@@ -36,7 +37,8 @@ class Attributes:
     """Those attributes of an object that it has, as a part that is kept."""
 
     def __init__(self, owner: Any, names: Iterable[str]) -> None:
-        self._owner, self._names = owner, [name for name in names if hasattr(owner, name)]
+        self._owner = owner
+        self._names = [name for name in names if hasattr(owner, name)]
 
     def state_dict(self) -> dict[str, Any]:
         values = {name: getattr(self._owner, name) for name in self._names}
@@ -63,7 +65,8 @@ class Fit:
 
     def __init__(self, loop: Loop, count: int | None, accumulate: int) -> None:
         epochs, self.steps = loop.plan(count)
-        self.loop, self.epochs = loop, len(epochs)
+        self.loop = loop
+        self.epochs = len(epochs)
         self.loader = loop.loader((), accumulate)
         self.loader.ends_with_pass = True
         self.epoch: int | None = None
@@ -73,7 +76,8 @@ class Fit:
 
         Both `parts` and `watchers` are kept. The latter count the epochs in which a metric has not improved.
         """
-        self.loop.watchers, parts = watchers, [*parts, *watchers]
+        self.loop.watchers = watchers
+        parts = [*parts, *watchers]
         self._indices = self.loop.epochs(self.epochs, [part for part in parts if part is not None])
         self.epoch = next(self._indices, None)
 

@@ -40,7 +40,8 @@ class ClassMetrics:
         # By class.
         self.right: Counter[int] = Counter()
         self.counted: Counter[int] = Counter()
-        self.fooled = self.attacked = 0
+        self.fooled = 0
+        self.attacked = 0
 
     def add(self, batch: Classified) -> None:
         if batch.classes <= MAX_CLASSES:

@@ -15,7 +15,10 @@ class Descent:
     """Takes the local steps of a task with the network's own parameters, and sums their gradients."""
 
     def __init__(self, network, task):
-        self.network, self.task, self.steps, self.used = network, task, task.local_steps, 0
+        self.network = network
+        self.task = task
+        self.steps = task.local_steps
+        self.used = 0
         self.parameters = list(network.trained.values())
         self.sums = [torch.zeros_like(tensor) for tensor in self.parameters]
 

@@ -59,7 +59,8 @@ class Comparison(TorchFunctionMode):
         calls = [call for call in self.calls if call[0] in CLASSES and not call[2].is_floating_point()]
         if len(calls) == 1:
             _, output, target, options, _ = calls[0]
-            classes, counted = min(1, output.dim() - 1), target != options["ignore_index"]
+            classes = min(1, output.dim() - 1)
+            counted = target != options["ignore_index"]
         else:
             classes = None if calls else class_dimension(output, target)
             if classes is None:
@@ -90,7 +91,8 @@ class Evaluation:
     """
 
     def __init__(self, loss, metrics):
-        self.loss, self.metrics = loss, metrics
+        self.loss = loss
+        self.metrics = metrics
         self.running = {
             name: metric for name, metric in metrics.items() if hasattr(metric, "update") and hasattr(metric, "compute")
         }
@@ -98,18 +100,25 @@ class Evaluation:
             metric.reset()
         # The sums of losses times weights, and of weights. `sum` uses the numbers of rows as weights, for losses
         # without known weights.
-        self.total = self.weight = self.sum = self.rows = 0
-        self.right = self.counted = 0
+        self.total = 0
+        self.weight = 0
+        self.sum = 0
+        self.rows = 0
+        self.right = 0
+        self.counted = 0
         # Outputs, targets and numbers of rows, while a metric may need them and they are not too large.
-        self.pieces, self.bytes = [], 0
+        self.pieces = []
+        self.bytes = 0
         self.is_exact = True
 
     def add(self, output, target, loss, weight, classified, rows):
         """Adds a batch. `weight` and `classified` are those of its `Comparison`."""
         self.is_exact = self.is_exact and weight is not None
         if weight:
-            self.total, self.weight = self.total + float(loss) * weight, self.weight + weight
-        self.sum, self.rows = self.sum + float(loss) * rows, self.rows + rows
+            self.total += float(loss) * weight
+            self.weight += weight
+        self.sum += float(loss) * rows
+        self.rows += rows
         if classified:
             self.right += int(classified.right.sum())
             self.counted += int(classified.counted.sum())

@@ -35,13 +35,18 @@ class Examples:
     """
 
     def __init__(self, data, origin, collate=None):
-        self.origin, self.collate, self.loader, self.epoch = origin, collate, None, None
+        self.origin = origin
+        self.collate = collate
+        self.loader = None
+        self.epoch = None
         # The rows that were unusable when they were last drawn, and the number of times that a row was added.
-        self.skipped, self.skips = set(), 0
+        self.skipped = set()
+        self.skips = 0
         # If so, unusable examples are neither logged nor limited: that would reveal them.
         self.are_private = False
         # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
-        self.was_readable = self.handles_nonfinite = False
+        self.was_readable = False
+        self.handles_nonfinite = False
         if isinstance(data, DataLoader):
             data = self.unpack(data)
         if hasattr(data, "to_numpy") or isinstance(data, (np.ndarray, torch.Tensor)):
@@ -64,7 +69,8 @@ class Examples:
                     f"{origin} must return examples with a length, such as (inputs, targets) or a Dataset, not "
                     f"{describe(data)}"
                 ) from None
-            self.data, self.is_whole = data, False
+            self.data = data
+            self.is_whole = False
         else:
             if isinstance(parts, tuple) and len(parts) < 2:
                 raise ProgramError(
@@ -152,7 +158,8 @@ class Examples:
         if self.is_whole or type(data) is TensorDataset and self.collate is None:
             # Selects all rows together where that is equivalent. A user's class may process single examples.
             return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
-        examples, used = [], []
+        examples = []
+        used = []
         for row in rows.tolist():
             found, example = self.read(row)
             if found == row or replaces:
@@ -164,7 +171,8 @@ class Examples:
         """The data set of which the data are a part, and the indices of these rows in it."""
         data = self.data
         while type(data) in (Share, Subset):
-            data, rows = data.dataset, [int(data.indices[row]) for row in rows]
+            rows = [int(data.indices[row]) for row in rows]
+            data = data.dataset
         return data, np.asarray(rows)
 
     def read(self, row):
@@ -173,14 +181,16 @@ class Examples:
         If no other can be read either, the cause is not the example, but a disk or a network. This then waits.
         """
         for pause in (*PAUSES, None):
-            failures, other = {}, row
+            failures = {}
+            other = row
             for _ in range(min(MAX_TRIES, self.count)):
                 data, (index,) = self.unwrapped([other])
                 try:
                     is_table = isinstance(data, (tuple, dict))
                     example = each(data, lambda part: part[int(index)]) if is_table else data[int(index)]
                 except Exception as error:
-                    failures[other], other = error, self.after(other)
+                    failures[other] = error
+                    other = self.after(other)
                     continue
                 self.was_readable = True
                 for failed, cause in failures.items():
@@ -210,7 +220,8 @@ class Examples:
         If `is_good` is false for the result, the batch is repeated without examples that have infinite numbers or NaN.
         So a model that can handle such numbers gets them. The examples count as skipped only if that helps.
         """
-        suspects, outcome = {}, None
+        suspects = {}
+        outcome = None
         for _ in range(MAX_TRIES):
             batch, rows = self.at(rows, replaces)
             if batch is None:
@@ -266,7 +277,8 @@ class Examples:
         if row in self.skipped or self.are_private:
             return
         self.skipped.add(row)
-        count, self.skips = len(self.skipped), self.skips + 1
+        count = len(self.skipped)
+        self.skips += 1
         # Later examples are logged when the number has doubled.
         if self.skips <= MAX_LISTED or self.skips & (self.skips - 1) == 0:
             log(f"{self.origin}: skipping example {row}, which {reason} ({count} of {self.count} so far)")

@@ -14,11 +14,14 @@ class Fingerprint:
     """
 
     def __init__(self, tensor):
-        self.samples, self.shape = samples(tensor), tensor.shape
+        self.samples = samples(tensor)
+        self.shape = tensor.shape
         self.record(tensor)
 
     def record(self, tensor):
-        self.dtype, self.stamp, self.checksum = tensor.dtype, stamp(tensor), checksum(tensor)
+        self.dtype = tensor.dtype
+        self.stamp = stamp(tensor)
+        self.checksum = checksum(tensor)
         self.positions = positions(real(tensor)).to(tensor.device)
         self.bits = bits(tensor).take(self.positions).tolist()
 

@@ -32,7 +32,8 @@ class JoinedRun:
     """
 
     def __init__(self, worker: Worker, loop: Loop | None) -> None:
-        self.worker, self.loop = worker, loop
+        self.worker = worker
+        self.loop = loop
 
     @property
     def is_in_run(self) -> bool:
@@ -164,7 +165,8 @@ def join(
     validate: Callable[[], Any] | None,
 ) -> JoinedRun:
     """As `byzsgd.join`. In a server's process, it never returns."""
-    module, bridge = as_module(model), Bridge.opened()
+    module = as_module(model)
+    bridge = Bridge.opened()
     for name, value in ("test", test), ("validate", validate):
         if value is not None and not callable(value):
             raise ProgramError(f"{name}= must be a function that evaluates the model, not {describe(value)}")

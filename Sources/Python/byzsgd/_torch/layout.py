@@ -54,7 +54,9 @@ class Entry:
     """
 
     def __init__(self, slots, role):
-        self.slots, self.role, self.shape = slots, role, slots[0].tensor.shape
+        self.slots = slots
+        self.role = role
+        self.shape = slots[0].tensor.shape
         self.names = [plain(slot.path) for slot in slots]
 
     @property
@@ -77,7 +79,8 @@ class Layout:
         # Keras registers its variables in this call, if it has not yet.
         if any(isinstance(tensor, UninitializedTensorMixin) for tensor in (*module.parameters(), *module.buffers())):
             raise ProgramError("the model has lazy layers without shapes: run it once on an example first")
-        self.module, slots = module, slots_of(module)
+        self.module = module
+        slots = slots_of(module)
         names = {plain(slot.path): slot.tensor for slot in slots}
         trainable = {
             plain(slot.path): slot.tensor
@@ -87,7 +90,8 @@ class Layout:
         local = selected("local", local, module, names)
         later = selected("trained_later", trained_later, module, trainable)
         persistent = set(map(id, module.state_dict(keep_vars=True).values()))
-        self.entries, self.chosen_local = {}, []
+        self.entries = {}
+        self.chosen_local = []
         for identity, same in grouped(slots).items():
             name = plain(same[0].path)
             # The variables of Keras need not have unique paths.
@@ -97,7 +101,9 @@ class Layout:
             if identity in local:
                 self.chosen_local.append(name)
         # While the slots are kept, no other object can get an identity that is in the structure.
-        self.fingerprints, self.slots, self.structure = {}, slots, structure_of(module)
+        self.fingerprints = {}
+        self.slots = slots
+        self.structure = structure_of(module)
 
     def having(self, *roles):
         """The entries with these roles, by name."""
@@ -160,8 +166,10 @@ class Layout:
         if structure == self.structure:
             return
         slots = slots_of(self.module)
-        by_tensor, by_address = grouped(slots), {slot.address: slot for slot in slots}
-        by_name, missing = {plain(slot.path): slot for slot in slots}, []
+        by_tensor = grouped(slots)
+        by_address = {slot.address: slot for slot in slots}
+        by_name = {plain(slot.path): slot for slot in slots}
+        missing = []
         for name, entry in self.entries.items():
             found = by_tensor.get(id(entry.slots[0].tensor), [])
             # An optimizer has the trained parameters themselves.
@@ -183,7 +191,8 @@ class Layout:
             )
         self.check_shapes()
         self.check_additions(slots)
-        self.slots, self.structure = slots, structure
+        self.slots = slots
+        self.structure = structure
 
     def check_shapes(self):
         for name, entry in self.having(TRAINED, STATISTIC, COUNTER).items():

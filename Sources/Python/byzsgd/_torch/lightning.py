@@ -23,7 +23,8 @@ class Joining:
     """The hooks of `JoinCallback`. Lightning has no public way to replace a loader, or to set its counters."""
 
     def __init__(self, package: Any, options: dict[str, Any]) -> None:
-        self._package, self._options = package, options
+        self._package = package
+        self._options = options
         self._run: JoinedRun | None = None
         self._fit: Any = None
         self._join: Callable[[], None] | None = None
@@ -101,7 +102,8 @@ class Joining:
         self._fit.begin(parts, trainer.early_stopping_callbacks)
         epochs = trainer.fit_loop.epoch_progress.current
         done = self._fit.epochs if self._fit.epoch is None else self._fit.epoch
-        epochs.processed = epochs.completed = self._first_epoch + done
+        epochs.processed = self._first_epoch + done
+        epochs.completed = epochs.processed
         self._steps = trainer.global_step
 
     def on_train_epoch_start(self, trainer: Any, pl_module: Any) -> None:
@@ -125,7 +127,9 @@ class Joining:
         if not self._fit or trainer.global_step == self._steps and pl_module.automatic_optimization:
             return
         if not self.run.step(outputs.get("loss") if isinstance(outputs, dict) else outputs):
-            trainer.should_stop, trainer.fit_loop.min_epochs, trainer.fit_loop.epoch_loop.min_steps = True, 0, None
+            trainer.should_stop = True
+            trainer.fit_loop.min_epochs = 0
+            trainer.fit_loop.epoch_loop.min_steps = None
         self._steps = trainer.global_step
 
     def on_train_epoch_end(self, trainer: Any, pl_module: Any) -> None:
@@ -162,8 +166,11 @@ class Source:
     """Replaces the trainer's source of training batches, whose other attributes it has."""
 
     def __init__(self, own: Any, fit: Fit, trainer: Any, package: Any) -> None:
-        self._own, self._fit, self._package = own, fit, package
-        self._limit, self._ranks = trainer.limit_train_batches, trainer.world_size
+        self._own = own
+        self._fit = fit
+        self._package = package
+        self._limit = trainer.limit_train_batches
+        self._ranks = trainer.world_size
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._own, name)

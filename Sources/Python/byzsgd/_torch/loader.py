@@ -27,12 +27,16 @@ class Loader:
     """
 
     def __init__(self, loop: Loop, batches: Iterable[Any], accumulate: int, number: int | None) -> None:
-        self.batches, self.accumulate = batches, accumulate
+        self.batches = batches
+        self.accumulate = accumulate
         # Whether the script takes a step with the last batches of an epoch, also if they are fewer than `accumulate`.
         self.ends_with_pass = False
-        self._loop, self._number, self._is_measured = loop, number, False
+        self._loop = loop
+        self._number = number
+        self._is_measured = False
         # The current pass: its number, its remaining batches, how many were taken, and what has decided its order.
-        self._pass, self._taken = 0, 0
+        self._pass = 0
+        self._taken = 0
         self._rest: Iterator[Any] | None = None
         self._order: dict[str, Any] | None = None
 
@@ -52,14 +56,17 @@ class Loader:
             yield from self.batches
             return
         loop.begin_batches(self.steps_alone)
-        first, count, idle = loop.steps_taken, 0, 0
+        first = loop.steps_taken
+        count = 0
+        idle = 0
         # A script that takes no steps only looks at its examples.
         max_idle = max(2, self.steps_alone or loop.clock.epoch_steps) * self.accumulate
         while loop.remaining_steps and idle < max_idle:
             steps = loop.steps_taken
             loop.begin_batch()
             yield self._next()
-            count, idle = count + 1, idle + 1 if loop.steps_taken == steps else 0
+            count += 1
+            idle = idle + 1 if loop.steps_taken == steps else 0
             if self.ends_with_pass and idle and loop.remaining_steps == 1 and self.is_at_end_of_pass:
                 break
         steps = loop.steps_taken - first
@@ -94,7 +101,9 @@ class Loader:
     def seek(self, position: dict[str, Any]) -> None:
         """Continues at a saved position. Poisson sampling never does, since it would repeat its draws."""
         if self._is_kept:
-            self._pass, self._taken, self._order = position["pass"], position["taken"], position["order"]
+            self._pass = position["pass"]
+            self._taken = position["taken"]
+            self._order = position["order"]
 
     @property
     def _is_kept(self) -> bool:
@@ -108,7 +117,10 @@ class Loader:
             for batch in self._rest:
                 self._taken += 1
                 return batch
-            self._rest, self._order, self._pass, self._taken = None, None, self._pass + 1, 0
+            self._rest = None
+            self._order = None
+            self._pass += 1
+            self._taken = 0
         raise ProgramError(
             "the loader has no batches: check that this site has enough examples for one (drop_last), and pass an "
             "object that can be iterated again, not a generator"
@@ -122,7 +134,8 @@ class Loader:
                 part.set_epoch(self._pass)  # type: ignore[union-attr]
         if not self._is_kept:
             return iter(self.batches)
-        own, random = getattr(self.batches, "generator", None), self._loop.runtime.generators
+        own = getattr(self.batches, "generator", None)
+        random = self._loop.runtime.generators
         is_new = self._order is None
         if self._order is None:
             # A private state must not reach a file: all later noise follows from it.

@@ -52,22 +52,30 @@ class Loop:
         epochs: int | None,
         validate: Callable[[], Any] | None,
     ) -> None:
-        self.runtime, self.clock = Runtime(network, first), Clock(first.steps, epochs)
-        self.stage, self.position, self.steps_taken = Stage.TRAINING, 0, 0
+        self.runtime = Runtime(network, first)
+        self.clock = Clock(first.steps, epochs)
+        self.stage = Stage.TRAINING
+        self.position = 0
+        self.steps_taken = 0
         self.steps_alone: int | None = None
-        self._tasks, self._validate = tasks, validate
+        self._tasks = tasks
+        self._validate = validate
         self._loaders: list[Loader] = []
         # The first epoch of the next loop, and the position of the current loop. The current epoch, and where it ends.
-        self._next_epoch = self._loop_start = 0
+        self._next_epoch = 0
+        self._loop_start = 0
         self._epoch: int | None = None
         self._end = first.steps
-        self._is_loop_complete, self._has_loader, self._first_step = True, False, 0
+        self._is_loop_complete = True
+        self._has_loader = False
+        self._first_step = 0
         # Objects that count the epochs in which a metric has not improved. Missed epochs all have the same model.
         self.watchers: list[Any] = []
         self._is_epoch_missed = False
         self._is_restarting = first.step > 0
         # Whether a state is to be saved, and whether it belongs to a checkpoint.
-        self._is_save_due = self._is_checkpoint = False
+        self._is_save_due = False
+        self._is_checkpoint = False
         self.runtime.generators.join()
         # The script may load its validation data after `join`.
         first.validates = False
@@ -119,7 +127,8 @@ class Loop:
                 "JoinCallback(epochs=...)"
             )
         if not self._is_loop_complete:
-            self.clock.origin, self._is_loop_complete = (first, self.position), True
+            self.clock.origin = (first, self.position)
+            self._is_loop_complete = True
         return range(first, last), self.clock.start(last) - self.clock.start(first)
 
     def epochs(self, count: int, parts: Iterable[Any]) -> Generator[int]:
@@ -132,7 +141,8 @@ class Loop:
             self.runtime.reschedule("the script has another number of epochs than before")
         self.keep(parts)
         self._loop_start = self.clock.start(epochs.start)
-        self._next_epoch, self._is_loop_complete = epochs.stop, False
+        self._next_epoch = epochs.stop
+        self._is_loop_complete = False
         try:
             for epoch in range(self._restore(epochs), epochs.stop):
                 yield from self._passes(epoch, epoch - epochs.start)
@@ -145,7 +155,8 @@ class Loop:
 
     def _passes(self, epoch: int, index: int) -> Iterator[int]:
         """Yields `index` until the script has taken the epoch's steps, which is usually once."""
-        self._epoch, self._end = epoch, self.clock.start(epoch + 1)
+        self._epoch = epoch
+        self._end = self.clock.start(epoch + 1)
         if self._end == self.clock.start(epoch):
             warn(f"the run has {self.clock.steps} steps for {self.clock.epochs} epochs, so some epochs are omitted")
             return
@@ -156,7 +167,8 @@ class Loop:
             return
         self._catch_up()
         while self.remaining_steps > 0:
-            self._has_loader, self._first_step = False, self.steps_taken
+            self._has_loader = False
+            self._first_step = self.steps_taken
             self._between_steps("epoch")
             with self._without_patience() if self._is_epoch_missed else contextlib.nullcontext():
                 yield index
@@ -202,7 +214,8 @@ class Loop:
         if self._epoch is None:
             self._catch_up()
         is_missed = self.position < self._task_start
-        self.position, self.steps_taken = self.position + 1, self.steps_taken + 1
+        self.position += 1
+        self.steps_taken += 1
         if is_missed:
             self.runtime.network.load(self._task.vector)
         else:
@@ -265,7 +278,8 @@ class Loop:
     def _take(self, task: Task) -> None:
         if task.poison:
             raise ProgramError(f"the fault {task.poison.kind} needs the examples, which only the script knows")
-        self._task, self._task_start = task, task.step * task.full_local_steps
+        self._task = task
+        self._task_start = task.step * task.full_local_steps
         self._losses: list[Any] = []
         self.runtime.begin(task)
         if task.validates and self._validate:
@@ -301,7 +315,8 @@ class Loop:
                 "random": generators.snapshot() if random.is_reproducible else None,
             }
             self.runtime.save(self._task.step, self._is_checkpoint, progress)
-        self._is_save_due = self._is_checkpoint = False
+        self._is_save_due = False
+        self._is_checkpoint = False
 
     def _continue_at(self, moment: str) -> None:
         """Undoes what a restarted script has done a second time, such as loading a model or lowering the rate."""
@@ -320,7 +335,8 @@ class Loop:
         progress = self.runtime.progress
         if not progress or progress.get("epoch") is None:
             return epochs.start
-        epoch, position = int(progress["epoch"]), min(progress["position"], self._task_start)
+        epoch = int(progress["epoch"])
+        position = min(progress["position"], self._task_start)
         while self.runtime.is_rescheduled and epoch > 0 and self.clock.start(epoch) > position:
             epoch -= 1
         if epoch in epochs and self._is_restarting:

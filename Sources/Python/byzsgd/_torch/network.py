@@ -18,7 +18,8 @@ from .poison import differentiate_margin, poisoned_targets, with_backdoor
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
 # local one. `byzsgd export` writes them as metadata.
-FROZEN_PREFIX, LOCAL_PREFIX = "frozen:", "local:"
+FROZEN_PREFIX = "frozen:"
+LOCAL_PREFIX = "local:"
 
 # The types of inputs for modules without 64-bit parameters. NumPy and pandas return 64-bit numbers, which other layers
 # do not accept.
@@ -36,7 +37,9 @@ class Network:
     """
 
     def __init__(self, module, loss, sharing=None, backdoor=None, local=(), trained_later=()):
-        self.module, self.loss, self.backdoor = module, loss, backdoor
+        self.module = module
+        self.loss = loss
+        self.backdoor = backdoor
         self.layout = Layout(module, local, trained_later)
         self.trained = tensors_of(self.layout.having(TRAINED))
         if not self.trained:
@@ -44,7 +47,8 @@ class Network:
                 "the model has no parameter that requires a gradient"
                 + (" and is not local: nodes would have nothing to train together" if self.layout.chosen_local else "")
             )
-        self.sent, self.kept = self.layout.having(STATISTIC, COUNTER), self.layout.having(LOCAL)
+        self.sent = self.layout.having(STATISTIC, COUNTER)
+        self.kept = self.layout.having(LOCAL)
         self.layout.freeze(sharing and sharing.layout)
         self.compared = {
             **{FROZEN_PREFIX + name: torch.from_numpy(each.samples) for name, each in self.layout.fingerprints.items()},
@@ -57,7 +61,8 @@ class Network:
         self.probe = None
         self.takes_integers = True
         # The parts, and their modes after `module.train`, which takes as long as a small layer.
-        self.parts, self.modes = list(module.modules()), None
+        self.parts = list(module.modules())
+        self.modes = None
 
     @property
     def statistics(self):
@@ -119,7 +124,8 @@ class Network:
 
         `poison` does not change inputs: a backdoor must already be in the batch.
         """
-        parameter, comparison = next(iter(self.trained.values())), Comparison()
+        parameter = next(iter(self.trained.values()))
+        comparison = Comparison()
         batch = each_tensor(
             batch,
             lambda tensor: tensor.to(
@@ -130,7 +136,8 @@ class Network:
         if isinstance(batch, Mapping):
             with comparison:
                 # The module may compute the loss itself.
-                output, target = self.module(**batch), batch
+                output = self.module(**batch)
+                target = batch
         elif not isinstance(batch, (tuple, list)):
             raise ProgramError(f"collate= must return (input, target) or a dictionary, not {describe(batch)}")
         else:
@@ -208,7 +215,8 @@ class Network:
         Returns the metrics by name. `batch` is the number of examples for which training needs memory. With
         `classes`, a new `ClassMetrics`, its metrics are added.
         """
-        batches, evaluation = seeded(seed, examples.batches, batch, seed), Evaluation(self.loss, metrics)
+        batches = seeded(seed, examples.batches, batch, seed)
+        evaluation = Evaluation(self.loss, metrics)
         with torch.no_grad():
             for rows in batches:
                 count, computed = examples.compute(rows, self.measured, lambda computed: math.isfinite(computed[2]))
@@ -252,7 +260,8 @@ class Network:
 
         `make` returns another network of the same program.
         """
-        made, local = self.other_state(), copies(self.local)
+        made = self.other_state()
+        local = copies(self.local)
         output = self.predict(batch)
         values = self.other_state()
         if output and values != made:
@@ -359,7 +368,8 @@ def differ(previous, now):
         return True
     if not previous.numel():
         return False
-    previous, now = previous.nan_to_num(), now.nan_to_num()
+    previous = previous.nan_to_num()
+    now = now.nan_to_num()
     return bool((previous - now).abs().max() > 1e-4 * previous.abs().max() + 1e-12)
 
 

@@ -28,7 +28,8 @@ REPLACEMENTS = {
 # The elements of all gradients that are computed at once. On a CPU, larger blocks would not be reused.
 ELEMENTS = {"cpu": 6 << 20, "other": 1 << 28}
 # The examples of `Mechanism.check`, and how many such batches it tries.
-PROBED, PROBES = 16, 20
+PROBED = 16
+PROBES = 20
 
 
 def uniform(count):
@@ -65,8 +66,11 @@ class Mechanism:
     """
 
     def __init__(self, runtime, examples, task, secret):
-        self.network, self.examples, self.batch = runtime.network, examples, task.full_batch
-        self.clip, self.rate = task.privacy["settings"]["clip"], min(1, self.batch / len(examples))
+        self.network = runtime.network
+        self.examples = examples
+        self.batch = task.full_batch
+        self.clip = task.privacy["settings"]["clip"]
+        self.rate = min(1, self.batch / len(examples))
         # Local layers decide later gradients, so they are private, too.
         own = [tensor for tensor in self.network.local.values() if tensor.requires_grad]
         self.parameters = [*self.network.trained.values(), *own]
@@ -199,7 +203,8 @@ class Mechanism:
                     "by calling its layer, and for a penalty on it set training.weight_decay"
                 )
         # The same shapes and random numbers, but half of the examples are copies of the first.
-        half, ignores_targets = count // 2, self.ignores_targets
+        half = count // 2
+        ignores_targets = self.ignores_targets
         found = [rows if rows is None else rows[:half].clone() for rows in found]
         rows = [*range(half), *[0] * (count - half)]
         other = each_tensor(batch, lambda tensor: tensor[rows] if tensor.shape[:1] == (count,) else tensor)
@@ -230,7 +235,8 @@ class Mechanism:
         if task.poison and task.poison.kind == "backdoor" and self.account.ledger.limit:
             raise ProgramError("this site has a limit, and the fault backdoor lets examples affect each other")
         task.epsilon = self.account.pay(position) or task.epsilon
-        state, rows = self.state(), drawn(len(self.examples), self.rate)
+        state = self.state()
+        rows = drawn(len(self.examples), self.rate)
         sums = [torch.zeros(tensor.numel(), device=tensor.device) for tensor in self.parameters]
         for start in range(0, len(rows), self.size):
             self.add(rows[start : start + self.size], sums, task.poison)

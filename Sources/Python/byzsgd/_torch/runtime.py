@@ -30,7 +30,8 @@ class Runtime:
     """
 
     def __init__(self, network: Network, task: Task) -> None:
-        self.network, self.generators = network, Generators(task)
+        self.network = network
+        self.generators = Generators(task)
         self.schedules: list[Schedule] = []
         # The parts of each call of `keep`.
         self._groups: list[list[Part]] = []
@@ -140,7 +141,8 @@ class Runtime:
         """Frees the saved state. With `restores_again`, it first undoes what the program has done to the parts."""
         for part, state in self._restored if restores_again else ():
             part.restore(state, keeps_settings=False)
-        self._saved, self._restored = None, []
+        self._saved = None
+        self._restored = []
 
     def _restore(self, parts: list[Part], schedules: dict[Part, Schedule], saved: Any) -> None:
         # All parts or none: a scheduler's state has the rates of its optimizer, and the reverse.
@@ -159,7 +161,8 @@ class Runtime:
                     schedules[part].restore(position, pace, moves, is_anew)
             self._restored += [] if is_anew else zip(parts, saved)
         except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
-            self._saved = self.progress = None
+            self._saved = None
+            self.progress = None
             for part in parts:
                 part.reset()
             self._note_reset(f"the saved state does not fit the program ({error})")

@@ -34,9 +34,11 @@ class NotKept(ValueError):
 
 def write(file, tensors, notes):
     """Writes `tensors` and `notes`, which are texts, both by name."""
-    header, end = {"__metadata__": notes}, 0
+    header = {"__metadata__": notes}
+    end = 0
     for name, tensor in tensors.items():
-        start, end = end, end + tensor.numel() * tensor.element_size()
+        start = end
+        end = end + tensor.numel() * tensor.element_size()
         header[name] = {"dtype": NAMES[tensor.dtype], "shape": list(tensor.shape), "data_offsets": [start, end]}
     text = json.dumps(header).encode()
     text += b" " * (-len(text) % 8)
@@ -48,7 +50,8 @@ def write(file, tensors, notes):
 
 def read(file):
     """Returns the tensors in an open file, and the notes."""
-    length, size = int.from_bytes(file.read(8), "little"), os.fstat(file.fileno()).st_size - 8
+    length = int.from_bytes(file.read(8), "little")
+    size = os.fstat(file.fileno()).st_size - 8
     if size < 0 or length > min(size, MAX_HEADER):
         raise Malformed("it does not start with the length of a header")
     try:
@@ -57,11 +60,13 @@ def read(file):
         extents = sorted((*offsets(header[name]), name) for name in header)
     except (ValueError, RecursionError, AttributeError, KeyError, TypeError):
         raise Malformed("its header is invalid") from None
-    tensors, end = {}, 0
+    tensors = {}
+    end = 0
     for start, stop, name in extents:
         if start != end:
             raise Malformed(f"its tensor {name!r} does not start at the end of the previous one")
-        tensors[name], end = elements(file, stop - start, header[name]), stop
+        tensors[name] = elements(file, stop - start, header[name])
+        end = stop
     if end != size - length:
         raise Malformed("it does not end with its last tensor")
     return tensors, notes
@@ -69,7 +74,8 @@ def read(file):
 
 def offsets(tensor):
     """The offsets of a tensor's start and end, if they match its type and shape."""
-    (start, stop), count = tensor["data_offsets"], 1
+    (start, stop) = tensor["data_offsets"]
+    count = 1
     for number in (start, stop, *tensor["shape"]):
         if type(number) is not int or not 0 <= number < 2**48:
             raise ValueError

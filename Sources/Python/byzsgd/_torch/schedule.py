@@ -24,7 +24,10 @@ class Schedule:
     """
 
     def __init__(self, scheduler: Any, position: int) -> None:
-        self.scheduler, self.position, self.pace, self.lost_moves = scheduler, position, 0, 0
+        self.scheduler = scheduler
+        self.position = position
+        self.pace = 0
+        self.lost_moves = 0
         self.follows_metric = "metrics" in inspect.signature(scheduler.step).parameters
         self._first = self._count
         self.forget_moves()
@@ -56,7 +59,8 @@ class Schedule:
 
     def forget_moves(self) -> None:
         """What has moved the scheduler until now says nothing about its pace."""
-        self._seen, self._has_moved = self._count, False
+        self._seen = self._count
+        self._has_moved = False
 
     def follow(self, position: int) -> None:
         """The optimizer has taken a step, and the script continues at `position`."""
@@ -67,7 +71,8 @@ class Schedule:
         # One that no longer moves belongs to an earlier phase.
         if moves > 0 and self.pace:
             self.advance(position, self.pace)
-        self._seen, self._has_moved = self._count, moves > 0
+        self._seen = self._count
+        self._has_moved = moves > 0
 
     def advance(self, position: int, pace: int = 1) -> None:
         """Takes the scheduler's steps up to `position`, `pace` for each step of the optimizer."""

@@ -17,7 +17,8 @@ def selected(argument, selectors, module, names):
     selectors  a name pattern, a class of modules, a module or a tensor, or any number of them
     names      the tensors that may be selected, under all their names
     """
-    allowed, found = set(map(id, names.values())), set()
+    allowed = set(map(id, names.values()))
+    found = set()
     for selector in flattened(argument, selectors):
         matches = allowed & set(map(id, tensors_of(selector, module, names)))
         if not matches:
@@ -59,10 +60,12 @@ def parts_of(module):
 def mismatch(selector, module, names):
     """Why a selector selects nothing, as the end of a sentence."""
     if isinstance(selector, str):
-        wanted, candidates = selector, [*names, *(name.rpartition(".")[0] + ".*" for name in names if "." in name)]
+        wanted = selector
+        candidates = [*names, *(name.rpartition(".")[0] + ".*" for name in names if "." in name)]
         text = f'"{selector}"'
     elif isinstance(selector, type):
-        wanted = text = selector.__name__
+        text = selector.__name__
+        wanted = text
         candidates = [type(part).__name__ for part in parts_of(module) if tensors_of(part, module, names)]
     else:
         return (

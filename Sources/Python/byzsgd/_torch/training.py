@@ -72,15 +72,20 @@ class Training:
     """
 
     def __init__(self, program):
-        self.program, self.bridge = program, Bridge.open()
+        self.program = program
+        self.bridge = Bridge.open()
         program.check()
         # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
         warnings.filterwarnings("error", message="Using a target size")
-        self.networks, self.examples = {}, {}
+        self.networks = {}
+        self.examples = {}
         # By worker, for those that draw by class.
         self.classes = {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
-        self.runtimes, self.optimizers, self.skipped, self.mechanisms = {}, {}, {}, {}
+        self.runtimes = {}
+        self.optimizers = {}
+        self.skipped = {}
+        self.mechanisms = {}
         self.networks[""] = self.make_network()
         trained = [name for name, tensor in self.networks[""].local.items() if tensor.requires_grad]
         if trained and not program.optimizer:
@@ -89,7 +94,8 @@ class Training:
             )
 
     def run(self):
-        loss, moves = self.program.loss, self.program.optimizer is not None
+        loss = self.program.loss
+        moves = self.program.optimizer is not None
         tasks = self.bridge.tasks(
             *self.networks[""].start(),
             getattr(loss, "__name__", type(loss).__name__),
@@ -113,7 +119,8 @@ class Training:
         task.answer(**network.measure(tested, self.program.metrics, task.batch, task.seed, ClassMetrics(task.poison)))
 
     def work(self, task):
-        index, key = task.worker.index, (task.worker.index, task.draw)
+        index = task.worker.index
+        key = (task.worker.index, task.draw)
         own = self.examples_of(task.worker, "data", f"data(worker) for worker-{index}")
         if key not in self.runtimes:
             self.runtimes[key] = Runtime(self.network_of(index), task)
@@ -206,7 +213,8 @@ class Training:
         return losses
 
     def make_network(self):
-        program, first = self.program, next(iter(self.networks.values()), None)
+        program = self.program
+        first = next(iter(self.networks.values()), None)
         module = seeded(self.bridge.seed, program.model)
         return Network(module, program.loss, sharing=first, backdoor=program.backdoor, local=program.local)
 
@@ -231,7 +239,8 @@ class Training:
 
 def differentiate(runtime, batches, task):
     """Writes the gradient of a task's only batch, and returns the losses."""
-    (batch,), network = batches, runtime.network
+    (batch,) = batches
+    network = runtime.network
     loss = batch.drawing(batch.differentiate)
     network.write(task.result)
     if network.is_checked:
@@ -251,8 +260,11 @@ class Batch:
     """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
 
     def __init__(self, runtime, examples, task, local_step, make, classes):
-        self.network, self.generators = runtime.network, runtime.generators
-        self.examples, self.task, self.make = examples, task, make
+        self.network = runtime.network
+        self.generators = runtime.generators
+        self.examples = examples
+        self.task = task
+        self.make = make
         self.poison = task.poison
         self.number = task.step * task.full_local_steps + local_step
         rows = examples.order([task.site_seed, 2, task.worker.index, task.draw], self.number)
@@ -305,7 +317,9 @@ class PrivateBatch:
     """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
 
     def __init__(self, runtime, mechanism, task, local_step):
-        self.generators, self.mechanism, self.task = runtime.generators, mechanism, task
+        self.generators = runtime.generators
+        self.mechanism = mechanism
+        self.task = task
         self.number = task.step * task.full_local_steps + local_step
         self.is_used = False
 
