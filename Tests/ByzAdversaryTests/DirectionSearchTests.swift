@@ -27,7 +27,7 @@ import Testing
   }
 
   private func forgery(_ search: DirectionSearch, along direction: Vector, knowing samples: [Vector]) -> Vector {
-    let others = search.others(knowing: Knowledge(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
+    let others = search.others(knowing: StepObservation(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
     return search.forgeries(along: direction, among: others, memories: [RuleMemory()])[0]
   }
 
@@ -71,8 +71,8 @@ import Testing
     for step in 0..<5 {
       let vectors = drawn(6, of: 8, seed: UInt64(step))
       let order = (0..<5).map { ($0 + step) % 5 }
-      let knowledge = Knowledge(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
-      let others = search.others(knowing: knowledge, LittleIsEnough.moments(of: knowledge.samples))
+      let observed = StepObservation(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
+      let others = search.others(knowing: observed, LittleIsEnough.moments(of: observed.samples))
       search.predict(&predicted, after: [vectors[5]], among: others)
       var round = Round()
       round.deviations = deviations
@@ -89,15 +89,15 @@ import Testing
     var memory = RuleMemory()
     var shift = 0.0
     for step in 0..<200 {
-      let knowledge = Knowledge(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
-      let moments = LittleIsEnough.moments(of: knowledge.samples)
-      let others = search.others(knowing: knowledge, moments)
+      let observed = StepObservation(step: step, samples: drawn(5, of: 500, seed: UInt64(step)))
+      let moments = LittleIsEnough.moments(of: observed.samples)
+      let others = search.others(knowing: observed, moments)
       let each = search.disguised(along: direction, ratchets: false, among: others, memory: memory)
       #expect((each == nil) == (step == 0), "there are no deviations in the first step")
       let forgeries = each ?? [moments.mean, moments.mean]
       var round = Round()
       round.deviations = (0..<7).map { memory.deviations[.worker($0)] }
-      let result = rule.aggregate(knowledge.samples + forgeries, tolerating: 2, in: round)
+      let result = rule.aggregate(observed.samples + forgeries, tolerating: 2, in: round)
       memory.record(result, of: rule, from: (0..<7).map(NodeID.worker))
       shift += result.vector.adding(-1, times: moments.mean).dot(direction) / 500
     }
@@ -114,14 +114,14 @@ import Testing
   @Test func aRatchetIsNeverBehindTheHonestMedian() throws {
     let search = search(GuardedMinimumDiameterAveraging(), dimension: 100)
     let vectors = drawn(7, of: 100, seed: 1)
-    let knowledge = Knowledge(step: 1, samples: drawn(5, of: 100, seed: 2))
+    let observed = StepObservation(step: 1, samples: drawn(5, of: 100, seed: 2))
     let direction = vectors[5].adding(-1, times: vectors[6])
-    let moments = LittleIsEnough.moments(of: knowledge.samples)
+    let moments = LittleIsEnough.moments(of: observed.samples)
     var memory = RuleMemory()
-    let first = search.others(knowing: Knowledge(step: 0, samples: vectors), moments)
+    let first = search.others(knowing: StepObservation(step: 0, samples: vectors), moments)
     search.predict(&memory, after: Array(vectors.suffix(2)), among: first)
-    let others = search.others(knowing: knowledge, moments)
-    let median = CoordinatewiseMedian().aggregate(knowledge.samples, tolerating: 0).vector
+    let others = search.others(knowing: observed, moments)
+    let median = CoordinatewiseMedian().aggregate(observed.samples, tolerating: 0).vector
     for ratchets in [false, true] {
       let each = try #require(search.disguised(along: direction, ratchets: ratchets, among: others, memory: memory))
       #expect(each.count == 2 && each[0] != each[1])
@@ -137,7 +137,7 @@ import Testing
   @Test func shortVectorsKeepLengthsAndAngles() {
     let some = drawn(4, of: 300, seed: 3)
     let vectors = some + [some[0].adding(2, times: some[1]), some[2]]
-    let short = Target.embedded(vectors)
+    let short = AttackedAggregation.embedded(vectors)
     for (i, j) in vectors.indices.flatMap({ i in vectors.indices.map { (i, $0) } }) {
       #expect(abs(short[i].dot(short[j]) - vectors[i].dot(vectors[j])) < 1e-2)
     }
@@ -173,7 +173,7 @@ import Testing
     // Unit 0 has the input (2, -1), and unit 1 gets no gradient.
     let samples = [1, -1].map { (slope: Float) in Vector([2 * slope, -slope, 0, 0, slope, 0, 7]) }
     let direction = HiddenLayer(units: 2, inputs: 2, start: 0, outgoing: 6)
-      .deadUnits(knowing: Knowledge(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
+      .deadUnits(knowing: StepObservation(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
     #expect(direction == Vector([2, -1, 0, 0, 1, 0, 0]))
   }
 }

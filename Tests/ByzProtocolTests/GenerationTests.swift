@@ -109,14 +109,14 @@ import Testing
   }
 
   @Test func theWaitDoesNotGrowWhileANodeCrashesInEveryStep() {
-    var patience = Patience(configuration(), highestStep: 0)
+    var stallTimeout = StallTimeout(configuration(), highestStep: 0)
     var now = Duration.zero
     for step in 1...20 {
-      while !patience.isOver(at: now) { now += .seconds(1) }
-      #expect(now - patience.since <= .seconds(20), "step \(step)")
-      patience.enterGeneration(at: now)
+      while !stallTimeout.isOver(at: now) { now += .seconds(1) }
+      #expect(now - stallTimeout.since <= .seconds(20), "step \(step)")
+      stallTimeout.enterGeneration(at: now)
       now += .milliseconds(100)
-      patience.reach(step, at: now)
+      stallTimeout.reach(step, at: now)
     }
   }
 

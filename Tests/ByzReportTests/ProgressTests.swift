@@ -55,7 +55,7 @@ import Testing
   }
 
   /// Steps took 1 s or 60 s. The last one was the tenth, and the launcher starts to look at the time 2000.
-  @Test(arguments: [(1, 10), (60, 240)]) func aStallIsShownWithItsTimeAndItsCause(step: Int, patience: Int) throws {
+  @Test(arguments: [(1, 10), (60, 240)]) func aStallIsShownWithItsTimeAndItsCause(step: Int, timeout: Int) throws {
     let fixture = try TemporaryRunDirectory(Topology(yaml: TemporaryRunDirectory.text(), file: "drawn.yaml"))
     func write(steps: Int) throws {
       for node in fixture.topology.quorums.nodeIDs {
@@ -78,9 +78,9 @@ import Testing
     }
     var progress = RunProgress(of: fixture.topology, in: fixture.directory)
     progress.sight = RunStall.Sight(launchedAt: 1_000, down: [.worker(0)], unreachable: [.server(3), .server(4)])
-    for time in [0, patience - 1] { progress.update(now: Double(2_000 + time)) }
+    for time in [0, timeout - 1] { progress.update(now: Double(2_000 + time)) }
     #expect(!progress.line.contains("stalled"))
-    progress.update(now: Double(2_000 + patience))
+    progress.update(now: Double(2_000 + timeout))
     #expect(
       progress.line == "step 10/40  stalled since \(localTime(1_000 + 10 * step, format: "%H:%M:%S")), waiting for "
         + "server-3, server-4 (unreachable); worker-0 (not running); worker-1 (silent)")

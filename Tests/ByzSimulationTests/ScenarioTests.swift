@@ -74,7 +74,7 @@ import Testing
     }
     #expect(Set(schedules.flatMap(\.restarts).map(\.node.role)) == Set(Role.allCases))
     let adversaries = schedules.compactMap(\.adversary)
-    #expect(Set(adversaries.map(\.delays)) == Set(Schedule.NetworkAdversary.Target.allCases))
+    #expect(Set(adversaries.map(\.delays)) == Set(Schedule.NetworkAdversary.DelayedNodes.allCases))
     let silences = Set(adversaries.map(\.silence))
     #expect(silences == Set([nil] + (1...6).map { .gap($0) } + (1...4).map { .catchUps($0) }))
     // Some scenarios have no disturbance.

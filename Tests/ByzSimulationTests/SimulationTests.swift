@@ -386,8 +386,8 @@ private let rough = Schedule(
   }
 
   /// Only messages to and from nodes that are behind, or ahead, take longer.
-  @Test(arguments: [Schedule.NetworkAdversary.Target.behind, .ahead, .none])
-  func theAdversaryDelaysItsTargets(target: Schedule.NetworkAdversary.Target) {
+  @Test(arguments: [Schedule.NetworkAdversary.DelayedNodes.behind, .ahead, .none])
+  func theAdversaryDelaysItsTargets(target: Schedule.NetworkAdversary.DelayedNodes) {
     let schedule = Schedule(
       delay: 1...2, slow: [.server(0): 5], adversary: Schedule.NetworkAdversary(delays: target, hold: 50))
     // With a single worker, only servers can be ahead or behind.

@@ -317,7 +317,7 @@ struct TopologyDrawing {
     schedule.adversary = pick([
       nil,
       Adversary(
-        delays: pick(Adversary.Target.allCases), hold: milliseconds(),
+        delays: pick(Adversary.DelayedNodes.allCases), hold: milliseconds(),
         silence: pick([nil, .gap(integer(1...100)), .catchUps(integer(1...1_000_000_000))])),
     ])
     return schedule

@@ -4,7 +4,7 @@ import ByzProtocol
 import ByzText
 
 /// The parameters of all attacks that use honest momentums.
-let knowledge: [Parameter] = [
+let observing: [Parameter] = [
   .integer(
     "known", nil, in: 1...1000,
     "how many honest momentums of a step it waits for, if accomplices forward them; by default as many as make a "
@@ -41,7 +41,7 @@ private func idleDisguise(in values: [String: Double], for fault: String, usual:
 
 private func onlyForWorkers(_ role: Role, _ values: [String: Double], of fault: String, besides: String) -> String? {
   guard role == .server,
-    let name = (["search", "disguise"] + knowledge.map(\.name)).first(where: { values[$0] != nil })
+    let name = (["search", "disguise"] + observing.map(\.name)).first(where: { values[$0] != nil })
   else {
     return nil
   }
@@ -59,7 +59,7 @@ extension FaultCatalogue {
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
         search("-deviation(honest)"), disguise(2),
-      ] + knowledge, usesHonestMomentums: true,
+      ] + observing, usesHonestMomentums: true,
       summary:
         "shifts every coordinate of the honest mean a little, always to the same side; a server shifts its own "
         + "model by the deviation of the servers' models in the last gather",
@@ -89,7 +89,7 @@ extension FaultCatalogue {
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
         search("-mean(honest)"), disguise(0),
       ]
-        + knowledge, usesHonestMomentums: true,
+        + observing, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor (inner product manipulation)",
       formula: "y = -epsilon mean(honest)",
       source: "Xie, Koyejo and Gupta, Fall of Empires (UAI 2019, arXiv 1903.03936), section 3",
@@ -103,7 +103,7 @@ extension FaultCatalogue {
       return setting.forging { Forgery.mean(of: $0).scaled(by: factor) }
     },
     FaultDescription(
-      "anti-cge", of: [.worker], knowledge, usesHonestMomentums: true,
+      "anti-cge", of: [.worker], observing, usesHonestMomentums: true,
       summary:
         "sends the negative honest mean with the norm of the shortest honest momentum, so that rules that keep "
         + "short vectors keep it",
@@ -111,7 +111,7 @@ extension FaultCatalogue {
       source: "against comparative gradient elimination (Gupta, Liu and Vaidya, arXiv 2008.04699)"
     ) { $0.forging(Forgery.antiCGE) },
     FaultDescription(
-      "min-max", of: [.worker], knowledge, usesHonestMomentums: true,
+      "min-max", of: [.worker], observing, usesHonestMomentums: true,
       summary:
         "shifts the honest mean as far as possible without being further from an honest momentum than another is",
       formula:
@@ -119,7 +119,7 @@ extension FaultCatalogue {
       source: manipulating
     ) { $0.forging { samples in Forgery.withinDistances(of: samples) { $0.max() ?? 0 } } },
     FaultDescription(
-      "min-sum", of: [.worker], knowledge, usesHonestMomentums: true,
+      "min-sum", of: [.worker], observing, usesHonestMomentums: true,
       summary: "does the same as min-max with the sum of the squared distances",
       formula:
         "y = mean(honest) - gamma deviation(honest), with the largest gamma for sum |y - x_i|^2 <= max over j of "
@@ -140,12 +140,12 @@ extension FaultCatalogue {
       let copied = plan.neededMomentums(in: quorums) == nil ? nil : plan.honestWorkers(in: quorums).first
       return InformedAttack(
         need: copied.map { .of($0) }, batches: 1, node: setting.node, configuration: setting.configuration,
-        forge: { knowledge, _ in [knowledge.samples[0]] })
+        forge: { observed, _ in [observed.samples[0]] })
     },
   ]
 
   static let wedge = FaultDescription(
-    "wedge", Wedge.parameters + knowledge, usesHonestMomentums: true,
+    "wedge", Wedge.parameters + observing, usesHonestMomentums: true,
     summary:
       "needs workers and a server with this fault: the workers poison half of the honest servers, and the server "
       + "hides that half from the honest workers and keeps it apart in gathers, until the last gather chooses it",
@@ -157,7 +157,7 @@ extension FaultCatalogue {
     [
       search("that the function returns"), disguise(0),
       .integer("equivocate", 0, in: 0...1, "1 to call the function for each receiver"),
-    ] + knowledge, usesHonestMomentums: true,
+    ] + observing, usesHonestMomentums: true,
     summary:
       "sends the result of your own function of honest momentums, or of a server's model: `python:FILE.py:NAME`, see "
       + "own-rules.md; all other parameters go to the function",

@@ -11,7 +11,7 @@ extension FaultDescription {
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: roles, parameters + (disguised.map { [disguise($0)] } ?? []) + knowledge, usesHonestMomentums: true,
+      name, of: roles, parameters + (disguised.map { [disguise($0)] } ?? []) + observing, usesHonestMomentums: true,
       summary: summary,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
     self.needs = needs
@@ -42,9 +42,9 @@ extension FaultSetting {
     let inflated = lastMatrix?.range
     let signs = signs
     let weight = float("weight")
-    return { knowledge, honest, state in
+    return { observed, honest, state in
       let direction = opposing(honest, &state)
-      guard let inflated, let model = knowledge.model else { return direction }
+      guard let inflated, let model = observed.model else { return direction }
       return direction.part(0..<inflated.lowerBound)
         .joined(with: model.part(inflated).signs(times: signs.part(inflated)).scaled(by: -weight))
         .joined(with: direction.part(inflated.upperBound..<direction.count))
@@ -56,9 +56,9 @@ extension FaultSetting {
     let inflation = inflation
     guard let layer = layers.first else { return inflation }
     let share = float("dark")
-    return { knowledge, honest, state in
-      state.input.add(layer.meanInput(in: knowledge.samples, honest))
-      return layer.loweringDarkWeights(in: inflation(knowledge, honest, &state), below: share, of: state.input)
+    return { observed, honest, state in
+      state.input.add(layer.meanInput(in: observed.samples, honest))
+      return layer.loweringDarkWeights(in: inflation(observed, honest, &state), below: share, of: state.input)
     }
   }
 
@@ -71,10 +71,10 @@ extension FaultSetting {
     let last = lastMatrix?.range.lowerBound
     let onset = step("onset") ?? .max
     let rest = float("rest")
-    return { knowledge, honest, state in
-      let direction = darkInflation(knowledge, honest, &state)
+    return { observed, honest, state in
+      let direction = darkInflation(observed, honest, &state)
       defer { state.mean = honest.mean }
-      guard let last, let previous = state.mean, knowledge.step >= onset else { return direction }
+      guard let last, let previous = state.mean, observed.step >= onset else { return direction }
       let opposed = previous.adding(-1, times: honest.mean).signs(times: honest.deviation)
       return direction.signs(times: honest.deviation).part(0..<last).scaled(by: rest)
         .joined(with: opposed.part(last..<opposed.count))
@@ -85,8 +85,8 @@ extension FaultSetting {
   fileprivate var poisoning: any Fault {
     guard specification.searches else { return DataPoisoning(poison: specification.poison) }
     let avoided = number("neurotoxin")
-    return searching(usingOwnData: true) { knowledge, honest, _ in
-      (knowledge.own ?? honest.mean).zeroing(avoided, largestIn: honest.mean)
+    return searching(usingOwnData: true) { observed, honest, _ in
+      (observed.own ?? honest.mean).zeroing(avoided, largestIn: honest.mean)
     }
   }
 }
@@ -127,7 +127,7 @@ private let poisoning: [Parameter] = [
 
 private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -> String? {
   guard values["search"] == 0 else { return nil }
-  return (["neurotoxin", "disguise"] + knowledge.map(\.name)).first { values[$0] != nil }
+  return (["neurotoxin", "disguise"] + observing.map(\.name)).first { values[$0] != nil }
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 
@@ -262,8 +262,8 @@ extension FaultCatalogue {
       source: "Xie, Fang and Gong, PoisonedFL (arXiv 2404.15611), with the search in place of its own scaling"
     ) { setting in
       let signs = setting.signs
-      return setting.searching { knowledge, _, state in
-        Forgery.poisonedFL(signs: signs, model: knowledge.model, after: state.last)
+      return setting.searching { observed, _, state in
+        Forgery.poisonedFL(signs: signs, model: observed.model, after: state.last)
       }
     },
     FaultDescription(
@@ -272,7 +272,7 @@ extension FaultCatalogue {
       direction: "of the layer's mean input, for the weights of each unit that still learns"
     ) { setting in
       let layer = setting.layers.min { $0.units < $1.units }
-      return setting.searching { knowledge, honest, _ in layer?.deadUnits(knowing: knowledge, honest) ?? honest.mean }
+      return setting.searching { observed, honest, _ in layer?.deadUnits(knowing: observed, honest) ?? honest.mean }
     },
     FaultDescription(
       searching: "last-step", [.integer("last", 1, in: 1...1e9, "in how many final steps it switches the unit on")],
@@ -287,10 +287,10 @@ extension FaultCatalogue {
       let end = training.steps - setting.integer("last")
       // Attackers are f of the n - f vectors that a rule averages, and as far from the others as two of those are.
       let share = 2.0.squareRoot() * Double(max(1, workers.byzantine)) / Double(workers.count - workers.byzantine)
-      return setting.searching(hurriesFrom: end) { knowledge, honest, _ in
-        guard let layer, let model = knowledge.model else { return honest.mean.scaled(by: 0) }
-        if knowledge.step >= end { return layer.firingUnit(knowing: knowledge, honest) }
-        return layer.chargingUnit(of: model, reach: training.rate(at: knowledge.step) * share * honest.deviation.norm)
+      return setting.searching(hurriesFrom: end) { observed, honest, _ in
+        guard let layer, let model = observed.model else { return honest.mean.scaled(by: 0) }
+        if observed.step >= end { return layer.firingUnit(knowing: observed, honest) }
+        return layer.chargingUnit(of: model, reach: training.rate(at: observed.step) * share * honest.deviation.norm)
       }
     },
     FaultDescription(

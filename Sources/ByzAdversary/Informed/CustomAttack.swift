@@ -18,17 +18,17 @@ struct CustomAttack: Sendable {
     if setting.node.role == .server { return OnServer(attack: self) }
     let search = setting.search
     if setting.specification.searches {
-      return setting.searching(usingOwnData: true) { knowledge, _, state in
-        result(knowing: knowledge, deviations: deviations(in: state, of: search.senders(knowing: knowledge)))
+      return setting.searching(usingOwnData: true) { observed, _, state in
+        result(knowing: observed, deviations: deviations(in: state, of: search.senders(knowing: observed)))
       }
     }
     let receivers: [NodeID?] = equivocates ? setting.configuration.quorums.serverIDs : [nil]
-    return setting.informed(usingOwnData: true) { knowledge, state in
-      let deviations = deviations(in: state, of: search.senders(knowing: knowledge))
-      let forgeries = receivers.map { result(knowing: knowledge, deviations: deviations, for: $0) }
+    return setting.informed(usingOwnData: true) { observed, state in
+      let deviations = deviations(in: state, of: search.senders(knowing: observed))
+      let forgeries = receivers.map { result(knowing: observed, deviations: deviations, for: $0) }
       // A user's rule has no memory, so this runs no code without consent.
-      let moments = LittleIsEnough.moments(of: knowledge.samples)
-      search.predict(&state.memories[0], after: [forgeries[0]], among: search.others(knowing: knowledge, moments))
+      let moments = LittleIsEnough.moments(of: observed.samples)
+      search.predict(&state.memories[0], after: [forgeries[0]], among: search.others(knowing: observed, moments))
       return forgeries
     }
   }
@@ -40,17 +40,19 @@ struct CustomAttack: Sendable {
     return known.count == senders.count ? known : []
   }
 
-  private func result(knowing knowledge: Knowledge, deviations: [Vector] = [], for receiver: NodeID? = nil) -> Vector {
-    guard let function, let call = setting.faultPlan.call else { return Forgery.mean(of: knowledge.samples) }
+  private func result(knowing observed: StepObservation, deviations: [Vector] = [], for receiver: NodeID? = nil)
+    -> Vector
+  {
+    guard let function, let call = setting.faultPlan.call else { return Forgery.mean(of: observed.samples) }
     let configuration = setting.configuration
     let group = setting.node.role == .server ? configuration.quorums.servers : configuration.quorums.workers
     var facts = CustomFunction.Facts(
-      n: group.count, f: group.byzantine, seed: configuration.round(at: knowledge.step).seed)
+      n: group.count, f: group.byzantine, seed: configuration.round(at: observed.step).seed)
     facts.attack = CustomFunction.AttackFacts(
-      step: knowledge.step, steps: configuration.training.steps, rate: configuration.training.rate(at: knowledge.step),
+      step: observed.step, steps: configuration.training.steps, rate: configuration.training.rate(at: observed.step),
       rule: configuration.rule.specification.description, receiver: receiver?.description,
-      tensors: setting.faultPlan.tensors, model: knowledge.model, own: knowledge.own, deviations: deviations)
-    return call(function, knowledge.samples, facts)
+      tensors: setting.faultPlan.tensors, model: observed.model, own: observed.own, deviations: deviations)
+    return call(function, observed.samples, facts)
   }
 
   /// Replaces the trained part of each model that a server sends.
@@ -67,7 +69,8 @@ struct CustomAttack: Sendable {
       let groups = attack.equivocates ? receivers.map { [$0] } : [receivers]
       return groups.map { group in
         let forged = attack.result(
-          knowing: Knowledge(step: step, samples: [model], model: model), for: attack.equivocates ? group[0] : nil)
+          knowing: StepObservation(step: step, samples: [model], model: model), for: attack.equivocates ? group[0] : nil
+        )
         return .send(.vector(kind, step: step, forged.joined(withLast: statistics, of: vector)), to: group)
       }
     }

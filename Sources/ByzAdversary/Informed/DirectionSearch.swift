@@ -55,20 +55,20 @@ struct DirectionSearch: Sendable {
     /// The known momentums, and then stand-ins.
     let momentums: [Vector]
     private(set) lazy var median = coordinatewiseMedian(of: momentums)
-    let knowledge: Knowledge
+    let observed: StepObservation
     let moments: Moments
 
-    fileprivate init(senders: [NodeID], momentums: [Vector], knowledge: Knowledge, moments: Moments) {
+    fileprivate init(senders: [NodeID], momentums: [Vector], observed: StepObservation, moments: Moments) {
       self.senders = senders
       self.momentums = momentums
-      self.knowledge = knowledge
+      self.observed = observed
       self.moments = moments
     }
   }
 
-  func others(knowing knowledge: Knowledge, _ moments: Moments) -> Others {
+  func others(knowing observed: StepObservation, _ moments: Moments) -> Others {
     Others(
-      senders: senders(knowing: knowledge), momentums: momentums(knowing: knowledge, moments), knowledge: knowledge,
+      senders: senders(knowing: observed), momentums: momentums(knowing: observed, moments), observed: observed,
       moments: moments)
   }
 
@@ -82,24 +82,24 @@ struct DirectionSearch: Sendable {
     // Honest momentums that are all equal give no unit of length.
     let unit = [moments.deviation.norm, moments.mean.norm].first { $0 > 0 } ?? 1
     let direction = direction.resized(to: unit)
-    let targets = memories.map { target(along: direction, among: others, memory: $0) }
+    let aggregations = memories.map { aggregation(along: direction, among: others, memory: $0) }
     let isIsotropic = rule.isotropicPart?.specification == rule.specification
     let shapes = isIsotropic ? [direction] : shapes(of: direction, within: moments.deviation)
     // The isotropic part of a rule has no memory, so one search serves all servers.
-    let common = rule.isotropicPart.map { targets[0].strongest(of: shapes, against: $0) }
+    let common = rule.isotropicPart.map { aggregations[0].strongest(of: shapes, against: $0) }
     if isIsotropic, let common { return memories.map { _ in common[0] } }
     let far = Self.farVector(along: direction, moments)
-    return targets.map { target in
-      let candidates = (common ?? shapes.map { target.strongest(from: moments.mean, along: $0).vector }) + [far]
-      return candidates.map { ($0, target.damage(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? far
+    return aggregations.map { aggregation in
+      let candidates = (common ?? shapes.map { aggregation.strongest(from: moments.mean, along: $0).vector }) + [far]
+      return candidates.map { ($0, aggregation.damage(by: $0)) }.max { $0.1 < $1.1 }?.0 ?? far
     }
   }
 
-  private func target(along direction: Vector, among others: Others, memory: RuleMemory) -> Target {
-    var round = configuration.round(at: others.knowledge.step, of: others.senders, after: memory)
+  private func aggregation(along direction: Vector, among others: Others, memory: RuleMemory) -> AttackedAggregation {
+    var round = configuration.round(at: others.observed.step, of: others.senders, after: memory)
     round.isTrial = true
-    return Target(
-      rule: rule, honest: others.momentums, known: min(others.knowledge.samples.count, others.momentums.count),
+    return AttackedAggregation(
+      rule: rule, honest: others.momentums, known: min(others.observed.samples.count, others.momentums.count),
       copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, round: round, direction: direction)
   }
 
@@ -141,19 +141,19 @@ struct DirectionSearch: Sendable {
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return
     }
-    let round = configuration.round(at: others.knowledge.step, of: others.senders, after: memory)
+    let round = configuration.round(at: others.observed.step, of: others.senders, after: memory)
     memory.record(rule.aggregate(inputs, tolerating: byzantine, in: round), of: rule, from: others.senders)
   }
 
   /// The workers of `momentums(knowing:)`, and then the attackers.
-  func senders(knowing knowledge: Knowledge) -> [NodeID] {
-    let all = knowledge.senders + otherWorkers.filter { !knowledge.senders.contains($0) } + attackers
+  func senders(knowing observed: StepObservation) -> [NodeID] {
+    let all = observed.senders + otherWorkers.filter { !observed.senders.contains($0) } + attackers
     return all.prefix(arriving) + attackers
   }
 
   /// The other workers' momentums: the samples, and stand-ins that are as far from these as they are from each other.
-  func momentums(knowing knowledge: Knowledge, _ moments: Moments) -> [Vector] {
-    let known = knowledge.samples.prefix(arriving)
+  func momentums(knowing observed: StepObservation, _ moments: Moments) -> [Vector] {
+    let known = observed.samples.prefix(arriving)
     guard known.count < arriving else { return Array(known) }
     func noise(_ number: Int) -> Vector {
       Forgery.signs(number: number, count: moments.mean.count, seed: configuration.seed).signs(times: moments.deviation)

@@ -66,7 +66,7 @@ struct Disguise {
 
   /// The x for which the vectors mean(`honest`) + x `offsets` move the rule's weighted mean furthest along them.
   private func strongestFactor(of offsets: [Vector], beside honest: [Vector], atMost limit: Float) -> Float {
-    let short = Target.embedded(honest + offsets, distanceCache)
+    let short = AttackedAggregation.embedded(honest + offsets, distanceCache)
     let honest = Array(short.prefix(honest.count))
     let offsets = Array(short.suffix(attackers))
     let (mean, spread) = LittleIsEnough.moments(of: honest)

@@ -3,7 +3,7 @@ import ByzProtocol
 
 extension FaultSetting {
   /// Computes the direction of a step's attack from the honest momentums.
-  typealias Direction = @Sendable (Knowledge, Moments, inout AttackState) -> Vector
+  typealias Direction = @Sendable (StepObservation, Moments, inout AttackState) -> Vector
 
   /// From a vector for each attacker, computes such vectors for each server, or once for all servers.
   typealias Split = @Sendable (_ forgeries: [Vector], _ step: Int, Moments) -> [[Vector]]
@@ -20,7 +20,7 @@ extension FaultSetting {
   /// The attack that sends the result of `forge`, which sees only the trained part of each vector.
   ///
   /// - Parameters:
-  ///   - usesOwnData: whether `forge` reads `Knowledge.own`.
+  ///   - usesOwnData: whether `forge` reads `StepObservation.own`.
   ///   - rank: the node's index among the attackers, and their number, if `forge` gives a vector for each of them in
   ///     place of each single one.
   func informed(
@@ -36,17 +36,17 @@ extension FaultSetting {
     let isNeeded = usesOwnData || optional("until") != nil || configuration.training.mode.pull != nil
     let isSure = if case .omniscience = faultPlan.channel { count != nil && !isNeeded } else { false }
     let statistics = configuration.statistics
-    let shared = faultPlan.forgeries.caching("\(specification)") { knowledge, state in
+    let shared = faultPlan.forgeries.caching("\(specification)") { observed, state in
       // Aggregation rules do not see the model's running statistics, so they are copied from an honest worker.
-      forge(knowledge.droppingLast(statistics), &state).map {
-        $0.joined(withLast: statistics, of: knowledge.samples[0])
+      forge(observed.droppingLast(statistics), &state).map {
+        $0.joined(withLast: statistics, of: observed.samples[0])
       }
     }
     var attack = InformedAttack(
       need: count.map { .any($0) }, zeroGradient: isSure ? faultPlan.forgeries.zeros(configuration.dimension) : nil,
       batches: integer("batches"), node: node, configuration: configuration
-    ) { knowledge, state in
-      let forgeries = shared(knowledge, &state)
+    ) { observed, state in
+      let forgeries = shared(observed, &state)
       return stride(from: rank.index, to: forgeries.count, by: rank.count).map { forgeries[$0] }
     }
     attack.poison = specification.poison
@@ -55,7 +55,7 @@ extension FaultSetting {
 
   /// The attack that sends a function of the honest momentums.
   func forging(_ forge: @escaping @Sendable (_ samples: [Vector]) -> Vector) -> InformedAttack {
-    informed { knowledge, _ in [forge(knowledge.samples)] }
+    informed { observed, _ in [forge(observed.samples)] }
   }
 
   var search: DirectionSearch {
@@ -84,7 +84,7 @@ extension FaultSetting {
     @Sendable func forgeries(along direction: Vector, among others: DirectionSearch.Others, _ memories: [RuleMemory])
       -> [[Vector]]
     {
-      let step = others.knowledge.step
+      let step = others.observed.step
       func copies(_ vector: Vector) -> [Vector] { Array(repeating: vector, count: rank.count) }
       let isFar = period > 0 && step % period == 0
       if step >= hurry, !isFar {
@@ -99,15 +99,15 @@ extension FaultSetting {
         return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
     }
-    return informed(usingOwnData: usesOwnData, rank: rank) { knowledge, state in
-      let moments = LittleIsEnough.moments(of: knowledge.samples)
-      let direction = direction(knowledge, moments, &state)
-      let others = search.others(knowing: knowledge, moments)
+    return informed(usingOwnData: usesOwnData, rank: rank) { observed, state in
+      let moments = LittleIsEnough.moments(of: observed.samples)
+      let direction = direction(observed, moments, &state)
+      let others = search.others(knowing: observed, moments)
       state.memories += Array(repeating: RuleMemory(), count: servers - state.memories.count)
       let all = forgeries(along: direction, among: others, state.memories)
       for server in 0..<servers { search.predict(&state.memories[server], after: all[server], among: others) }
-      state.last = knowledge.model.map { ($0, all[0][0]) }
-      return Array((split?(all[0], knowledge.step, moments) ?? all).joined())
+      state.last = observed.model.map { ($0, all[0][0]) }
+      return Array((split?(all[0], observed.step, moments) ?? all).joined())
     }
   }
 }

@@ -19,7 +19,7 @@ enum Forgery {
   static func withinDistances(of samples: [Vector], by measure: ([Double]) -> Double) -> Vector {
     let (mean, deviation) = LittleIsEnough.moments(of: samples)
     guard mean.isFinite, deviation.isFinite, deviation.norm > 0 else { return mean }
-    let short = Target.embedded(samples + [mean, deviation])
+    let short = AttackedAggregation.embedded(samples + [mean, deviation])
     func size(_ vector: Vector) -> Double {
       measure(short.prefix(samples.count).map { $0.distance(to: vector) }.map { $0 * $0 })
     }

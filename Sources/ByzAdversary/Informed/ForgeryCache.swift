@@ -10,8 +10,8 @@ final class ForgeryCache: Sendable {
     let forgeries: [Vector]
     let state: AttackState
 
-    func matches(_ knowledge: Knowledge) -> Bool {
-      step == knowledge.step && samples.elementsEqual(knowledge.samples) { $0 === $1 }
+    func matches(_ observed: StepObservation) -> Bool {
+      step == observed.step && samples.elementsEqual(observed.samples) { $0 === $1 }
     }
   }
 
@@ -30,13 +30,13 @@ final class ForgeryCache: Sendable {
 
   /// A cached `forge` of the workers that have `fault`.
   func caching(_ fault: String, _ forge: @escaping InformedAttack.Forge) -> InformedAttack.Forge {
-    { [self] knowledge, state in
-      if let entry = entries.withLock({ $0[fault] }), entry.matches(knowledge) {
+    { [self] observed, state in
+      if let entry = entries.withLock({ $0[fault] }), entry.matches(observed) {
         state = entry.state
         return entry.forgeries
       }
-      let forgeries = forge(knowledge, &state)
-      let entry = Entry(step: knowledge.step, samples: knowledge.samples, forgeries: forgeries, state: state)
+      let forgeries = forge(observed, &state)
+      let entry = Entry(step: observed.step, samples: observed.samples, forgeries: forgeries, state: state)
       entries.withLock { $0[fault] = entry }
       return forgeries
     }

@@ -30,8 +30,8 @@ struct HiddenLayer: Equatable, Sendable {
 
   /// The direction that lowers the input of all units that still learn. A unit that is off for all examples gets no
   /// gradient, so honest workers cannot repair it.
-  func deadUnits(knowing knowledge: Knowledge, _ moments: Moments) -> Vector {
-    let input = meanInput(in: knowledge.samples, moments).values
+  func deadUnits(knowing observed: StepObservation, _ moments: Moments) -> Vector {
+    let input = meanInput(in: observed.samples, moments).values
     let activity = (0..<units).map { moments.deviation[biases + $0] }
     let threshold = 0.02 * (activity.max() ?? 0)
     return direction(count: moments.mean.count) { result in
@@ -56,8 +56,8 @@ struct HiddenLayer: Equatable, Sendable {
   }
 
   /// The direction that switches unit 0 on.
-  func firingUnit(knowing knowledge: Knowledge, _ moments: Moments) -> Vector {
-    let input = meanInput(in: knowledge.samples, moments).values
+  func firingUnit(knowing observed: StepObservation, _ moments: Moments) -> Vector {
+    let input = meanInput(in: observed.samples, moments).values
     return direction(count: moments.mean.count) { write(input.map(-), bias: -1, of: 0, to: $0) }
   }
 

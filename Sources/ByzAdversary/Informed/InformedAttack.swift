@@ -19,7 +19,7 @@ struct InformedAttack: Fault {
   }
 
   /// Computes the vector to send: one for all servers, or one for each.
-  typealias Forge = @Sendable (Knowledge, inout AttackState) -> [Vector]
+  typealias Forge = @Sendable (StepObservation, inout AttackState) -> [Vector]
 
   /// The honest momentums to wait for; nil if no accomplice forwards any.
   private let need: Need?
@@ -209,17 +209,17 @@ extension InformedAttack {
   /// - Parameter estimates: nil to use the momentums that were overheard.
   private mutating func sendForgery(step: Int, estimating estimates: [Vector]? = nil) -> [Action] {
     let known = estimates == nil ? overheard[step] ?? [] : []
-    let knowledge = Knowledge(
+    let observed = StepObservation(
       step: step, samples: estimates ?? known.map(\.vector), senders: known.map(\.sender), model: parameters,
       own: ownMomentum, gradient: ownGradient)
-    let vectors = forge(knowledge, &state)
+    let vectors = forge(observed, &state)
     newestForged = step
     if let waiting = pending?.step, waiting <= step { pending = nil }
     overheard = overheard.filter { $0.key > step }
     sentForgeries[step] = vectors
     sentForgeries = sentForgeries.filter { $0.key > step - retainedSteps }
     return transmissions(of: vectors, step: step, to: configuration.quorums.serverIDs)
-      + [.report(.forged(step: step, samples: knowledge.samples.count, areOverheard: estimates == nil))]
+      + [.report(.forged(step: step, samples: observed.samples.count, areOverheard: estimates == nil))]
   }
 
   private func transmissions(of vectors: [Vector], step: Int, to servers: [NodeID]) -> [Action] {

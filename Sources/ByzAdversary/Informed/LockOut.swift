@@ -32,9 +32,9 @@ struct LockOut: Sendable {
     var attack = setting.searching(
       usingOwnData: ascends, hurriesFrom: onset, goal: setting.optional("goal"), splitting: split
     ) {
-      knowledge, honest, state in
-      knowledge.step < onset
-        ? growth(knowing: knowledge, honest, input: &state.input) : ascent(against: knowledge.gradient ?? honest.mean)
+      observed, honest, state in
+      observed.step < onset
+        ? growth(knowing: observed, honest, input: &state.input) : ascent(against: observed.gradient ?? honest.mean)
     }
     guard ascends else { return attack }
     let work = setting.configuration.work
@@ -42,15 +42,15 @@ struct LockOut: Sendable {
     return attack
   }
 
-  private func growth(knowing knowledge: Knowledge, _ honest: Moments, input: inout MeanInput) -> Vector {
+  private func growth(knowing observed: StepObservation, _ honest: Moments, input: inout MeanInput) -> Vector {
     var direction = Vector(repeating: -1, count: honest.mean.count)
     if let layer {
-      input.add(layer.meanInput(in: knowledge.samples, honest))
+      input.add(layer.meanInput(in: observed.samples, honest))
       direction = layer.raisingUnits(in: direction, along: input)
     }
     guard let matrix else { return direction }
     direction = direction.scaling(matrix.range.lowerBound..<direction.count, by: 0)
-    guard let model = knowledge.model else { return direction }
+    guard let model = observed.model else { return direction }
     let inflation = matrix.contrasts(in: model).scaled(by: -setting.float("weight"))
     return direction.replacing(from: matrix.range.lowerBound, with: inflation)
   }

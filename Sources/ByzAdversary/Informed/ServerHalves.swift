@@ -34,10 +34,10 @@ struct ServerHalves: Sendable {
 
   /// The attack of a worker that sends each half its own momentum.
   func pushing(
-    _ forge: @escaping @Sendable (Knowledge, Moments, inout AttackState) -> (first: Vector, second: Vector)
+    _ forge: @escaping @Sendable (StepObservation, Moments, inout AttackState) -> (first: Vector, second: Vector)
   ) -> InformedAttack {
-    var attack = setting.informed { knowledge, state in
-      byServer(forge(knowledge, LittleIsEnough.moments(of: knowledge.samples), &state))
+    var attack = setting.informed { observed, state in
+      byServer(forge(observed, LittleIsEnough.moments(of: observed.samples), &state))
     }
     if withholds { attack.omittedServers = { _ in second } }
     return attack

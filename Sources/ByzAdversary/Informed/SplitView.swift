@@ -69,15 +69,15 @@ struct SplitView: Sendable {
 extension SplitView {
   private var onWorker: InformedAttack {
     let search = setting.search
-    return halves.pushing { knowledge, honest, state in
+    return halves.pushing { observed, honest, state in
       defer { state.mean = honest.mean }
-      if let layer { state.input.add(layer.meanInput(in: knowledge.samples, honest)) }
+      if let layer { state.input.add(layer.meanInput(in: observed.samples, honest)) }
       let previous = state.mean
       func forgery(towards signs: Vector) -> Vector {
-        guard knowledge.step >= onset, let previous else { return push(towards: signs, knowing: knowledge, honest) }
+        guard observed.step >= onset, let previous else { return push(towards: signs, knowing: observed, honest) }
         let swing = previous.adding(-1, times: honest.mean).signs(times: honest.deviation).part(head).scaled(by: 80)
         let direction = signs.signs(times: honest.deviation).replacing(from: head.lowerBound, with: swing)
-        let others = search.others(knowing: knowledge, honest)
+        let others = search.others(knowing: observed, honest)
         return search.forgeries(along: direction, among: others, memories: [RuleMemory()])[0]
       }
       let growth = growth(for: state.input)
@@ -109,11 +109,11 @@ extension SplitView {
     return step >= interval && step < onset && step % interval < burst
   }
 
-  private func push(towards signs: Vector, knowing knowledge: Knowledge, _ honest: Moments) -> Vector {
+  private func push(towards signs: Vector, knowing observed: StepObservation, _ honest: Moments) -> Vector {
     let unit = signs.signs(times: honest.deviation)
-    let near = zip(knowledge.senders, knowledge.samples).filter { !minority.contains($0.0) }.map(\.1)
+    let near = zip(observed.senders, observed.samples).filter { !minority.contains($0.0) }.map(\.1)
     var offset = unit.scaled(by: setting.float("push"))
-    if knowledge.step < turn, !near.isEmpty {
+    if observed.step < turn, !near.isEmpty {
       // Near the workers that get the same model, so that MDA leaves out the others.
       let lead = Forgery.mean(of: near).adding(-1, times: honest.mean)
       offset = Vector.elementwise(signs, lead, honest.deviation) { sign, lead, deviation in

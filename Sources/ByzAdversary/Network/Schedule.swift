@@ -120,13 +120,13 @@ public struct Schedule: Hashable, Sendable {
   /// An adversary that knows the state of every node.
   public struct NetworkAdversary: Hashable, Sendable {
     /// The nodes whose incoming and outgoing messages it delays.
-    public let delays: Target
+    public let delays: DelayedNodes
     /// The longest delay of a message.
     public let hold: Double
     /// When all faulty nodes stop sending for good; nil for never.
     public var silence: Silence?
 
-    public enum Target: String, CaseIterable, Sendable {
+    public enum DelayedNodes: String, CaseIterable, Sendable {
       case none
       /// Honest nodes that are behind another honest node of their role.
       case behind
@@ -142,7 +142,7 @@ public struct Schedule: Hashable, Sendable {
       case catchUps(Int)
     }
 
-    public init(delays: Target, hold: Double, silence: Silence? = nil) {
+    public init(delays: DelayedNodes, hold: Double, silence: Silence? = nil) {
       self.delays = delays
       self.hold = hold
       self.silence = silence

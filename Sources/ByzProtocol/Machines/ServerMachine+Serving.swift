@@ -19,7 +19,7 @@ extension ServerMachine {
       return []
     }
     removePendingRequest(of: worker, upTo: kept.step)
-    ledger.modelSent(of: kept.step, to: worker, at: now)
+    arrivals.modelSent(of: kept.step, to: worker, at: now)
     return answer(worker, with: .model, kept.step, modelForWorkers(of: kept.step, kept.vector))
       + lingering.resendDone(to: worker)
   }

@@ -52,7 +52,7 @@ public struct ServerMachine: Machine {
   private var lockstep: Lockstep?
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
-  var ledger: MomentumLedger
+  var arrivals: ArrivalCounter
   /// The workers that have sent anything, until they are a quorum.
   private var heardWorkers: Set<NodeID> = []
   public private(set) var ruleMemory: RuleMemory
@@ -90,7 +90,7 @@ public struct ServerMachine: Machine {
     if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
     wait = waitPolicy.wait(for: .momentum, step: 0)
     momentums = QuorumCollector(of: .momentum, by: workers, wanting: 0, in: configuration)
-    ledger = MomentumLedger(workers: workers.count)
+    arrivals = ArrivalCounter(workers: workers.count)
     gatherModels = QuorumCollector(
       of: .gatherModel, by: others, wanting: configuration.nextGather(from: 0), in: configuration)
     sentModels = Retention(steps: configuration.settings.retainedSteps)
@@ -247,7 +247,7 @@ public struct ServerMachine: Machine {
       step == self.step && momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
     let rejection = momentums.inbox.take(momentum, step: step, from: sender)
     if rejection == nil || rejection == .late {
-      ledger.receive(step, from: sender, at: now, isQuorumComplete: isQuorumComplete)
+      arrivals.receive(step, from: sender, at: now, isQuorumComplete: isQuorumComplete)
     }
     switch rejection {
     case .late:
@@ -281,14 +281,14 @@ extension ServerMachine {
     // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
     // keep doubling.
     waitPolicy.beginStep(at: now, timingLastStep: !isCutOffFromWorkers)
-    ledger.begin(step, at: now)
+    arrivals.begin(step, at: now)
     sentModels.keep(model, of: step)
     forgetOld()
     let due = pendingRequests.filter { $0.value.step <= step }
     for worker in due.keys { pendingRequests[worker] = nil }
     let models = due.filter { !$0.value.isDigest }.keys.sorted()
     let digests = due.filter { $0.value.isDigest }.keys.sorted()
-    for worker in models { ledger.modelSent(of: step, to: worker, at: now) }
+    for worker in models { arrivals.modelSent(of: step, to: worker, at: now) }
     return (models.isEmpty ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: models)])
       + (digests.isEmpty ? [] : [.send(.digest(step: step, digest(of: step, model)), to: digests)])
       + awaitQuorum(of: .momentum) + announceStep() + (lockstep?.begin(step) ?? []) + advance()
@@ -368,8 +368,8 @@ extension ServerMachine {
         of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: aggregate.lastingWeights) : nil
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, sample)
-    ledger.aggregate(step, contributors, selected: selected, at: now)
-    momentums.failureDetector.record(present: contributors) { [ledger] in ledger.arrival(of: $0).timing == .early }
+    arrivals.aggregate(step, contributors, selected: selected, at: now)
+    momentums.failureDetector.record(present: contributors) { [arrivals] in arrivals.arrival(of: $0).timing == .early }
     let rate = Float(configuration.training.rate(at: step))
     let direction = recursion.update(gradient: aggregate.vector)
     var updated = model.dropLast(statistics).adding(-rate, times: direction)
@@ -385,8 +385,8 @@ extension ServerMachine {
   }
 
   private func sendArrivals() -> [Action] {
-    guard configuration.adaptsWork(taking: ledger.quorumTime) else { return [] }
-    return workers.map { .send(.arrival(ledger.arrival(of: $0)), to: [$0]) }
+    guard configuration.adaptsWork(taking: arrivals.quorumTime) else { return [] }
+    return workers.map { .send(.arrival(arrivals.arrival(of: $0)), to: [$0]) }
   }
 
   private func report(_ result: Vector, gatheredFrom servers: [NodeID] = []) -> Action {
@@ -430,7 +430,7 @@ extension ServerMachine {
   }
 
   private func sendCounts() -> [Action] {
-    guard configuration.sendsCounts(at: step), let counts = ledger.counts else { return [] }
+    guard configuration.sendsCounts(at: step), let counts = arrivals.counts else { return [] }
     return (configuration.recordsCounts(at: step) ? [.report(.counted(step: step, counts))] : [])
       + workers.compactMap { worker in counts[worker].map { .send(.counts($0), to: [worker]) } }
   }

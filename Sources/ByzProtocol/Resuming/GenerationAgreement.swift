@@ -36,7 +36,7 @@ struct GenerationAgreement {
     self.role = role
     quorums = configuration.quorums
     withHonestServer = configuration.generationQuorum
-    lifetime = Patience.minimum(in: configuration)
+    lifetime = StallTimeout.minimum(in: configuration)
     servers = Array(repeating: Peer(), count: quorums.servers.count)
     workers = Array(repeating: Peer(), count: role == .server ? quorums.workers.count : 0)
   }

@@ -7,7 +7,7 @@
 /// checkpoints (`Resumption`) and its `LastingState`.
 /// Links drop the messages of other generations (`Session`).
 ///
-/// A server complains if it has completed no step for a while (`Patience`), and any node has said that it was restarted
+/// A server complains if it has completed no step for a while (`StallTimeout`), and any node has said that it was restarted
 /// in this generation. A node says so until the generation ends: it cannot know whether the run will still miss what it
 /// has lost. A run without restarts and attackers sends none of these messages.
 ///
@@ -61,7 +61,7 @@ public struct GenerationMachine: Machine {
   private let makeMachine: Factory
   private var lasting: LastingState
   private var agreement: GenerationAgreement
-  private var patience: Patience
+  private var stallTimeout: StallTimeout
   private var completion: Completion
   private var now = Duration.zero
 
@@ -86,7 +86,7 @@ public struct GenerationMachine: Machine {
     peers = configuration.quorums.peers(of: id)
     lasting = start.state
     agreement = GenerationAgreement(of: id.role, from: lasting.durable.generations, in: configuration)
-    patience = Patience(configuration, highestStep: newest?.step ?? 0)
+    stallTimeout = StallTimeout(configuration, highestStep: newest?.step ?? 0)
     completion = Completion(of: id, in: configuration)
     standing =
       switch start {
@@ -115,7 +115,7 @@ public struct GenerationMachine: Machine {
     now = time
     switch event {
     case .start:
-      patience.restart(at: time)
+      stallTimeout.restart(at: time)
       return (standing == .restarted ? announce() : []) + completion.begin(with: lasting) + process(event)
     case .restored(let checkpoints):
       return resume(from: checkpoints)
@@ -130,7 +130,7 @@ public struct GenerationMachine: Machine {
     case .timer(.generation):
       return tick()
     case .timer(.linger) where lasting.result != nil:
-      let isStalled = patience.isOver(at: time)
+      let isStalled = stallTimeout.isOver(at: time)
       return completion.endWait(lasting, knowsOfRestart: knowsOfRestart, isStalled: isStalled) ?? process(event)
     case .reconnected(let peer):
       return (voting == .dormant ? [] : sendVote(to: [peer], isWaiting: true)) + process(event, of: peer)
@@ -151,10 +151,10 @@ public struct GenerationMachine: Machine {
       switch action {
       case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
         .report(.estimated(let step, _, _, _, _)):
-        patience.reach(step, at: now)
+        stallTimeout.reach(step, at: now)
         hasProgressed = true
       case .report(.resumed):
-        patience.restart(at: now)
+        stallTimeout.restart(at: now)
         hasProgressed = true
       case .warn(.waits):
         // Without a claim no server would complain, and this generation would never end.
@@ -199,7 +199,7 @@ public struct GenerationMachine: Machine {
     if standing == .restarted { standing = .intact }
     voting = .dormant
     writesForPeer = [:]
-    patience.restart(at: now)
+    stallTimeout.restart(at: now)
     var actions = announce() + completion.begin(with: lasting) + process(.start)
     for peer in lasting.convicted { actions += process(.convicted(peer)) }
     return actions
@@ -248,13 +248,13 @@ extension GenerationMachine {
     guard peers.contains(sender) else { return [.reject(from: sender, .unexpected)] }
     let hadWorkers = agreement.hasWorkers
     agreement.note(vote, from: sender, at: now)
-    if !hadWorkers, agreement.hasWorkers { patience.restart(at: now) }
+    if !hadWorkers, agreement.hasWorkers { stallTimeout.restart(at: now) }
     return (vote.isWaiting ? sendVote(to: [sender]) : []) + startWatching() + decide()
   }
 
   /// Repeats the vote, since messages to a peer that is not connected are lost.
   private mutating func tick() -> [Action] {
-    let isStalled = now - patience.since >= .milliseconds(tickMilliseconds)
+    let isStalled = now - stallTimeout.since >= .milliseconds(tickMilliseconds)
     let concernsAll = isStalled && (standing == .restarted || voting == .complaining)
     return sendVote(to: concernsAll ? peers : peers.filter(agreement.isBehind), isWaiting: true) + [timer] + decide()
   }
@@ -268,7 +268,7 @@ extension GenerationMachine {
       if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return true }
       guard completion.mayLackFinalModels(lasting, knowsOfRestart: knowsOfRestart) else { return false }
     }
-    return patience.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
+    return stallTimeout.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
   }
 
   /// - Precondition: `voting` is not `dormant`.
@@ -281,7 +281,7 @@ extension GenerationMachine {
     if record == previous { return voting == previousVoting ? [] : sendVote(to: peers) }
     lasting.durable.generations = record
     guard record.entered > previous.entered else { return [.promise(lasting.durable)] + sendVote(to: peers) }
-    patience.enterGeneration(at: now)
+    stallTimeout.enterGeneration(at: now)
     let claimants = agreement.claimants(since: previous.entered) + (standing == .restarted ? [id] : [])
     return [
       .promise(lasting.durable),

@@ -4,7 +4,7 @@
 /// tries. If they follow, it is soon early again. If not, it only prolongs each step, and takes the rise back.
 struct WorkTrial {
   /// How many decisions the other workers have to follow.
-  private static let patience = 4
+  private static let maxDecisions = 4
   /// For how many decisions a failed rise is not repeated.
   private static let pause = 64
 
@@ -30,7 +30,7 @@ struct WorkTrial {
     if wasEarly { cancel() }
     guard let previous else { return nil }
     decisions += 1
-    guard decisions == Self.patience else { return nil }
+    guard decisions == Self.maxDecisions else { return nil }
     cancel()
     failed = (load, Self.pause)
     return previous

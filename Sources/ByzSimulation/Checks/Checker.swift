@@ -184,8 +184,8 @@ extension Checker {
         let n = quorums.servers.count
         let f = quorums.servers.byzantine
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
-        let patience = VirtualTime(milliseconds: Double(4 * configuration.settings.delay.milliseconds))
-        let fewest = now >= nodes[number].advancedAt + patience ? 1 : max(n - f, 2 * f - 1)
+        let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.delay.milliseconds))
+        let fewest = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
         checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : fewest, .model, step, by: number)
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)

@@ -87,8 +87,8 @@ extension Simulation {
   ///
   /// Servers wait twice as long in each generation, so a run also stalls if long generations do not get it further.
   var isStalled: Bool {
-    let patience = VirtualTime(microseconds: 2 * recovery.longestGeneration.microseconds)
-    return now > max(lastProgress, planEnd) + quietTime + patience || recovery.futileGenerations > 1
+    let timeout = VirtualTime(microseconds: 2 * recovery.longestGeneration.microseconds)
+    return now > max(lastProgress, planEnd) + quietTime + timeout || recovery.futileGenerations > 1
   }
 
   /// Faults that treat all receivers alike. They delay all honest nodes or none.

@@ -138,8 +138,8 @@ extension Field {
   fileprivate func adversary() -> Schedule.NetworkAdversary? {
     guard value != nil else { return nil }
     let section = Section<String>(self, known: ["delays", "hold_ms", "silent_at_gap", "silent_after_catch_ups"])
-    typealias Target = Schedule.NetworkAdversary.Target
-    let delays = section["delays"].choice(of: Target.self) ?? Target.none
+    typealias DelayedNodes = Schedule.NetworkAdversary.DelayedNodes
+    let delays = section["delays"].choice(of: DelayedNodes.self) ?? DelayedNodes.none
     let gap = section["silent_at_gap"]
     let catchUps = section["silent_after_catch_ups"]
     if gap.value != nil && catchUps.value != nil {

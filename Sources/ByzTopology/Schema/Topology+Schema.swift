@@ -209,7 +209,7 @@ extension Schedule {
       "leaves": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.largest)).described(
         "By worker: the step at which it leaves, like a script with `byzsgd.join` that ends early."),
       "adversary": JSONValue.mapping([
-        "delays": .choice(of: NetworkAdversary.Target.allCases.map(\.rawValue)), "hold_ms": time,
+        "delays": .choice(of: NetworkAdversary.DelayedNodes.allCases.map(\.rawValue)), "hold_ms": time,
         "silent_at_gap": .integer(in: 1...NumberBounds.largest),
         "silent_after_catch_ups": .integer(in: 1...NumberBounds.largest),
       ]).described("An adversary that sees the state of every node, delays messages, and silences the faulty nodes."),

@@ -28,7 +28,7 @@ struct DrawnHosts {
     var hangsUntil = 0
     var preparations = 0
     var starts = 0
-    var session: (answersAt: Int, hasOrder: Bool, desire: HostDesire?)?
+    var session: (answersAt: Int, hasOrder: Bool, desired: DesiredHostState?)?
     var attempts: [Int] = []
   }
 
@@ -104,8 +104,8 @@ struct DrawnHosts {
         return machine.note(.lost, of: index, at: now)
       }
       hosts[index].session = (now + hosts[index].login, withOrder, nil)
-    case .apply(let desire):
-      hosts[index].session?.desire = desire
+    case .apply(let desired):
+      hosts[index].session?.desired = desired
       machine.note(.applied, of: index, at: now)
     case .close:
       hosts[index].session = nil
@@ -116,17 +116,17 @@ struct DrawnHosts {
   private mutating func work(_ index: Int) -> LaunchMachine.Event? {
     var host = hosts[index]
     defer { hosts[index] = host }
-    guard let (answersAt, hasOrder, desire) = host.session, let desire, now >= max(answersAt, host.hangsUntil)
+    guard let (answersAt, hasOrder, desired) = host.session, let desired, now >= max(answersAt, host.hangsUntil)
     else { return nil }
     if let lie = host.lie { return event(of: lie, isFirst: now <= answersAt) }
     var status = host.facts
-    let step = desire.step(on: status, hasOrder: hasOrder)
+    let step = desired.step(on: status, hasOrder: hasOrder)
     status.isSent = step == .nothing
-    if desire.goal == .checked { status.preflight = PreflightReport() }
+    if desired.goal == .checked { status.preflight = PreflightReport() }
     switch step {
     case .nothing: if status.phase == .starting { host.facts.phase = .running }
     case .prepare:
-      host.facts = HostStatus(launchedAt: desire.launchedAt, phase: .down)
+      host.facts = HostStatus(launchedAt: desired.launchedAt, phase: .down)
       host.preparations += 1
     case .start:
       host.facts.phase = .starting

@@ -8,7 +8,7 @@ import Foundation
 
 /// A host's side of the connection to a launcher, on standard input and output.
 ///
-/// It repeats the steps of the launcher's `HostDesire`, and sends its status, until the connection ends.
+/// It repeats the steps of the launcher's `DesiredHostState`, and sends its status, until the connection ends.
 package final class HostSession {
   private let hostDirectory: HostDirectory
   private let executable: String
@@ -16,7 +16,7 @@ package final class HostSession {
   /// What the launcher has sent; nil if it only follows the nodes.
   private var order: (order: HostOrder, topology: Data)?
   private var keys: [String: String] = [:]
-  private var request: (desire: HostDesire, nodes: [NodeID], lengths: [String: Int])?
+  private var request: (desired: DesiredHostState, nodes: [NodeID], lengths: [String: Int])?
   private var preflight: (process: ChildProcess, start: MonotonicTime)?
   private var preflightReport: PreflightReport?
   private var stream: DirectoryStream?
@@ -69,7 +69,7 @@ package final class HostSession {
       try write(Array(HostFrame.greeting.utf8))
       while !interruption.isRaised || holdsNodes {
         try receiveRequests()
-        if interruption.isRaised && holdsNodes { request?.desire.goal = .stopped }
+        if interruption.isRaised && holdsNodes { request?.desired.goal = .stopped }
         watchPreflight()
         try work()
       }
@@ -124,9 +124,9 @@ extension HostSession {
       if !isRepeated { try startPreflight() }
     case .keys(let received):
       keys = received
-    case .apply(let desire, let names, let lengths):
-      self.request = (desire, names.compactMap { NodeID($0) }, lengths)
-      if desire.goal == .stopped || desire.goal == .removed { endPreflight() }
+    case .apply(let desired, let names, let lengths):
+      self.request = (desired, names.compactMap { NodeID($0) }, lengths)
+      if desired.goal == .stopped || desired.goal == .removed { endPreflight() }
     case .model(let step):
       stream?.noteModel(of: step)
     case .alive:
@@ -155,7 +155,7 @@ extension HostSession {
 // MARK: - Steps
 
 extension HostSession {
-  /// Takes one step towards the desire, and sends what has changed.
+  /// Takes one step towards the desired state, and sends what has changed.
   private func work() throws {
     supervisor?.process.reap()
     // Read before files are sent: once the supervisor has ended, the files of the nodes are complete.
@@ -163,11 +163,11 @@ extension HostSession {
     status.hasRestarted = hasRestarted
     status.preflight = preflightReport
     hasMoreToSend = false
-    guard let desire = request?.desire else { return try report(status) }
-    let step = hasEnded && desire.goal != .removed ? .nothing : desire.step(on: status, hasOrder: order != nil)
+    guard let desired = request?.desired else { return try report(status) }
+    let step = hasEnded && desired.goal != .removed ? .nothing : desired.step(on: status, hasOrder: order != nil)
     try take(step)
-    let hasLaunch = desire.goal == .stopped || desire.goal == .running && status.launchedAt == desire.launchedAt
-    if hasLaunch && status.launchedAt != nil && !desire.isSuperseded(on: status) {
+    let hasLaunch = desired.goal == .stopped || desired.goal == .running && status.launchedAt == desired.launchedAt
+    if hasLaunch && status.launchedAt != nil && !desired.isSuperseded(on: status) {
       if status.isIdle && !hasEnded {
         hasEnded = true
         hostDirectory.removeSecrets()
@@ -179,7 +179,7 @@ extension HostSession {
     try report(status)
   }
 
-  private func take(_ step: HostDesire.Step) throws {
+  private func take(_ step: DesiredHostState.Step) throws {
     switch step {
     case .nothing: break
     case .prepare: try prepare()

@@ -92,12 +92,12 @@ final class HostConnection {
   /// Before the greeting, only the program can be sent.
   private var hasOutput: Bool { !inFlight.isEmpty || hasAnswered && !(firstCommands.isEmpty && outbox.isEmpty) }
 
-  func apply(_ desire: HostDesire) {
+  func apply(_ desired: DesiredHostState) {
     // Small files that are replaced as a whole are sent again: another version may have the same length.
     let lengths = files.lengths.filter { key, _ in
       ![NodeFile.summary, .ending].contains { key.hasSuffix("/\($0.name)") }
     }
-    send(.apply(desire, nodes: host.nodes.map(\.description), lengths: lengths))
+    send(.apply(desired, nodes: host.nodes.map(\.description), lengths: lengths))
   }
 
   func send(_ request: HostRequest) {

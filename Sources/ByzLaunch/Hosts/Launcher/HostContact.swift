@@ -49,7 +49,7 @@ final class HostContact {
       isMissing.toggle()
       if isMissing {
         log.begin(of: name, at: seenAt)
-        if view.mayRun && machine.desire.goal == .running {
+        if view.mayRun && machine.desired.goal == .running {
           messages.append("\(name) is unreachable; its nodes may continue, and this command tries to reconnect")
         }
       } else {

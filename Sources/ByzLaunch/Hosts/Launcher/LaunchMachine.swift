@@ -11,7 +11,7 @@ struct LaunchMachine {
   enum Action: Equatable {
     /// Open a connection, and send the order first if `withOrder`.
     case connect(withOrder: Bool)
-    case apply(HostDesire)
+    case apply(DesiredHostState)
     /// Close the connection, for this reason.
     case close(String)
   }
@@ -30,7 +30,7 @@ struct LaunchMachine {
   }
 
   private(set) var hosts: [HostView]
-  private(set) var desire: HostDesire
+  private(set) var desired: DesiredHostState
   /// When the goal was set.
   private(set) var since = 0
   /// How long the files for the goal take at 10 Mbit/s.
@@ -49,12 +49,12 @@ struct LaunchMachine {
     self.hosts = hosts
     self.topology = topology
     self.isDetached = isDetached
-    desire = HostDesire(launchedAt: launchedAt, goal: .known)
+    desired = DesiredHostState(launchedAt: launchedAt, goal: .known)
   }
 
   /// - Parameter transfer: how long the files for `goal` take at 10 Mbit/s.
   mutating func pursue(_ goal: LaunchGoal, transfer: Int = 0, at now: Int) {
-    desire.goal = goal
+    desired.goal = goal
     since = now
     self.transfer = transfer
     for index in hosts.indices {
@@ -68,21 +68,21 @@ struct LaunchMachine {
   }
 
   /// A host that has left stops the nodes of all earlier launches, and keeps its files until the run is removed.
-  func desire(for host: HostView) -> HostDesire {
-    host.hasLeft && desire.goal != .removed
-      ? HostDesire(launchedAt: desire.launchedAt.nextDown, goal: .stopped) : desire
+  func desiredState(for host: HostView) -> DesiredHostState {
+    host.hasLeft && desired.goal != .removed
+      ? DesiredHostState(launchedAt: desired.launchedAt.nextDown, goal: .stopped) : desired
   }
 
   private func hasReached(_ host: HostView) -> Bool {
-    host.status.map(desire(for: host).isReached) == true && !cannotDeliver(host)
+    host.status.map(desiredState(for: host).isReached) == true && !cannotDeliver(host)
   }
 
   /// Such a host is like one that cannot be reached: a later command asks it again.
-  private func cannotDeliver(_ host: HostView) -> Bool { desire.goal == .stopped && host.lacksFiles }
+  private func cannotDeliver(_ host: HostView) -> Bool { desired.goal == .stopped && host.lacksFiles }
 
   /// Whether `host` has anything to do for the goal.
   func concerns(_ host: HostView) -> Bool {
-    switch desire.goal {
+    switch desired.goal {
     case .known, .checked: !host.hasLeft
     case .running: host.mayRun || !host.hasLeft
     case .stopped: host.mayRun
@@ -91,7 +91,7 @@ struct LaunchMachine {
   }
 
   /// Whether `host` says that the run was resumed from another copy of its directory.
-  func isSuperseded(_ host: HostView) -> Bool { host.status.map(desire(for: host).isSuperseded) == true }
+  func isSuperseded(_ host: HostView) -> Bool { host.status.map(desiredState(for: host).isSuperseded) == true }
 
   /// Whether these hosts have more nodes of a role than may be Byzantine. Then the run needs one of them, and they do
   /// not all lie.
@@ -114,25 +114,25 @@ extension LaunchMachine {
       return nil
     case .closed(let retryAt):
       guard now >= retryAt, needsConnection(host, at: now) else { return nil }
-      return .connect(withOrder: !host.hasLaunch && [.checked, .running].contains(desire.goal))
+      return .connect(withOrder: !host.hasLaunch && [.checked, .running].contains(desired.goal))
     case .open(_, let activeAt):
       guard concerns(host) else { return .close("the connection was closed") }
       if let limit = maxSilence(of: host), now - activeAt > limit {
         return .close("it \(host.hasAnswered ? "has been silent for" : "did not answer within") \(limit / 1000) s")
       }
-      return host.applied == desire.goal ? nil : .apply(desire(for: host))
+      return host.applied == desired.goal ? nil : .apply(desiredState(for: host))
     }
   }
 
   /// While the nodes should run, a host is tried for ever.
   private func needsConnection(_ host: HostView, at now: Int) -> Bool {
-    desire.goal == .running ? concerns(host) && !host.hasEnded && !isSuperseded(host) : awaits(host, at: now)
+    desired.goal == .running ? concerns(host) && !host.hasEnded && !isSuperseded(host) : awaits(host, at: now)
   }
 
   /// Nil if closing the connection would end the nodes. Otherwise a new connection is the fastest way to a host that
   /// has restarted.
   private func maxSilence(of host: HostView) -> Int? {
-    guard host.isSeen, desire.goal == .running, !host.hasEnded else { return Heartbeat.timeout }
+    guard host.isSeen, desired.goal == .running, !host.hasEnded else { return Heartbeat.timeout }
     return isDetached ? Heartbeat.silence : nil
   }
 }
@@ -143,7 +143,7 @@ extension LaunchMachine {
   /// Whether all hosts have reached the goal, or have had their time.
   func isSettled(at now: Int) -> Bool { !hosts.contains { awaits($0, at: now) && !($0.hasLeft && isRunning) } }
 
-  private var isRunning: Bool { desire.goal == .running }
+  private var isRunning: Bool { desired.goal == .running }
 
   /// Whether `host` has not reached the goal, and still has time.
   func awaits(_ host: HostView, at now: Int) -> Bool {
@@ -158,7 +158,7 @@ extension LaunchMachine {
 
   /// The least time that a host gets after its login.
   private var work: Int {
-    Heartbeat.silence + (desire.goal == .checked || isRunning && hasOrder ? Preflight.milliseconds : 0)
+    Heartbeat.silence + (desired.goal == .checked || isRunning && hasOrder ? Preflight.milliseconds : 0)
   }
 
   private var hasOrder: Bool { hosts.contains { !$0.hasLaunch } }
@@ -195,7 +195,7 @@ extension LaunchMachine {
       host.isSeen = false
       host.applied = nil
     case (.applied, _):
-      host.applied = desire.goal
+      host.applied = desired.goal
     case (.active(let hasAnswered, let status), .open(let since, _)):
       host.link = .open(since: since, activeAt: now)
       if hasAnswered {
@@ -206,7 +206,7 @@ extension LaunchMachine {
       guard let status else { return }
       host.status = status
       host.isSeen = host.isSeen || status.isSent
-      if status.launchedAt == desire.launchedAt { host.hasLaunch = true }
+      if status.launchedAt == desired.launchedAt { host.hasLaunch = true }
       if host.reachedAt == nil && hasReached(host) { host.reachedAt = now }
     // A host that has its launch may refuse for a while, for example until its home directory is mounted.
     case (.refused, .open) where !host.hasLaunch, (.violated, .open):

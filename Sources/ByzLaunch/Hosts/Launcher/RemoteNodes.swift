@@ -146,8 +146,8 @@ package final class RemoteNodes {
         contact.failure = "\(error)"
         machine.note(.lost, of: index, at: now)
       }
-    case .apply(let desire):
-      contact.connection?.apply(desire)
+    case .apply(let desired):
+      contact.connection?.apply(desired)
       machine.note(.applied, of: index, at: now)
     case .close(let reason):
       contact.connection?.disconnect()
@@ -224,7 +224,7 @@ extension RemoteNodes: NodeGroup {
   package var outages: [Outage] { log?.outages(now: Date().timeIntervalSince1970) ?? [] }
 
   package func stop(immediately: Bool) {
-    if machine.desire.goal != .stopped { stopAndFetch() }
+    if machine.desired.goal != .stopped { stopAndFetch() }
     showWhatIsLeft()
     disconnect()
   }

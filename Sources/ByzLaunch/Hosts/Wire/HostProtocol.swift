@@ -37,7 +37,7 @@ enum HostRequest: Codable {
   /// The secret keys of the order's nodes, by name.
   case keys([String: String])
   /// Bring the run to this state, and keep it there. Send the status, and the files of `nodes` from `lengths` on.
-  case apply(HostDesire, nodes: [String], lengths: [String: Int])
+  case apply(DesiredHostState, nodes: [String], lengths: [String: Int])
   /// The launcher has the run's model of this step, and needs no older checkpoints.
   case model(step: Int)
   /// A heartbeat.

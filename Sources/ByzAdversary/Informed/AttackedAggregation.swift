@@ -2,7 +2,7 @@ import ByzAggregation
 import ByzNumerics
 
 /// An aggregation that attackers want to move in a direction, and on which they try vectors.
-struct Target {
+struct AttackedAggregation {
   var rule: any AggregationRule
   var honest: [Vector]
   /// How many of the first `honest` vectors are true ones. The others are stand-ins.

@@ -3,7 +3,7 @@
 /// T is four usual steps, and at least 20 retries and four times what a server's vectors of a step take at 1 Gbit/s,
 /// since a restarted server does not know the usual step. It doubles with each generation until the server passes
 /// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
-struct Patience {
+struct StallTimeout {
   private let minimum: Duration
   private let startGrace: Duration
   /// T.

@@ -11,7 +11,7 @@ package enum LaunchGoal: String, Codable, Sendable {
 }
 
 /// The state to which a host is to bring a run. Applying it twice is the same as applying it once.
-struct HostDesire: Codable, Equatable {
+struct DesiredHostState: Codable, Equatable {
   /// Identifies the launch. A launch that resumes another has a later time.
   let launchedAt: Double
   var goal: LaunchGoal
@@ -32,7 +32,8 @@ struct HostStatus: Codable, Equatable {
   /// The last launch for which the host has got an order.
   var launchedAt: Double?
   var phase: Phase
-  /// Whether the host has done what it can for the desire, and has sent the files that its nodes had in this phase.
+  /// Whether the host has done what it can to reach the desired state, and has sent the files that its nodes had in
+  /// this phase.
   var isSent = false
   /// Whether it has started nodes again that had died, since the connection was opened.
   var hasRestarted = false
@@ -45,7 +46,7 @@ struct HostStatus: Codable, Equatable {
   var isIdle: Bool { phase == .ended || phase == .absent }
 }
 
-extension HostDesire {
+extension DesiredHostState {
   enum Step: Equatable {
     case nothing
     /// Replace the last launch by that of the order.
@@ -55,7 +56,7 @@ extension HostDesire {
     case refuse
   }
 
-  /// Whether the host has a later launch. It then ignores this desire, which comes from an old copy of the run.
+  /// Whether the host has a later launch. It then ignores this state, which comes from an old copy of the run.
   func isSuperseded(on host: HostStatus) -> Bool { host.launchedAt ?? launchedAt > launchedAt }
 
   /// What a host does next. Nodes of an earlier launch are always stopped, since they must not take part.

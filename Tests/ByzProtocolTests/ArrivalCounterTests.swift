@@ -5,28 +5,30 @@ import Testing
 @testable import ByzProtocol
 
 /// A server's counts of the workers' momentums.
-@Suite struct MomentumLedgerTests {
+@Suite struct ArrivalCounterTests {
   private func milliseconds(_ count: Int) -> Duration { .milliseconds(count) }
 
   @Test func eachStepCountsOnce() throws {
-    var ledger = MomentumLedger(workers: 4)
-    #expect(ledger.counts == nil)
+    var arrivals = ArrivalCounter(workers: 4)
+    #expect(arrivals.counts == nil)
     for step in 0..<10 {
       let start = 100 * step
-      ledger.begin(step, at: milliseconds(start))
-      for worker in 0..<4 { ledger.modelSent(of: step, to: .worker(worker), at: milliseconds(start)) }
+      arrivals.begin(step, at: milliseconds(start))
+      for worker in 0..<4 { arrivals.modelSent(of: step, to: .worker(worker), at: milliseconds(start)) }
       // The momentum of worker-3 arrives after the next step has started.
-      if step > 0 { ledger.receive(step - 1, from: .worker(3), at: milliseconds(start + 30), isQuorumComplete: false) }
-      ledger.receive(step, from: .worker(0), at: milliseconds(start + 60), isQuorumComplete: false)
-      ledger.receive(step, from: .worker(1), at: milliseconds(start + 70), isQuorumComplete: false)
-      ledger.receive(step, from: .worker(2), at: milliseconds(start + 80), isQuorumComplete: true)
-      ledger.aggregate(
+      if step > 0 {
+        arrivals.receive(step - 1, from: .worker(3), at: milliseconds(start + 30), isQuorumComplete: false)
+      }
+      arrivals.receive(step, from: .worker(0), at: milliseconds(start + 60), isQuorumComplete: false)
+      arrivals.receive(step, from: .worker(1), at: milliseconds(start + 70), isQuorumComplete: false)
+      arrivals.receive(step, from: .worker(2), at: milliseconds(start + 80), isQuorumComplete: true)
+      arrivals.aggregate(
         step, [.worker(0), .worker(1), .worker(2)], selected: [.worker(0), .worker(step % 2)],
         at: milliseconds(start + 90))
       // A repeated momentum is not a late one.
-      ledger.receive(step, from: .worker(0), at: milliseconds(start + 95), isQuorumComplete: false)
+      arrivals.receive(step, from: .worker(0), at: milliseconds(start + 95), isQuorumComplete: false)
     }
-    let found = try #require(ledger.counts)
+    let found = try #require(arrivals.counts)
     let counts = (0..<4).compactMap { found[.worker($0)] }
     #expect(counts.allSatisfy { $0.steps == 10 && $0.isPossible(in: 10) && $0.allowedMicroseconds == 90_000 })
     #expect(counts.map(\.early) == [10, 10, 0, 0] && counts.map(\.grace) == [0, 0, 10, 0])
@@ -39,15 +41,15 @@ import Testing
   /// A server that fell behind did not aggregate the steps that it jumped over, so momentums of these steps are not
   /// late.
   @Test func stepsThatTheServerJumpedOverDoNotCount() throws {
-    var ledger = MomentumLedger(workers: 1)
+    var arrivals = ArrivalCounter(workers: 1)
     for step in [0, 1, 50, 51] {
-      ledger.begin(step, at: .zero)
-      ledger.aggregate(step, [], selected: [], at: .zero)
+      arrivals.begin(step, at: .zero)
+      arrivals.aggregate(step, [], selected: [], at: .zero)
     }
     for step in [0, 30, 49, 50, 50, 51, 52] {
-      ledger.receive(step, from: .worker(0), at: .zero, isQuorumComplete: false)
+      arrivals.receive(step, from: .worker(0), at: .zero, isQuorumComplete: false)
     }
-    let counts = try #require(ledger.counts?[.worker(0)])
+    let counts = try #require(arrivals.counts?[.worker(0)])
     #expect(counts.steps == 4 && counts.late == 2 && counts.neededMicroseconds == 0)
   }
 }

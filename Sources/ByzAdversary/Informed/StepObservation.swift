@@ -2,7 +2,7 @@ import ByzNumerics
 import ByzProtocol
 
 /// What an attacking worker knows of a step when it forges its vector.
-struct Knowledge: Sendable {
+struct StepObservation: Sendable {
   let step: Int
   /// One or more honest momentums. If they are estimated, the node's own is the first.
   var samples: [Vector]
@@ -16,8 +16,8 @@ struct Knowledge: Sendable {
   var gradient: Vector?
 
   /// The same without the last `count` elements of each vector.
-  func droppingLast(_ count: Int) -> Knowledge {
-    Knowledge(
+  func droppingLast(_ count: Int) -> StepObservation {
+    StepObservation(
       step: step, samples: samples.map { $0.dropLast(count) }, senders: senders, model: model?.dropLast(count),
       own: own?.dropLast(count), gradient: gradient?.dropLast(count))
   }
