@@ -130,7 +130,7 @@ final class NodeProcesses {
   /// - Precondition: called on the main thread; nodes end with the thread that started them.
   func start(_ nodes: [NodeID], again: Bool = false) throws {
     for node in nodes {
-      if !again { unlink(directory.ending(of: node)) }
+      if !again { unlink(directory.exitFile(of: node)) }
       restarts[node] = Restarts(after: again ? .now : nil)
       try start(node, again ? ["--resume"] : policy.isResuming ? ["--resume", "--with-others"] : [])
     }

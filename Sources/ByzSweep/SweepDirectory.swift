@@ -46,13 +46,13 @@ public final class SweepDirectory {
 
   func finished(_ run: SweptRun) -> RunDirectory { RunDirectory(path: "\(path)/runs/\(run.id)", beneath: path) }
 
-  private func workplace(of run: SweptRun) -> String { "\(path)/running/\(run.id)" }
+  private func workingDirectory(of run: SweptRun) -> String { "\(path)/running/\(run.id)" }
 
-  func topology(of run: SweptRun) -> String { "\(workplace(of: run))/topology.yaml" }
+  func topology(of run: SweptRun) -> String { "\(workingDirectory(of: run))/topology.yaml" }
 
-  func log(of run: SweptRun) -> String { "\(workplace(of: run))/log.txt" }
+  func log(of run: SweptRun) -> String { "\(workingDirectory(of: run))/log.txt" }
 
-  func runDirectory(of run: SweptRun) -> RunDirectory { RunDirectory(path: "\(workplace(of: run))/run") }
+  func runDirectory(of run: SweptRun) -> RunDirectory { RunDirectory(path: "\(workingDirectory(of: run))/run") }
 }
 
 extension SweepDirectory {
@@ -68,8 +68,8 @@ extension SweepDirectory {
 
   func prepare(_ run: SweptRun) throws {
     discard(run)
-    if let reason = makeDirectories(workplace(of: run)) {
-      throw Failure(description: "cannot make the directory \(workplace(of: run)): \(reason)")
+    if let reason = makeDirectories(workingDirectory(of: run)) {
+      throw Failure(description: "cannot make the directory \(workingDirectory(of: run)): \(reason)")
     }
     try Data(run.topology.yaml.utf8).write(to: URL(filePath: topology(of: run)))
   }
@@ -117,7 +117,7 @@ extension SweepDirectory {
   }
 
   func discard(_ run: SweptRun) {
-    try? FileManager.default.removeItem(atPath: workplace(of: run))
+    try? FileManager.default.removeItem(atPath: workingDirectory(of: run))
     // Removes the directory only if it is empty.
     rmdir("\(path)/running")
   }

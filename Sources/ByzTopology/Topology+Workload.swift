@@ -35,7 +35,7 @@ extension Topology {
   }
 
   /// Like `run(of:)`, for a gradient that is computed only to find errors.
-  package func trial(of node: NodeID) -> WorkloadRun {
+  package func preflightRun(of node: NodeID) -> WorkloadRun {
     var run = run(of: node)
     run.privacy?.isTrial = true
     return run

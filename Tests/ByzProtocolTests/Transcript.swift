@@ -313,8 +313,8 @@ extension Transcript {
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
     case .request(let kind, let step): "request \(kind) \(step)"
     case .digest(let step, let digest): "digest \(step) \(digest)"
-    case .resumption(let word):
-      "vote saved=\(steps(word.saved)) ready=\(steps(word.ready)) \(word.isWaiting ? "waiting" : "running")"
+    case .resumption(let vote):
+      "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .counts(let counts): "counts \(describe(counts))"

@@ -39,7 +39,7 @@ import Testing
     }
     for node in topology.quorums.nodeIDs {
       for path in [
-        directory.metrics(of: node), directory.log(of: node), directory.summary(of: node), directory.ending(of: node),
+        directory.metrics(of: node), directory.log(of: node), directory.summary(of: node), directory.exitFile(of: node),
         directory.checkpoint(of: node, step: 3), directory.evidence(against: .worker(0), of: node),
         "\(directory.nodeDirectory(of: node))/lock",
       ] { try lay(path) }

@@ -58,9 +58,9 @@ import Testing
     let second = try network.node(.server(1))
     try meet(first, second)
     // Its payload has the length of a reference.
-    let word = Message.resumption(ResumeVote(saved: [0], isWaiting: true))
-    try first.send(word, to: second.id)
-    #expect(try run(first, second) { second.has(word, from: first.id) })
+    let vote = Message.resumption(ResumeVote(saved: [0], isWaiting: true))
+    try first.send(vote, to: second.id)
+    #expect(try run(first, second) { second.has(vote, from: first.id) })
   }
 
   @Test func aReceivedVectorIsTheReceiversOwn() throws {

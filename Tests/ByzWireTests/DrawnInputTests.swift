@@ -92,9 +92,9 @@ import Testing
     case .request(_, let step), .digest(let step, _), .left(let step): return (0..<100).contains(step)
     // Vectors are not signed in this run.
     case .forwarded, .statements: return false
-    case .resumption(let word):
-      let steps = word.saved.union(word.ready)
-      return steps.allSatisfy((0..<100).contains) && max(word.saved.count, word.ready.count) <= ResumeVote.maxSteps
+    case .resumption(let vote):
+      let steps = vote.saved.union(vote.ready)
+      return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps
     case .generation(let vote): return vote.record.entered <= vote.record.ready
     case .counts(let counts): return counts.isPossible(in: 100)
     case .arrival, .done: return true

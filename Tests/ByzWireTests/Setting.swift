@@ -49,7 +49,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   switch message {
   case .vector(_, _, let vector), .forwarded(_, _, let vector, _): return [header, bytes(of: vector)]
   case .digest(_, let digest): return [header, digest.bytes]
-  case .resumption(let word): return [header, word.bytes]
+  case .resumption(let vote): return [header, vote.bytes]
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
   case .counts(let counts): return [header, counts.bytes]

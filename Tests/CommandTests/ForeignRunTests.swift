@@ -149,10 +149,10 @@ import Testing
           whole = file.read()
       random.seed(1)
       for _ in range(5_000):
-          place = random.randrange(len(whole))
+          index = random.randrange(len(whole))
           changed = random.choice([
-              whole[:place], whole[:place] + whole[place + 1:], whole[:place] + bytes([random.randrange(256)]) + \
-      whole[place + 1:]])
+              whole[:index], whole[:index] + whole[index + 1:], whole[:index] + bytes([random.randrange(256)]) + \
+      whole[index + 1:]])
           with open(path, "wb") as file:
               file.write(changed)
           with open(path, "rb") as file:

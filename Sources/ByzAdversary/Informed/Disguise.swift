@@ -4,7 +4,7 @@ import ByzNumerics
 /// An attack on the memory of `GuardedMinimumDiameterAveraging`.
 ///
 /// That rule undoes the shift of a step in later ones. What remains is the weighted mean of the lasting deviations. So
-/// the attackers steer their own deviations to the place that moves this mean furthest. Each pushes mostly in its own
+/// the attackers steer their own deviations to the point that moves this mean furthest. Each pushes mostly in its own
 /// share of the coordinates, so that they look like independent honest workers, and keep their weights.
 struct Disguise {
   let attackers: Int

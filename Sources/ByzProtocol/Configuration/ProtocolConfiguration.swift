@@ -28,7 +28,7 @@ public struct ProtocolConfiguration: Sendable {
   /// How many *other* servers' models of one step a server needs in order to adopt their median
   /// (`Quorums.adoptionQuorum`).
   package var adoptionQuorum: Int
-  /// How many servers' word about a generation a node believes: f_ps + 1.
+  /// How many servers must vote for a generation before a node believes them: f_ps + 1.
   package var generationQuorum: Int
   /// How many steps a server may be behind before it adopts the others' models.
   package var toleratedLag = 0

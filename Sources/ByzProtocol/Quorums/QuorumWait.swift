@@ -199,8 +199,9 @@ struct WaitPolicy {
     let shortest = configuration.settings.retryMilliseconds
     // With signatures, a server asks one worker after the other, and f_w of them may be silent.
     let requestCount = 3 + (configuration.areVectorsSigned ? configuration.quorums.workers.byzantine : 0)
-    let longest = min(configuration.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
-    return max(shortest, min(Int(elapsed / .milliseconds(1)), longest))
+    let maxPause = min(
+      configuration.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
+    return max(shortest, min(Int(elapsed / .milliseconds(1)), maxPause))
   }
 
   /// The time until a node repeats its requests, if that is longer than `retry_ms`.

@@ -47,14 +47,14 @@ package struct NodeFile: Sendable {
   package static let generations = NodeFile(name: "generations", isPrivate: true) { _ in 0 }
   package static let summary = NodeFile(name: "summary.json") { _ in 1 << 20 }
   /// A `NodeExit`, written by the process that watches the node.
-  package static let ending = NodeFile(name: "ending") { _ in NodeExit.maxBytes }
+  package static let exitStatus = NodeFile(name: "ending") { _ in NodeExit.maxBytes }
   package static let evidence = NodeFile(name: "evidence-*.json") { _ in EvidenceFile.maxBytes }
   /// Empty, and locked while the node's process runs.
   package static let lock = NodeFile(name: "lock") { _ in 0 }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
-    metrics, recent, log, validation, checkpoint, best, programState, generations, evidence, summary, lock, ending,
+    metrics, recent, log, validation, checkpoint, best, programState, generations, evidence, summary, lock, exitStatus,
   ]
 }
 

@@ -30,7 +30,7 @@ public struct RunDirectory: Sendable {
   package func recent(of node: NodeID) -> String { path(of: .recent, node) }
   public func log(of node: NodeID) -> String { path(of: .log, node) }
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
-  package func ending(of node: NodeID) -> String { path(of: .ending, node) }
+  package func exitFile(of node: NodeID) -> String { path(of: .exitStatus, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
   public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
@@ -119,7 +119,7 @@ public struct RunDirectory: Sendable {
           "the run in \(Self.shown(path)) is not over: stop \(running.map(\.description).joined(separator: ", ")) first"
       )
     }
-    for file in nodes.flatMap({ [summary(of: $0), ending(of: $0)] }) + [summary] { unlink(file) }
+    for file in nodes.flatMap({ [summary(of: $0), exitFile(of: $0)] }) + [summary] { unlink(file) }
   }
 
   /// Locks `node` for this process, until the process ends.

@@ -210,7 +210,7 @@ extension RunDirectory {
 
   /// How the process of `node` ended; nil if it was not watched, or was restarted and runs.
   package func readExit(of node: NodeID) -> NodeExit? {
-    let nodeExit = read(ending(of: node), atMost: NodeExit.maxBytes).flatMap {
+    let nodeExit = read(exitFile(of: node), atMost: NodeExit.maxBytes).flatMap {
       NodeExit(String(decoding: $0, as: UTF8.self))
     }
     return nodeExit == .restarted ? nil : nodeExit
@@ -218,7 +218,7 @@ extension RunDirectory {
 
   /// Records how the process of `node` ended. Ignores failures, since a full disk must not hide how other nodes end.
   package func write(_ nodeExit: NodeExit, of node: NodeID) {
-    if let text = nodeExit.text { try? replaceFile(at: self.ending(of: node), with: Data(text.utf8)) }
+    if let text = nodeExit.text { try? replaceFile(at: self.exitFile(of: node), with: Data(text.utf8)) }
   }
 }
 

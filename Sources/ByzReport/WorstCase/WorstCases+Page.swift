@@ -57,9 +57,9 @@ extension WorstCases {
     let values = rules.flatMap { $0.attacks + [$0.withoutAttack].compactMap(\.self) }.compactMap(\.firstValue)
     let isLogarithmic = metric == .loss && values.allSatisfy { $0 > 0 }
     func harm(_ value: Double) -> Double { isLogarithmic ? log(value) : metric.harm(value) }
-    let least = values.map(harm).min() ?? 0
-    let most = values.map(harm).max() ?? 0
-    let share = (harm(value) - least) / (most - least)
+    let minHarm = values.map(harm).min() ?? 0
+    let maxHarm = values.map(harm).max() ?? 0
+    let share = (harm(value) - minHarm) / (maxHarm - minHarm)
     return share.isFinite ? share : 0
   }
 }

@@ -25,7 +25,7 @@ struct RecoveryChecker {
   /// The highest generation that an honest server has entered.
   private var newestGeneration = 0
   private var enteredAt = VirtualTime.start
-  private(set) var longestGeneration = VirtualTime.start
+  private(set) var maxGenerationTime = VirtualTime.start
   /// The highest step of an honest server.
   private var front = 0
   /// How many generations have had `quietTime` without disturbance since an honest server last passed `front`.
@@ -116,7 +116,7 @@ struct RecoveryChecker {
     guard generation > newestGeneration else { return nil }
     guard roster.isServer(node) else { return "entered generation \(generation) before any honest server" }
     if time > max(enteredAt, planEnd) + quietTime { futileGenerations += 1 }
-    longestGeneration = max(longestGeneration, VirtualTime(microseconds: time.microseconds - enteredAt.microseconds))
+    maxGenerationTime = max(maxGenerationTime, VirtualTime(microseconds: time.microseconds - enteredAt.microseconds))
     newestGeneration = generation
     enteredAt = time
     // With one server, it enters without sending its complaint.

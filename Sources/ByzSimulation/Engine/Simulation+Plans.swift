@@ -87,7 +87,7 @@ extension Simulation {
   ///
   /// Servers wait twice as long in each generation, so a run also stalls if long generations do not get it further.
   var isStalled: Bool {
-    let timeout = VirtualTime(microseconds: 2 * recovery.longestGeneration.microseconds)
+    let timeout = VirtualTime(microseconds: 2 * recovery.maxGenerationTime.microseconds)
     return now > max(lastProgress, planEnd) + quietTime + timeout || recovery.futileGenerations > 1
   }
 

@@ -118,7 +118,7 @@ public struct AttackPlan {
     defer { model.release() }
     do {
       for (worker, poison) in run.faults.compactMapValues(\.poison).sorted(by: { $0.key < $1.key }) {
-        _ = try run.model(of: worker).gradientSource(of: worker.index, in: run.trial(of: worker))
+        _ = try run.model(of: worker).gradientSource(of: worker.index, in: run.preflightRun(of: worker))
           .gradient(at: model.initialParameters(seed: topology.seed), step: 0, draw: 0, poison: poison, work: nil)
       }
       return true

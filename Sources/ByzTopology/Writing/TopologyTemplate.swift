@@ -116,8 +116,8 @@ extension TopologyTemplate {
       let service = KubernetesNames(run: name).name(of: .server(index))
       let server = ServerAddress(host: usesServices ? service : host(index).bareHost, port: port + index)
       let bind = server.bind.map { ", bind: \"\($0)\"" } ?? ""
-      let place = usesServices ? "" : ", host: \(host(index).name.yamlScalar)"
-      return "    - {id: server-\(index)\(place), address: \"\(server.address)\"\(bind)}"
+      let hostField = usesServices ? "" : ", host: \(host(index).name.yamlScalar)"
+      return "    - {id: server-\(index)\(hostField), address: \"\(server.address)\"\(bind)}"
     }
     let workerLines =
       usesServices

@@ -10,7 +10,7 @@ struct HostCommand: Command {
     commandName: "host", abstract: "Run a host's nodes for a launcher.", shouldDisplay: false)
 
   @Argument(help: "The directory of the run on this host, relative to the home directory.")
-  var folder: String
+  var directory: String
 
   @Flag(help: "Run the nodes of the order in the directory.")
   var supervise = false
@@ -26,10 +26,10 @@ struct HostCommand: Command {
     let cache = ProgramCache.maintain(for: executable)
     defer { cache?.cancel() }
     if supervise {
-      try Supervisor.run(in: folder, executable: executable)
+      try Supervisor.run(in: directory, executable: executable)
     } else if isPreflight {
-      try Preflight(hostDirectory: folder).run()
-    } else if !HostSession(hostDirectory: folder, executable: executable).run() {
+      try Preflight(hostDirectory: directory).run()
+    } else if !HostSession(hostDirectory: directory, executable: executable).run() {
       return ExitStatus.failed
     }
     return ExitStatus.completed

@@ -102,7 +102,7 @@ import Testing
       host.directory.write(nodeExit, of: node)
     }
     #expect(host.revokeExits(of: nodes) == [.worker(1), .worker(2)])
-    let texts = try nodes.map { try String(contentsOfFile: host.directory.ending(of: $0), encoding: .utf8) }
+    let texts = try nodes.map { try String(contentsOfFile: host.directory.exitFile(of: $0), encoding: .utf8) }
     #expect(texts == ["exit 0\n", "again\n", "again\n", "exit 4\n"])
   }
 

@@ -183,7 +183,7 @@ import Testing
   }
 
   /// The node ends while its files are read. Without its summary it would count as lost.
-  @Test func theSummaryPrecedesTheEnding() throws {
+  @Test func theSummaryPrecedesTheExitStatus() throws {
     try write(Array("x".utf8), to: "log.txt")
     try write(Array("again\n".utf8), to: "ending")
     var told: [String] = []
@@ -194,7 +194,7 @@ import Testing
         told.append("\(file): \(String(decoding: bytes, as: UTF8.self))")
         guard file == "log.txt" else { return }
         try write(Array("{}".utf8), to: "summary.json")
-        try Data("exit 0\n".utf8).write(to: URL(filePath: remote.ending(of: .server(0))), options: .atomic)
+        try Data("exit 0\n".utf8).write(to: URL(filePath: remote.exitFile(of: .server(0))), options: .atomic)
       }
     }
     #expect(told == ["log.txt: x", "ending: again\n", "summary.json: {}", "ending: exit 0\n"])

@@ -11,17 +11,17 @@ import Testing
 
   /// Another run, perhaps of another user, does not get these settings.
   @Test func eachRunHasItsOwnSettings() throws {
-    let words = RemoteShellSettings(ssh: "ssh -F 'my file'", program: nil)
+    let settings = RemoteShellSettings(ssh: "ssh -F 'my file'", program: nil)
     let record = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     let other = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     #expect(RemoteShellSettings.saved(for: record, in: directory) == nil)
-    try words.save(for: record, in: directory)
+    try settings.save(for: record, in: directory)
     #expect(
-      RemoteShellSettings.saved(for: record, in: directory) == words
+      RemoteShellSettings.saved(for: record, in: directory) == settings
         && RemoteShellSettings.saved(for: other, in: directory) == nil)
     // A resumed run keeps its directory.
     let resumed = LaunchRecord(name: "test", shell: .ssh, hosts: [], resuming: record)
-    #expect(RemoteShellSettings.saved(for: resumed, in: directory) == words)
+    #expect(RemoteShellSettings.saved(for: resumed, in: directory) == settings)
   }
 
   @Test func theOldestFilesAreRemoved() throws {

@@ -48,7 +48,7 @@ struct DirectoryStream {
     var running = [NodeID]()
     for node in nodes {
       // Opened first: a node writes its exit last, so its other files are complete.
-      let exitFile = try? directory.open(directory.ending(of: node))
+      let exitFile = try? directory.open(directory.exitFile(of: node))
       let isRunningServer = node.role == .server && directory.lock(of: node).holder != nil
       let names = directory.names(of: node)
       let isRunning = isRunningServer && !names.contains(NodeFile.summary.name)
@@ -65,12 +65,12 @@ struct DirectoryStream {
           continue
         }
       }
-      for (name, file) in kept where !file.grows && file.name != NodeFile.ending.name {
+      for (name, file) in kept where !file.grows && file.name != NodeFile.exitStatus.name {
         try sendChanges(of: name, file, node, send)
       }
       // The launcher drops an unfinished checkpoint at a final exit. That of a running server is outdated.
       if let exitFile, !(isRunning && Self.isFinal(exitFile)) {
-        try sendChanges(of: NodeFile.ending.name, .ending, node, in: exitFile, send)
+        try sendChanges(of: NodeFile.exitStatus.name, .exitStatus, node, in: exitFile, send)
       }
     }
     if !hasSentModel, let server = running.first {

@@ -60,7 +60,7 @@ struct HostFiles {
         var status = stat()
         if lstat("\(nodeDirectory)/\(file)", &status) == 0 { received["\(node)/\(file)"] = Int(status.st_size) }
       }
-      if let text = directory.read(directory.ending(of: node), atMost: NodeExit.maxBytes) {
+      if let text = directory.read(directory.exitFile(of: node), atMost: NodeExit.maxBytes) {
         exits[node] = NodeExit(String(decoding: text, as: UTF8.self))
       }
     }
@@ -88,9 +88,9 @@ struct HostFiles {
     guard bytes.count <= limit - offset else {
       throw Failure(description: "it sent more than the \(limit) bytes allowed for \(key)")
     }
-    if kind.name == NodeFile.ending.name {
+    if kind.name == NodeFile.exitStatus.name {
       guard let nodeExit = NodeExit(String(decoding: bytes, as: UTF8.self)) else {
-        throw Failure(description: "it sent an invalid ending of \(node)")
+        throw Failure(description: "it sent an invalid exit status of \(node)")
       }
       exits[node] = nodeExit
     }
@@ -100,7 +100,7 @@ struct HostFiles {
     if kind.isLarge { checkpointPieceAt = .now }
     if endsModel { adopt(key, as: file, kind, of: node) }
     // What is unfinished then is older than the run's model.
-    if kind.name == NodeFile.ending.name && exits[node]?.isFinal == true && areComplete {
+    if kind.name == NodeFile.exitStatus.name && exits[node]?.isFinal == true && areComplete {
       for part in parts(of: node) { remove(part) }
     }
   }

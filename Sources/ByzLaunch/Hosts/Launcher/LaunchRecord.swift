@@ -9,7 +9,7 @@ import Foundation
 /// It never says what to execute, since a run directory may come from another user.
 package struct LaunchRecord: Codable {
   /// A host of an earlier launch, which has no nodes in this one.
-  struct FormerHost: Codable, Equatable {
+  struct PreviousHost: Codable, Equatable {
     let name: String
     let label: String
     /// False once it has said that its nodes have ended.
@@ -26,7 +26,7 @@ package struct LaunchRecord: Codable {
   /// In seconds since 1970.
   package let launchedAt: Double
   package let hosts: [RemoteHost]
-  var formerHosts: [FormerHost] = []
+  var previousHosts: [PreviousHost] = []
   /// `running`, `stopped` or `removed`.
   package internal(set) var goal = LaunchGoal.running
   /// Whether all hosts have stopped their nodes, and sent their files.
@@ -39,7 +39,8 @@ package struct LaunchRecord: Codable {
   private enum CodingKeys: String, CodingKey {
     case shell = "means"
     case directory = "folder"
-    case parent, launchedAt, hosts, formerHosts, goal, isReached, fetchedHosts
+    case previousHosts = "formerHosts"
+    case parent, launchedAt, hosts, goal, isReached, fetchedHosts
   }
 
   /// - Parameter previous: the record of the last launch if the run is resumed.
@@ -57,9 +58,9 @@ package struct LaunchRecord: Codable {
     previousLaunch = previous?.launchedAt
     guard let previous else { return }
     let mayRun = previous.isDetached && !previous.isReached
-    formerHosts =
-      (previous.formerHosts + previous.hosts.map { FormerHost(name: $0.name, label: $0.label, mayRun: mayRun) })
-      .filter { former in !hosts.contains { ($0.name, $0.label) == (former.name, former.label) } }
+    previousHosts =
+      (previous.previousHosts + previous.hosts.map { PreviousHost(name: $0.name, label: $0.label, mayRun: mayRun) })
+      .filter { host in !hosts.contains { ($0.name, $0.label) == (host.name, host.label) } }
   }
 
   /// Accepts the record of a version without a desired state.
@@ -70,7 +71,7 @@ package struct LaunchRecord: Codable {
     parent = try fields.decodeIfPresent(String.self, forKey: .parent)
     launchedAt = try fields.decode(Double.self, forKey: .launchedAt)
     hosts = try fields.decode([RemoteHost].self, forKey: .hosts)
-    formerHosts = try fields.decodeIfPresent([FormerHost].self, forKey: .formerHosts) ?? []
+    previousHosts = try fields.decodeIfPresent([PreviousHost].self, forKey: .previousHosts) ?? []
     goal = try fields.decodeIfPresent(LaunchGoal.self, forKey: .goal) ?? .running
     isReached = try fields.decodeIfPresent(Bool.self, forKey: .isReached) ?? false
     fetchedHosts = try fields.decodeIfPresent([String].self, forKey: .fetchedHosts) ?? []
@@ -83,7 +84,7 @@ package struct LaunchRecord: Codable {
   package var isDetached: Bool { shell == .ssh }
 
   private static let runs = "byzsgd-runs"
-  private static let maxFormerHosts = 1_000
+  private static let maxPreviousHosts = 1_000
 
   /// Why this cannot be the record of a run of `topology`; nil if it can.
   package func problem(in topology: Topology) -> String? {
@@ -95,8 +96,8 @@ package struct LaunchRecord: Codable {
 
   /// Why a path or a name in this record must not be used; nil if all can.
   package var directoryProblem: String? {
-    guard formerHosts.count <= Self.maxFormerHosts, formerHosts.allSatisfy(\.host.hasValidNames) else {
-      return "its former hosts are too many, or have invalid names"
+    guard previousHosts.count <= Self.maxPreviousHosts, previousHosts.allSatisfy(\.host.hasValidNames) else {
+      return "its previous hosts are too many, or have invalid names"
     }
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false)
     let isDirectory = parts.count == 2 && parts[0] == Self.runs && RemoteHost.isFileName(parts[1])

@@ -119,19 +119,19 @@ extension ProgramBundle {
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
     let script = """
-      place=$HOME/\(Self.directory)/\(name)
-      touch -c "$place" 2>/dev/null
-      if ! [ -x "$place/byzsgd" ]; then
+      installed=$HOME/\(Self.directory)/\(name)
+      touch -c "$installed" 2>/dev/null
+      if ! [ -x "$installed/byzsgd" ]; then
         umask 022
-        new=$place.$$
+        new=$installed.$$
         mkdir -p "$new" || exit
         printf '\(Self.request.replacing("\n", with: "\\n"))'
-        head -c \(archive.count) | tar -xzof - -C "$new" && mv -T "$new" "$place"
+        head -c \(archive.count) | tar -xzof - -C "$new" && mv -T "$new" "$installed"
         rm -rf "$new"
-        [ -x "$place/byzsgd" ] || exit
+        [ -x "$installed/byzsgd" ] || exit
       fi
-      place=$(cd "$place" && pwd -P) || exit
-      LD_LIBRARY_PATH=$place/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$place/byzsgd" host "$0"
+      installed=$(cd "$installed" && pwd -P) || exit
+      LD_LIBRARY_PATH=$installed/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} exec "$installed/byzsgd" host "$0"
       """
     return ["/bin/sh", "-c", script, directory]
   }

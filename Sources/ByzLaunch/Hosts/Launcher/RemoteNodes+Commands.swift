@@ -109,7 +109,7 @@ extension RemoteNodes {
     pursue(.stopped)
     let isSettled = settleUnlessInterrupted("stopping the nodes and fetching their files (Ctrl-C skips this)")
     for (index, view) in machine.hosts.dropFirst(record.hosts.count).enumerated() where view.reachedAt != nil {
-      record.formerHosts[index].mayRun = false
+      record.previousHosts[index].mayRun = false
     }
     record.isReached = hosts.allSatisfy { isFetched($0) || $0.view.hasLeft && !$0.view.mayRun }
     saveFetchedHosts(where: isFetched)

@@ -50,7 +50,7 @@ package final class RemoteNodes {
     self.program = program
     self.orders = orders
     self.display = display
-    contacts = (record.hosts + record.formerHosts.map(\.host)).map(HostContact.init)
+    contacts = (record.hosts + record.previousHosts.map(\.host)).map(HostContact.init)
     let members = record.hosts.map { host in
       var view = HostView(nodes: host.nodes, mayRun: orders == nil, hasLaunch: orders == nil)
       view.wasFetched = record.fetchedHosts.contains(host.label)
@@ -60,7 +60,7 @@ package final class RemoteNodes {
       return view
     }
     machine = LaunchMachine(
-      hosts: members + record.formerHosts.map { HostView(nodes: [], mayRun: $0.mayRun, hasLaunch: true) },
+      hosts: members + record.previousHosts.map { HostView(nodes: [], mayRun: $0.mayRun, hasLaunch: true) },
       launchedAt: record.launchedAt, of: topology, isDetached: record.isDetached)
     try directory.lockForFollowing()
     // A closed connection must not end the launcher.

@@ -79,7 +79,7 @@ package struct Preflight {
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
         let start = try model.initialParameters(seed: topology.seed)
-        let run = topology.trial(of: node)
+        let run = topology.preflightRun(of: node)
         if node.role == .server {
           _ = try model.evaluator(in: run).evaluate(start)
         } else {
@@ -169,7 +169,8 @@ package struct PreflightResults: CustomStringConvertible {
     var rows = [["host", hasPython ? "Python" : "", "state"]]
     for (host, report) in reports {
       let state =
-        report.isComplete ? "ready" : "no error in \(Preflight.milliseconds / 1000) s; the trial was cut short"
+        report.isComplete
+        ? "ready" : "no error in \(Preflight.milliseconds / 1000) s; the preflight check was cut short"
       for (index, text) in (report.allProblems.isEmpty ? [state] : report.allProblems.prefix(10)).enumerated() {
         rows.append(
           (index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text.harmless(atMost: 1000)])
