@@ -221,7 +221,7 @@ import Testing
   @Test func filesAreBounded() throws {
     for name in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
       let kind = try #require(NodeFile.called(name, in: topology)).file
-      let file = name + (kind.isLarge ? ModelStream.partSuffix : "")
+      let file = name + (kind.isLarge ? FileTransfer.partSuffix : "")
       let limit = kind.limit(in: topology)
       var files = HostFiles(of: nodes, in: directory, topology)
       #expect(throws: Failure.self) {

@@ -34,8 +34,7 @@ struct HostDirectory {
   private var launchFile: String { "\(path)/launch.json" }
   var log: String { "\(path)/supervisor.log" }
   /// The copies of the files of the user's program.
-  var files: String { "\(path)/\(Self.filesName)" }
-  static let filesName = "files"
+  var files: String { "\(path)/\(HostPaths.programFiles)" }
   /// A preflight has its own files, so that it changes nothing of a stopped run.
   var preflightOrder: String { "\(path)/trial-order.json" }
   var preflightTopology: String { "\(path)/trial.yaml" }

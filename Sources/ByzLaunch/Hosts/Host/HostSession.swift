@@ -242,7 +242,8 @@ extension HostSession {
   private func watchPreflight() {
     guard let (process, start) = preflight else { return }
     process.reap()
-    guard !process.isRunning || MonotonicTime.now.milliseconds - start.milliseconds > Preflight.milliseconds else {
+    guard !process.isRunning || MonotonicTime.now.milliseconds - start.milliseconds > PreflightReport.maxMilliseconds
+    else {
       return
     }
     var report =

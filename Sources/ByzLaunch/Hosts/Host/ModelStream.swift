@@ -44,10 +44,6 @@ struct ModelStream {
     var startedAt: MonotonicTime?
   }
 
-  /// The key of the run's model's step among the lengths.
-  static let modelStepKey = "model"
-  /// Ends the file's name in all pieces but the last, and on the launcher's disk until the file is checked.
-  static let partSuffix = ".part"
   private static let linkSuffix = ".sending"
   private static let pauseMillisecondsMin = 5_000
 
@@ -59,7 +55,7 @@ struct ModelStream {
     self.topology = topology
     self.lengths = lengths
     pauseFactor = 4 * serverCount - 1
-    modelStep = lengths[Self.modelStepKey] ?? 0
+    modelStep = lengths[FileTransfer.modelStepKey] ?? 0
     let names = NodeFile.names(of: server, among: lengths.keys)
     lastStep = NodeFile.checkpoint.steps(among: names, in: topology).last { topology.roundness(of: $0) != nil } ?? 0
   }
@@ -101,7 +97,8 @@ struct ModelStream {
     if let data = try? model.source.part(from: offset, atMost: count), data.count == count {
       let isLast = offset + count == model.source.size
       try send(
-        .piece(node: "\(server)", file: model.name + (isLast ? "" : Self.partSuffix), offset: offset), Array(data))
+        .piece(node: "\(server)", file: model.name + (isLast ? "" : FileTransfer.partSuffix), offset: offset),
+        Array(data))
       transfer = Transfer(model: model, offset: offset + count, startedAt: startedAt)
       if !isLast { return true }
     }
@@ -144,7 +141,8 @@ struct ModelStream {
   /// Continues the transfer that an earlier connection has begun.
   private mutating func continueTransfer(among missing: [Model]) {
     for model in missing {
-      guard let length = takeLength(of: model.name + Self.partSuffix, as: model), length < model.source.size else {
+      guard let length = takeLength(of: model.name + FileTransfer.partSuffix, as: model), length < model.source.size
+      else {
         continue
       }
       return begin(model, at: length)
@@ -164,7 +162,7 @@ struct ModelStream {
     transfer = Transfer(model: model, offset: offset)
     if model.isCheckpoint && topology.roundness(of: model.step) != nil { lastStep = model.step }
     // The launcher keeps one unfinished file of a server.
-    lengths = lengths.filter { !$0.key.hasSuffix(Self.partSuffix) }
+    lengths = lengths.filter { !$0.key.hasSuffix(FileTransfer.partSuffix) }
   }
 
   /// The checkpoint to send next while the server runs.
@@ -189,37 +187,4 @@ struct ModelStream {
   }
 
   private func path(_ name: String) -> String { "\(directory.nodeDirectory(of: server))/\(name)" }
-}
-
-extension Topology {
-  /// How often 2 divides the number of the periodic checkpoint of `step`; nil if the step has none.
-  ///
-  /// A model needs checkpoints of one step from 2 f + 1 servers, but each host sends only as many as its connection
-  /// allows. If each takes the roundest since its last one, they meet without a message, which a host could forge.
-  /// With a checkpoint every 100 steps:
-  ///
-  /// | a host chooses after the steps | and sends |
-  /// | --- | --- |
-  /// | 100, 300, 500, 700, 900 | 100, 200, 400, 600, 800 |
-  /// | 100, 600, 1100 | 100, 400, 800 |
-  func roundness(of step: Int) -> Int? {
-    let every = settings.checkpointEvery
-    return every > 0 && step > 0 && step % every == 0 ? (step / every).trailingZeroBitCount : nil
-  }
-
-  /// Which checkpoints of one server the launcher keeps: that of the run's model, and of the later ones the newest, and
-  /// those that slower hosts may still send. The latter are rounder than all after them, so there are fewer than 64.
-  ///
-  /// - Parameter steps: in ascending order.
-  func keptCopies(of steps: [Int], modelStep: Int) -> Set<Int> {
-    let needed = steps.filter { $0 >= modelStep }
-    var kept = Set(needed.suffix(Checkpoint.maxCount) + [modelStep])
-    var roundest = -1
-    for step in needed.reversed() {
-      guard let roundness = roundness(of: step), roundness > roundest else { continue }
-      kept.insert(step)
-      roundest = roundness
-    }
-    return kept
-  }
 }

@@ -15,7 +15,7 @@ package struct ProgramCache: Sendable {
   /// If `executable` is a copy, marks it as used and removes unused versions, until the result is cancelled.
   package static func maintain(for executable: String) -> (any DispatchSourceTimer)? {
     let own = URL(filePath: executable).deletingLastPathComponent()
-    let cache = ProgramCache(directory: ProgramBundle.cache.resolvingSymlinksInPath())
+    let cache = ProgramCache(directory: HostPaths.cache.resolvingSymlinksInPath())
     guard own.deletingLastPathComponent().path == cache.directory.path else { return nil }
     let timer = DispatchSource.makeTimerSource(queue: .global())
     timer.schedule(wallDeadline: .now(), repeating: .seconds(renewalSeconds))

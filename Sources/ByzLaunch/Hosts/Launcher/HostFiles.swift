@@ -45,7 +45,7 @@ struct HostFiles {
         lengths[FileHead.key(of: "\(node)/\(name)")] = head.hash(upTo: length)
       }
     }
-    if case let step = modelStep, step > 0 { lengths[ModelStream.modelStepKey] = step }
+    if case let step = modelStep, step > 0 { lengths[FileTransfer.modelStepKey] = step }
     return lengths
   }
 
@@ -78,8 +78,8 @@ struct HostFiles {
     guard !kind.isPrivate, !kind.isLarge || node.role == .server else {
       throw Failure(description: "it sent \(file) of \(node), which must stay on its host")
     }
-    let endsModel = kind.isLarge && !file.hasSuffix(ModelStream.partSuffix)
-    let key = "\(node)/\(file)" + (endsModel ? ModelStream.partSuffix : "")
+    let endsModel = kind.isLarge && !file.hasSuffix(FileTransfer.partSuffix)
+    let key = "\(node)/\(file)" + (endsModel ? FileTransfer.partSuffix : "")
     let limit = kind.limit(in: topology)
     // Files that do not grow, or are trimmed, may be replaced, starting at offset 0.
     guard offset == received[key] ?? 0 || offset == 0 && (!kind.grows || kind.isTrimmed) else {
@@ -107,15 +107,15 @@ struct HostFiles {
 
   /// The kind of the file `name`, which may be an unfinished model; nil if it is no file of a run.
   private func kind(of name: String) -> NodeFile? {
-    guard name.hasSuffix(ModelStream.partSuffix) else { return NodeFile.called(name, in: topology)?.file }
-    let whole = NodeFile.called(String(name.dropLast(ModelStream.partSuffix.count)), in: topology)?.file
+    guard name.hasSuffix(FileTransfer.partSuffix) else { return NodeFile.called(name, in: topology)?.file }
+    let whole = NodeFile.called(String(name.dropLast(FileTransfer.partSuffix.count)), in: topology)?.file
     return whole?.isLarge == true ? whole : nil
   }
 
   private func path(of key: String) -> String { "\(directory.path)/nodes/\(key)" }
 
   private func parts(of node: NodeID) -> [String] {
-    received.keys.filter { $0.hasPrefix("\(node)/") && $0.hasSuffix(ModelStream.partSuffix) }
+    received.keys.filter { $0.hasPrefix("\(node)/") && $0.hasSuffix(FileTransfer.partSuffix) }
   }
 
   private mutating func store(_ bytes: [UInt8], in key: String, at offset: Int) {
@@ -177,22 +177,20 @@ struct HostFiles {
   }
 }
 
-extension NodeFile {
-  /// The copies that both ends of a connection drop after a piece of `file`.
+extension Topology {
+  /// Which checkpoints of one server the launcher keeps: that of the run's model, and of the later ones the newest, and
+  /// those that slower hosts may still send. The latter are rounder than all after them, so there are fewer than 64.
   ///
-  /// Best models are sent after a server has ended. New metrics show that it has run again, and may have replaced them.
-  ///
-  /// - Parameter keys: files by node and name, such as `server-0/log.txt`.
-  static func outdated(by file: NodeFile, of node: NodeID, among keys: some Sequence<String>, in topology: Topology)
-    -> [String]
-  {
-    guard file.name == metrics.name else { return [] }
-    return best.steps(among: names(of: node, among: keys), in: topology).map { "\(node)/\(best.name(at: $0))" }
-  }
-
-  /// The names of those `keys`, such as `server-0/log.txt`, that belong to `node`.
-  static func names(of node: NodeID, among keys: some Sequence<String>) -> [String] {
-    let prefix = "\(node)/"
-    return keys.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
+  /// - Parameter steps: in ascending order.
+  func keptCopies(of steps: [Int], modelStep: Int) -> Set<Int> {
+    let needed = steps.filter { $0 >= modelStep }
+    var kept = Set(needed.suffix(Checkpoint.maxCount) + [modelStep])
+    var roundest = -1
+    for step in needed.reversed() {
+      guard let roundness = roundness(of: step), roundness > roundest else { continue }
+      kept.insert(step)
+      roundest = roundness
+    }
+    return kept
   }
 }

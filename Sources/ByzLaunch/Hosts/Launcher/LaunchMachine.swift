@@ -158,7 +158,7 @@ extension LaunchMachine {
 
   /// The least time that a host gets after its login.
   private var work: Int {
-    Heartbeat.silence + (desired.goal == .checked || isRunning && hasOrder ? Preflight.milliseconds : 0)
+    Heartbeat.silence + (desired.goal == .checked || isRunning && hasOrder ? PreflightReport.maxMilliseconds : 0)
   }
 
   private var hasOrder: Bool { hosts.contains { !$0.hasLaunch } }

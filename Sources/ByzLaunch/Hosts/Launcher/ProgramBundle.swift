@@ -35,18 +35,11 @@ package struct ProgramBundle: Sendable {
       digests += sha256(of: Array(try Data(contentsOf: URL(filePath: file), options: .alwaysMapped)))
     }
     let name = String(sha256(of: digests).hexadecimal.prefix(16))
-    let archive = cache.appending(path: "\(name).tar.gz")
+    let archive = HostPaths.cache.appending(path: "\(name).tar.gz")
     if !FileManager.default.fileExists(atPath: archive.path) {
       try pack(["byzsgd": path, "byzsgd_ByzWorkload.resources": resources], libraries, into: archive)
     }
     return ProgramBundle(name: name, archive: try Data(contentsOf: archive, options: .alwaysMapped))
-  }
-
-  /// The directory of archives here and unpacked programs on hosts, relative to the home directory.
-  private static let directory = ".cache/byzsgd"
-
-  static var cache: URL {
-    URL(filePath: ProcessInfo.processInfo.environment["HOME"] ?? NSHomeDirectory()).appending(path: directory)
   }
 
   /// The libraries of this process, under the names by which programs request them.
@@ -119,7 +112,7 @@ extension ProgramBundle {
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
     let script = """
-      installed=$HOME/\(Self.directory)/\(name)
+      installed=$HOME/\(HostPaths.cacheInHome)/\(name)
       touch -c "$installed" 2>/dev/null
       if ! [ -x "$installed/byzsgd" ]; then
         umask 022

@@ -55,7 +55,7 @@ package struct RemoteShellSettings: Codable, Equatable {
   }
 
   /// The directory with a file of settings for each run.
-  package static var defaultDirectory: String { ProgramBundle.cache.appending(path: "launches").path }
+  package static var defaultDirectory: String { HostPaths.cache.appending(path: "launches").path }
 
   private static let maxRuns = 1000
 

@@ -4,15 +4,7 @@ import ByzText
 import ByzWorkload
 import Foundation
 
-/// Chooses the Python that runs the user's files on a host.
-struct PythonSearch: Codable {
-  /// See `PythonNeeds`.
-  let modules, laterModules: [String]
-  /// The Python that the topology names; nil to look for one.
-  let named: String?
-  /// The launcher's Python, which may be on the host, too.
-  let ofLauncher: String
-
+extension PythonSearch {
   /// Virtual, conda and pyenv environments, as patterns of their directories.
   private static let environments = [
     "~/.venv", "~/*env*", "~/*/.venv", "~/*/venv", "~/.virtualenvs/*", "~/.venvs/*", "~/*envs/*", "~/*conda*",

@@ -6,25 +6,8 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// What a host has found out before a launch.
-struct PreflightReport: Codable, Equatable {
-  /// The Python that its nodes use; nil if they need none.
-  var python: String?
-  /// Why its nodes cannot run, a sentence each.
-  var problems: [String] = []
-  /// Ports of its servers at which another program listens.
-  var busyPorts: [Int] = []
-  /// False if the time was up before.
-  var isComplete = false
-
-  var allProblems: [String] { problems + busyPorts.map { "port \($0) is in use by another program" } }
-}
-
 /// Checks that the nodes of a host can run: ports, data, Python, and one gradient or evaluation of the user's program.
 package struct Preflight {
-  /// How long a preflight may take. A program that loads its data for longer is assumed to work.
-  static let milliseconds = 120_000
-
   private let hostDirectory: HostDirectory
 
   /// - Parameter directory: the absolute path of the run on this host.
@@ -132,55 +115,5 @@ package struct Preflight {
     let errors = bindErrors(
       host: host == "*" ? "0.0.0.0" : host, port: String(port), type: SOCK_STREAM, flags: AI_NUMERICHOST)
     return errors.first == EADDRINUSE ? Int(port) : nil
-  }
-}
-
-/// The results of the preflights on all hosts that could be reached.
-package struct PreflightResults: CustomStringConvertible {
-  private var reports: [(host: RemoteHost, report: PreflightReport)] = []
-  /// The hosts without a result, and why.
-  private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
-
-  init(of contacts: [HostContact]) {
-    for contact in contacts {
-      if let report = contact.connection?.status?.preflight {
-        reports.append((contact.host, report))
-      } else if case .refused(let reason) = contact.connection?.state {
-        reports.append((contact.host, PreflightReport(problems: reason.components(separatedBy: "\n"))))
-      } else {
-        // The last line is what ssh has said.
-        let line = contact.failure?.split(separator: "\n").last?.trimmingCharacters(in: .whitespaces)
-        unreachable.append((contact.host, line ?? "it has sent no result"))
-      }
-    }
-  }
-
-  package var hasProblems: Bool { reports.contains { !$0.report.allProblems.isEmpty } }
-
-  /// Whether other ports would solve all problems.
-  package var needsOtherPorts: Bool { hasProblems && reports.allSatisfy(\.report.problems.isEmpty) }
-
-  /// Whether the table says more than that all is well.
-  package var isNotable: Bool { hasProblems || reports.contains { $0.report.python != nil } }
-
-  /// A table with a row for each host, and one for each further problem.
-  package var description: String {
-    let hasPython = reports.contains { $0.report.python != nil }
-    var rows = [["host", hasPython ? "Python" : "", "state"]]
-    for (host, report) in reports {
-      let state =
-        report.isComplete
-        ? "ready" : "no error in \(Preflight.milliseconds / 1000) s; the preflight check was cut short"
-      for (index, text) in (report.allProblems.isEmpty ? [state] : report.allProblems.prefix(10)).enumerated() {
-        rows.append(
-          (index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text.harmless(atMost: 1000)])
-      }
-    }
-    rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
-    let widths = (0..<2).map { column in rows.map { $0[column].count }.max() ?? 0 }
-    return rows.map { row in
-      let cells = zip(row, widths).filter { $1 > 0 }.map { $0 + String(repeating: " ", count: $1 - $0.count) }
-      return "  " + (cells + [row[2]]).joined(separator: "  ")
-    }.joined(separator: "\n")
   }
 }

@@ -11,7 +11,7 @@ import Foundation
 /// What hosts get besides this program and the keys: the topology, the files of the user's program, and environment
 /// variables.
 ///
-/// A host keeps each file under its whole path, beneath `HostDirectory.filesName`, and runs its nodes in the copy of
+/// A host keeps each file under its whole path, beneath `HostPaths.programFiles`, and runs its nodes in the copy of
 /// the working directory. So relative paths mean the same there as here.
 package struct Upload {
   private let topology: Topology
@@ -76,7 +76,7 @@ package struct Upload {
   ///
   /// - Parameter withPreflight: whether they include the files and a preflight.
   func requests(for host: RemoteHost, of record: LaunchRecord, withPreflight: Bool) throws -> [Data] {
-    let relocate = { (path: String) in isCopied ? HostDirectory.filesName + path : path }
+    let relocate = { (path: String) in isCopied ? HostPaths.programFiles + path : path }
     var moved = topology.movingCode(relocate)
     if var model = moved.model as? PythonModel, let directory = topology.dataInProgramDirectory {
       model.dataPath = relocate(directory)
