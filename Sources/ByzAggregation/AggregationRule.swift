@@ -2,9 +2,9 @@ import ByzNumerics
 
 /// Combines several vectors into one, even if some of them come from Byzantine nodes.
 ///
-/// A rule is a pure function: equal inputs in equal order and equal rounds give the same bits, on every server and for
-/// any number of threads. Messages are checked when they arrive, so only a bug of the caller can violate these
-/// preconditions:
+/// A rule is a pure function: equal inputs in equal order, equal rounds and equal memories give the same bits, on every
+/// server and for any number of threads. Messages are checked when they arrive, so only a bug of the caller can violate
+/// these preconditions:
 ///
 /// - Inputs are in the order of their senders' ids.
 /// - Inputs are finite and have the same length d.
@@ -31,11 +31,8 @@ public protocol AggregationRule: Sendable {
   /// ``violation(inputs:tolerating:)`` must be nil for these numbers.
   func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee
 
-  /// Whether the rule reads ``Round/previous``.
-  var usesPreviousAggregate: Bool { get }
-
-  /// Whether the result depends on earlier rounds: on ``Round/previous`` or ``Round/deviations``.
-  var hasMemory: Bool { get }
+  /// How much the rule keeps in its ``RuleMemory``; nil if no result depends on earlier rounds.
+  var memorySize: RuleMemory.Size? { get }
 
   /// Whether each element of the result depends only on the inputs' elements at the same index.
   var isCoordinatewise: Bool { get }
@@ -44,21 +41,39 @@ public protocol AggregationRule: Sendable {
   /// if there is none. Attackers can try it on short vectors with the same geometry.
   var isotropicPart: (any AggregationRule)? { get }
 
-  /// Aggregates `inputs`, of which up to `f` are Byzantine.
+  /// Aggregates `inputs`, of which up to `f` are Byzantine, without earlier rounds.
   func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate
+
+  /// Aggregates `inputs` after the rounds in `memory`, and adds this round to it. By default, `memory` is not used.
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
+
+  /// The same result, for a caller that only tries `inputs`. By default, it updates a copy of `memory`.
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate
 }
 
 extension AggregationRule {
   /// The rule's name in a topology.
   public var name: String { specification.rule.name }
 
-  public var usesPreviousAggregate: Bool { false }
+  public var memorySize: RuleMemory.Size? { nil }
 
-  public var hasMemory: Bool { usesPreviousAggregate }
+  /// Whether the result depends on earlier rounds.
+  public var hasMemory: Bool { memorySize != nil }
 
   public var isCoordinatewise: Bool { false }
 
   public var isotropicPart: (any AggregationRule)? { nil }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+    -> Aggregate
+  {
+    aggregate(inputs, tolerating: f, in: round)
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
+    var copy = memory
+    return aggregate(inputs, tolerating: f, in: round, updating: &copy)
+  }
 
   /// Aggregates `inputs` without earlier rounds, with seed 0 and on one thread.
   public func aggregate(_ inputs: [Vector], tolerating f: Int) -> Aggregate {
@@ -70,23 +85,17 @@ extension AggregationRule {
 public struct Round: Sendable {
   /// The seed of ``Bucketing``. Servers with the same seed form the same buckets.
   public var seed: UInt64
-  /// The aggregate of the previous round, from which ``CenteredClipping`` starts. Nil stands for zeros.
-  public var previous: Vector?
-  /// The lasting deviation of each input's sender, for ``GuardedMinimumDiameterAveraging``. Nil stands for zeros, and
-  /// so does an empty array.
-  public var deviations: [Vector?] = []
-  /// Whether the rule may overwrite `deviations` with the new ones, because nothing else refers to them.
-  package var ownsDeviations = false
-  /// Whether no later round follows from this one, so that it needs no new deviations.
-  public var isTrial = false
+  /// The number of each input's sender, by which a memory recognizes it in later rounds. Nil if the inputs have no
+  /// lasting senders, as buckets do not.
+  public var senders: [Int]?
   /// The maximum number of threads. It does not affect the result.
   public var threads: Int
   /// Distances that this process has computed before; nil if it never compares vectors twice.
   package var distanceCache: DistanceCache?
 
-  public init(seed: UInt64 = 0, previous: Vector? = nil, threads: Int = 1) {
+  public init(seed: UInt64 = 0, senders: [Int]? = nil, threads: Int = 1) {
     self.seed = seed
-    self.previous = previous
+    self.senders = senders
     self.threads = threads
   }
 }
@@ -99,25 +108,10 @@ public struct Aggregate: Sendable {
   /// The indices of the inputs that contributed, ascending.
   public let selected: [Int]
 
-  /// The lasting deviation of each input's sender after this round; empty if the rule has none.
-  public let deviations: [Vector]
-
-  /// For each of `deviations`, the weight from 0 to 1 with which its input has entered it.
-  public let weights: [Float]
-
-  /// For each input, how much its sender counts in the long run, from 0 to 1; empty if the rule has no such weights.
-  /// They serve reports only.
-  public let lastingWeights: [Double]
-
   /// The result `vector`, to which the inputs at the indices `selected` contributed.
-  public init(
-    vector: Vector, selected: [Int], deviations: [Vector] = [], weights: [Float] = [], lastingWeights: [Double] = []
-  ) {
+  public init(vector: Vector, selected: [Int]) {
     self.vector = vector
     self.selected = selected
-    self.deviations = deviations
-    self.weights = weights
-    self.lastingWeights = lastingWeights
   }
 }
 

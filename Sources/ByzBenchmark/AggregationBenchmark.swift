@@ -52,7 +52,11 @@ public enum AggregationBenchmark {
     func name(_ setting: Setting) -> String { "\(setting.rule.specification), n = \(setting.inputs.count)" }
     let rows = try progress.rows(settings.lazy.map { $0() }, name: name) { rule, inputs, f in
       let room = CopyBuffer(for: inputs)
-      func aggregate(_ threads: Int) { keep(rule.aggregate(inputs, tolerating: f, in: Round(threads: threads)).vector) }
+      func aggregate(_ threads: Int) {
+        var memory = RuleMemory()
+        let round = Round(senders: Array(inputs.indices), threads: threads)
+        keep(rule.aggregate(inputs, tolerating: f, in: round, updating: &memory).vector)
+      }
       let timings = try Timing.compare(
         for: seconds, unless: progress.isInterrupted,
         [

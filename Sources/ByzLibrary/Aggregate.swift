@@ -30,15 +30,15 @@ public func aggregate(
     if let violation = rule.violation(inputs: count, tolerating: f) { throw CallFailure(violation) }
     guard (0..<count).contains(f) else { throw CallFailure("f must be from 0 to n - 1, but n = \(count) and f = \(f)") }
     guard (1...1000).contains(threads) else { throw CallFailure("threads must be from 1 to 1000, not \(threads)") }
-    var round = Round(
-      seed: seed, previous: try previous.map { try vectorOfCaller($0, dimension, "previous") },
-      threads: Forks.isChild ? 1 : threads)
+    let saved = try previous.map { try vectorOfCaller($0, dimension, "previous") }
     let rows = deviations.map { first in (0..<count).map { first + $0 * dimension } } ?? []
-    round.deviations = try rows.enumerated().map { try vectorOfCaller($1, dimension, "deviation \($0)") }
-    round.isTrial = rows.isEmpty
-    let aggregate = rule.aggregate(inputs, tolerating: f, in: round)
-    try aggregate.vector.copy(to: result)
-    for (deviation, row) in zip(aggregate.deviations, rows) { try deviation.copy(to: row) }
+    let given = try rows.enumerated().map { try vectorOfCaller($1, dimension, "deviation \($0)") }
+    var memory = RuleMemory(saved: saved, state: GuardedMinimumDiameterAveraging.State(deviations: given))
+    let round = Round(
+      seed: seed, senders: rows.isEmpty ? nil : Array(rows.indices), threads: Forks.isChild ? 1 : threads)
+    try rule.aggregate(inputs, tolerating: f, in: round, updating: &memory).vector.copy(to: result)
+    let updated = memory.lastingDeviations(of: rows.indices) ?? given
+    for index in rows.indices where updated[index] !== given[index] { try updated[index].copy(to: rows[index]) }
     return ""
   }
 }

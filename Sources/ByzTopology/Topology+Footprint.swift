@@ -90,18 +90,18 @@ extension Topology {
     let workers = Double(quorums.workers.count)
     let otherServers = Double(quorums.servers.count - 1)
     let gathersPerStep = otherServers > 0 ? 1 / Double(training.gatherEvery) : 0
-    let deviations = rule.hasMemory && !rule.usesPreviousAggregate && quorums.workers.byzantine > 0 ? workers : 0
+    let remembered = quorums.workers.byzantine > 0 ? workers * Double(rule.memorySize?.vectorsPerSender ?? 0) : 0
     // Two stages of the aggregate, and the new model.
     let results = 3 + (training.momentum?.location == .server ? 1.0 : 0)
     var counts = Footprint()
     // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
     counts.received = 2 * workers * travelling + otherServers
-    counts.computed = results + deviations
+    counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
     counts.lasting = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
     if protocolConfiguration.forwardsCheckpoints { counts.lasting += Double(Checkpoint.kept) }
     counts.transientPerStep =
-      workers * travelling + results + rounded + deviations + gathersPerStep * (otherServers + 1 + deviations)
+      workers * travelling + results + rounded + remembered + gathersPerStep * (otherServers + 1 + remembered)
     counts.lastingPerStep = 1 + rounded + gathersPerStep
     return counts
   }
@@ -137,7 +137,7 @@ extension Topology {
     let periodic = Double(settings.checkpointEvery > 0 ? (training.steps - 1) / settings.checkpointEvery : 0)
     let keepsBest = role == .server && settings.keptBestModels > 0
     let evaluations = keepsBest ? Double((training.steps - 1) / training.evaluateEvery) : 0
-    counts.checkpoint = momentum + (role == .server ? 1 + (rule.usesPreviousAggregate ? 1 : 0) : 0)
+    counts.checkpoint = momentum + (role == .server ? 1 + (rule.memorySize?.savesVector == true ? 1 : 0) : 0)
     counts.checkpoints =
       counts.checkpoint * (min(periodic, 4) + 1) + min(Double(settings.keptBestModels), evaluations)
       + counts.optimizer * (min(periodic, 3) + 2)

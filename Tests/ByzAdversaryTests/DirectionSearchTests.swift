@@ -67,18 +67,17 @@ import Testing
     let rule = GuardedMinimumDiameterAveraging()
     let search = search(rule, dimension: 8)
     var predicted = RuleMemory()
-    var deviations = [Vector?]()
+    var actual = RuleMemory()
     for step in 0..<5 {
       let vectors = drawn(6, of: 8, seed: UInt64(step))
       let order = (0..<5).map { ($0 + step) % 5 }
       let observed = StepObservation(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
       let others = search.others(knowing: observed, LittleIsEnough.moments(of: observed.samples))
       search.predict(&predicted, after: [vectors[5]], among: others)
-      var round = Round()
-      round.deviations = deviations
-      deviations = rule.aggregate(vectors + [vectors[5]], tolerating: 2, in: round).deviations
+      _ = rule.aggregate(vectors + [vectors[5]], tolerating: 2, in: Round(senders: Array(0..<7)), updating: &actual)
     }
-    #expect((0..<7).map { predicted.deviations[.worker($0)] } == deviations)
+    #expect(actual.lastingDeviations(of: 0..<7) != nil)
+    #expect(predicted.lastingDeviations(of: 0..<7) == actual.lastingDeviations(of: 0..<7))
   }
 
   /// How far the sum of 200 aggregates of the default rule is along a constant direction, beyond the honest means.
@@ -95,10 +94,8 @@ import Testing
       let each = search.disguised(along: direction, ratchets: false, among: others, memory: memory)
       #expect((each == nil) == (step == 0), "there are no deviations in the first step")
       let forgeries = each ?? [moments.mean, moments.mean]
-      var round = Round()
-      round.deviations = (0..<7).map { memory.deviations[.worker($0)] }
-      let result = rule.aggregate(observed.samples + forgeries, tolerating: 2, in: round)
-      memory.record(result, of: rule, from: (0..<7).map(NodeID.worker))
+      let round = Round(senders: Array(0..<7))
+      let result = rule.aggregate(observed.samples + forgeries, tolerating: 2, in: round, updating: &memory)
       shift += result.vector.adding(-1, times: moments.mean).dot(direction) / 500
     }
     return shift

@@ -6,10 +6,15 @@ import Testing
 @Suite struct GuardedTests {
   private let rule = GuardedMinimumDiameterAveraging()
 
-  private func aggregate(_ inputs: [Vector], _ deviations: [Vector?], f: Int, threads: Int = 1) -> Aggregate {
-    var round = Round(threads: threads)
-    round.deviations = deviations
-    return rule.aggregate(inputs, tolerating: f, in: round)
+  private func aggregate(_ inputs: [Vector], _ deviations: [Vector?], f: Int, threads: Int = 1)
+    -> (vector: Vector, deviations: [Vector])
+  {
+    var memory = RuleMemory(state: GuardedMinimumDiameterAveraging.State(deviations: deviations))
+    let round = Round(senders: Array(inputs.indices), threads: threads)
+    let tried = rule.aggregate(inputs, tolerating: f, in: round, after: memory)
+    let result = rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+    #expect(tried.vector == result.vector)
+    return (result.vector, memory.lastingDeviations(of: inputs.indices) ?? [])
   }
 
   private func weights(_ points: [Vector], f: Int) -> [Double] {
@@ -97,6 +102,20 @@ import Testing
     for distance in stride(from: Float(0.25), to: 10, by: 0.25) {
       let found = weights(points.prefix(5) + Array(repeating: points[5].scaled(by: distance), count: 2), f: 2)
       #expect((found[5] + found[6]) / found.reduce(0, +) * Double(distance) < 0.2, "\(distance)")
+    }
+  }
+
+  /// Equal inputs have the weight 1, and leave the deviations at zero. Sender 3 takes part in one of two steps.
+  @Test func aGatherEntersTheDeviationsWithTheMeanWeights() {
+    var memory = RuleMemory()
+    for senders in [[0, 1, 2, 3], [0, 1, 2]] {
+      _ = rule.aggregate(
+        senders.map { _ in Vector([5]) }, tolerating: 1, in: Round(senders: senders), updating: &memory)
+    }
+    // No aggregation precedes the second gather, so it changes nothing.
+    for _ in 0..<2 {
+      memory.noteGather(GatherMove(from: Vector([1]), to: Vector([2]), rate: 0.5))
+      #expect(memory.lastingDeviations(of: [0, 3]) == [Vector([1.94]), Vector([0.97])])
     }
   }
 

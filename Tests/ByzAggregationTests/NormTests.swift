@@ -44,7 +44,7 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
         }
       }
       let rule = CenteredClipping(radius: radius, iterations: steps)
-      let aggregate = rule.aggregate(inputs, tolerating: f, in: Round(previous: previous))
+      let aggregate = rule.aggregate(inputs, tolerating: f, in: Round(), after: RuleMemory(saved: previous))
       let size = (inputs + [previous ?? inputs[0]]).flatMap(\.doubles).reduce(0) { max($0, abs($1)) }
       #expect(aggregate.vector.isClose(to: center, within: 1e-13 * size), "\(label), radius \(radius), \(steps) steps")
       #expect(aggregate.selected == Array(inputs.indices), "\(label)")
@@ -58,7 +58,8 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
       let rule = CenteredClipping(radius: 2, iterations: steps)
       let vector = rule.aggregate(honest + attackers, tolerating: 2).vector
       #expect(vector.norm <= 2.001 * Double(steps))
-      let still = rule.aggregate(Array(repeating: honest[2], count: 3), tolerating: 1, in: Round(previous: honest[2]))
+      let still = rule.aggregate(
+        Array(repeating: honest[2], count: 3), tolerating: 1, in: Round(), after: RuleMemory(saved: honest[2]))
       #expect(still.vector == honest[2])
     }
   }

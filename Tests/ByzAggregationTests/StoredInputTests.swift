@@ -6,6 +6,8 @@ import Testing
 
 /// Inputs that are files in half precision, and deviations that are overwritten.
 @Suite struct StoredInputTests {
+  private let round = Round(senders: Array(0..<7), threads: 2)
+
   private func inputs() throws -> [Vector] {
     let store = VectorStore(.init(directory: NSTemporaryDirectory()))
     var generator = SeededGenerator(seed: 1)
@@ -22,25 +24,33 @@ import Testing
     let full = half.map(\.decoded)
     for entry in AggregationRules.all {
       let rule = try entry.make()
-      let found = rule.aggregate(half, tolerating: 1)
-      let expected = rule.aggregate(full, tolerating: 1)
-      #expect(found.vector == expected.vector && found.deviations == expected.deviations, "\(entry.name)")
+      var ofHalf = RuleMemory()
+      var ofFull = RuleMemory()
+      let found = rule.aggregate(half, tolerating: 1, in: round, updating: &ofHalf)
+      let expected = rule.aggregate(full, tolerating: 1, in: round, updating: &ofFull)
+      #expect(found.vector == expected.vector, "\(entry.name)")
+      #expect(ofHalf.lastingDeviations(of: 0..<7) == ofFull.lastingDeviations(of: 0..<7), "\(entry.name)")
     }
   }
 
-  @Test func onlyDeviationsThatTheRoundOwnsAreOverwritten() throws {
+  @Test func onlyDeviationsThatNoCopySharesAreOverwritten() throws {
     let rule = GuardedMinimumDiameterAveraging()
     let inputs = try inputs()
-    let first = rule.aggregate(inputs, tolerating: 2).deviations
-    let norms = first.map(\.norm)
-    var round = Round(threads: 2)
-    round.deviations = first.dropLast() + [nil]
-    let copied = rule.aggregate(inputs, tolerating: 2, in: round)
-    #expect(first == rule.aggregate(inputs, tolerating: 2).deviations)
-    round.ownsDeviations = true
-    let overwritten = rule.aggregate(inputs, tolerating: 2, in: round)
-    #expect(overwritten.vector == copied.vector && overwritten.deviations == copied.deviations)
-    #expect(overwritten.deviations[0] === first[0] && first[0].norm == copied.deviations[0].norm)
-    #expect(first[0].norm != norms[0])
+    func addresses(in memory: RuleMemory) -> [ObjectIdentifier]? {
+      memory.lastingDeviations(of: 0..<7)?.map { ObjectIdentifier($0) }
+    }
+    func norms(in memory: RuleMemory) -> [Double]? { memory.lastingDeviations(of: 0..<7)?.map(\.norm) }
+    var memory = RuleMemory()
+    _ = rule.aggregate(inputs, tolerating: 2, in: round, updating: &memory)
+    let first = try #require(addresses(in: memory))
+    var copy = memory
+    let copied = rule.aggregate(inputs, tolerating: 2, in: round, updating: &copy)
+    #expect(norms(in: memory) != norms(in: copy))
+
+    let overwritten = rule.aggregate(inputs, tolerating: 2, in: round, updating: &memory)
+    #expect(addresses(in: memory) == first)
+    #expect(overwritten.vector == copied.vector)
+    #expect(memory.lastingDeviations(of: 0..<7) == copy.lastingDeviations(of: 0..<7))
+    #expect(norms(in: memory) == norms(in: copy))
   }
 }

@@ -6,13 +6,19 @@ import Testing
 
 /// Returns its inputs as the aggregate: the previous aggregate plus one, and a number from the seed.
 private struct RevealingRule: AggregationRule {
-  var usesPreviousAggregate: Bool { true }
+  var memorySize: RuleMemory.Size? { RuleMemory.Size(savesVector: true) }
 
   let specification = Average().specification
   func violation(inputs count: Int, tolerating f: Int) -> String? { nil }
   func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee { Guarantee(remark: "") }
   func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    let vector = Vector([(round.previous?[0] ?? 0) + 1, Float(round.seed % 1000)])
+    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  }
+
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
+  {
+    let vector = Vector([(memory.saved?[0] ?? 0) + 1, Float(round.seed % 1000)])
+    memory.saved = vector
     return Aggregate(vector: vector, selected: Array(inputs.indices))
   }
 }

@@ -12,6 +12,7 @@ struct AttackedAggregation {
   /// The f of the rule.
   let byzantine: Int
   var round: Round
+  var memory: RuleMemory
   var direction: Vector
 
   private static let coarse: [Float] = [0.125, 0.25, 0.5, 1, 2, 4, 8, 16, 32, 64]
@@ -29,7 +30,7 @@ struct AttackedAggregation {
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return -.infinity
     }
-    let damage = rule.aggregate(inputs, tolerating: byzantine, in: round).vector.dot(direction)
+    let damage = rule.aggregate(inputs, tolerating: byzantine, in: round, after: memory).vector.dot(direction)
     return damage.isNaN ? -.infinity : damage
   }
 
@@ -59,7 +60,7 @@ struct AttackedAggregation {
     var small = self
     small.rule = isotropic
     small.round = Round(seed: round.seed)
-    small.round.isTrial = true
+    small.memory = RuleMemory()
     small.honest = Array(short.prefix(honest.count))
     small.direction = short[short.count - 1]
     let ranked = (0..<known).sorted { short[$0].dot(small.direction) > short[$1].dot(small.direction) }

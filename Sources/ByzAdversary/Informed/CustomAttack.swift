@@ -36,8 +36,7 @@ struct CustomAttack: Sendable {
   private var equivocates: Bool { setting.integer("equivocate") == 1 }
 
   private func deviations(in state: AttackState, of senders: [NodeID]) -> [Vector] {
-    let known = senders.compactMap { state.memories[0].deviations[$0] }
-    return known.count == senders.count ? known : []
+    state.memories[0].lastingDeviations(of: senders.map(\.index)) ?? []
   }
 
   private func result(knowing observed: StepObservation, deviations: [Vector] = [], for receiver: NodeID? = nil)

@@ -96,11 +96,11 @@ struct DirectionSearch: Sendable {
   }
 
   private func aggregation(along direction: Vector, among others: Others, memory: RuleMemory) -> AttackedAggregation {
-    var round = configuration.round(at: others.observed.step, of: others.senders, after: memory)
-    round.isTrial = true
+    let round = configuration.round(at: others.observed.step, of: others.senders)
     return AttackedAggregation(
       rule: rule, honest: others.momentums, known: min(others.observed.samples.count, others.momentums.count),
-      copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, round: round, direction: direction)
+      copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, round: round, memory: memory,
+      direction: direction)
   }
 
   /// The vector that is far outside of the honest values in each coordinate, on the side of `direction`.
@@ -116,8 +116,8 @@ struct DirectionSearch: Sendable {
     -> [Vector]?
   {
     let f = configuration.quorums.workers.byzantine
-    let deviations = others.senders.compactMap { memory.deviations[$0] }
-    guard deviations.count == others.senders.count, deviations.count > 2 * f + 1, direction.norm > 0, direction.isFinite
+    guard let deviations = memory.lastingDeviations(of: others.senders.map(\.index)), deviations.count > 2 * f + 1,
+      direction.norm > 0, direction.isFinite
     else { return nil }
     if rule.specification.rule.parameters["weight"] == 0 { return nil }
     guard others.momentums.allSatisfy(\.isFinite) else { return nil }
@@ -141,8 +141,9 @@ struct DirectionSearch: Sendable {
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return
     }
-    let round = configuration.round(at: others.observed.step, of: others.senders, after: memory)
-    memory.record(rule.aggregate(inputs, tolerating: byzantine, in: round), of: rule, from: others.senders)
+    let round = configuration.round(at: others.observed.step, of: others.senders)
+    _ = rule.aggregate(inputs, tolerating: byzantine, in: round, updating: &memory)
+    if configuration.gathers(after: others.observed.step) { memory.noteGather(nil) }
   }
 
   /// The workers of `momentums(knowing:)`, and then the attackers.

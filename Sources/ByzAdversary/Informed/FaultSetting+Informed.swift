@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 

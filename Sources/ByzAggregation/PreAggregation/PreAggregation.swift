@@ -49,9 +49,7 @@ public struct PreAggregatedRule: AggregationRule {
       rule: inner.rule, preAggregations: steps.map(\.specification) + inner.preAggregations)
   }
 
-  public var usesPreviousAggregate: Bool { rule.usesPreviousAggregate }
-
-  public var hasMemory: Bool { rule.hasMemory }
+  public var memorySize: RuleMemory.Size? { rule.memorySize }
 
   /// All pre-aggregations are isotropic.
   public var isotropicPart: (any AggregationRule)? { rule.isotropicPart.map { PreAggregatedRule(steps, before: $0) } }
@@ -85,6 +83,22 @@ public struct PreAggregatedRule: AggregationRule {
   }
 
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+    -> Aggregate
+  {
+    applySteps(to: inputs, tolerating: f, in: round) { rule.aggregate($0, tolerating: f, in: $1, updating: &memory) }
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
+    applySteps(to: inputs, tolerating: f, in: round) { rule.aggregate($0, tolerating: f, in: $1, after: memory) }
+  }
+
+  private func applySteps(
+    to inputs: [Vector], tolerating f: Int, in round: Round, then aggregate: ([Vector], Round) -> Aggregate
+  ) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     var vectors = inputs.enumerated().map { Aggregate(vector: $1, selected: [$0]) }
     /// Replaces the indices of `vectors` in `next` by those of the inputs.
@@ -92,15 +106,8 @@ public struct PreAggregatedRule: AggregationRule {
       Aggregate(vector: next.vector, selected: Set(next.selected.flatMap { vectors[$0].selected }).sorted())
     }
     for step in steps { vectors = step.apply(to: vectors.map(\.vector), tolerating: f, in: round).map(traced) }
-    // Buckets have no lasting senders.
     var round = round
-    if steps.contains(where: { $0 is Bucketing }) {
-      round.deviations = []
-      round.isTrial = true
-    }
-    let result = rule.aggregate(vectors.map(\.vector), tolerating: f, in: round)
-    return Aggregate(
-      vector: result.vector, selected: traced(result).selected, deviations: result.deviations, weights: result.weights,
-      lastingWeights: result.lastingWeights)
+    if steps.contains(where: { $0 is Bucketing }) { round.senders = nil }
+    return traced(aggregate(vectors.map(\.vector), round))
   }
 }

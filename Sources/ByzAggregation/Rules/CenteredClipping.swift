@@ -17,7 +17,7 @@ import ByzNumerics
 ///   result is 0.25.
 /// - Reference: Karimireddy, He and Jaggi, "Learning from History for Byzantine Robust Optimization", ICML 2021,
 ///   arXiv 2012.10333.
-public struct CenteredClipping: MixingRule {
+public struct CenteredClipping: AggregationRule {
   private let radius: Double
   private let iterations: Int
 
@@ -34,7 +34,7 @@ public struct CenteredClipping: MixingRule {
     AggregationSpecification("centered-clipping", ["radius": radius, "iterations": Double(iterations)])
   }
 
-  public var usesPreviousAggregate: Bool { true }
+  public var memorySize: RuleMemory.Size? { RuleMemory.Size(savesVector: true) }
 
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {
     Guarantee(
@@ -43,16 +43,26 @@ public struct CenteredClipping: MixingRule {
         + "radius, a guarantee of another kind holds")
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+    -> Aggregate
+  {
+    requireCondition(inputs: inputs.count, tolerating: f)
+    let previous = memory.saved
     // The center is a combination of these rows. Without a previous aggregate, zeros need no row.
-    let rows = inputs + (round.previous.map { [$0] } ?? [])
-    var weights = [Double](repeating: 0, count: inputs.count) + (round.previous == nil ? [] : [1])
+    let rows = inputs + (previous.map { [$0] } ?? [])
+    var weights = [Double](repeating: 0, count: inputs.count) + (previous == nil ? [] : [1])
     for step in 0..<iterations {
-      let center = step == 0 && round.previous == nil ? nil : weights
+      let center = step == 0 && previous == nil ? nil : weights
       let squares = squaredDistances(of: rows, fromCombination: center, threads: round.threads)
       move(&weights, by: squares.prefix(inputs.count))
     }
-    return combination(of: rows, weights: weights, threads: round.threads)
+    let result = combination(of: rows, weights: weights, threads: round.threads)
+    memory.saved = result
+    return Aggregate(vector: result, selected: Array(inputs.indices))
   }
 
   /// Updates the center's weights for one step, given the inputs' squared distances from it.

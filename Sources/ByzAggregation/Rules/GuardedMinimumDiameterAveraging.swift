@@ -9,6 +9,10 @@ import CKernels
 ///     a    = Clamp(m + w c; x_1, ..., x_n)
 ///     e_i <- rho e_i + u_i (x_i - a)
 ///
+/// and after a gather that has moved the server's model from theta to theta':
+///
+///     e_i <- e_i + 0.97 mean(u_i) (theta' - theta) / eta
+///
 /// Clamp holds each coordinate between the (f + 1)-th smallest and the (f + 1)-th largest value of the vectors after
 /// the semicolon. The weights u_i of the x_i and v_i of the e_i are at most 1. They are low for a vector that is far
 /// from the others, or that deviates in the same direction as another (`DistanceMatrix.guardWeights`).
@@ -19,7 +23,15 @@ import CKernels
 /// deviations must look like those of independent honest senders. The u_i keep them from changing those abruptly. The
 /// two clamps stop attacks on few coordinates, which distances do not show.
 ///
-/// - x_i, e_i: vectors of d elements, like the result a. A deviation is zero at first (``Round/deviations``).
+/// Without the gather's term, attackers could shift three of five servers, and let the other two correct an earlier
+/// shift. The median would keep the shift and drop the correction, in every gather. So the move counts as the
+/// aggregates that would have caused it. It enters a deviation with the sender's mean weight, as their correction
+/// leaves it. With a larger factor, a server would move back further after each gather.
+///
+/// - x_i, e_i: vectors of d elements, like the result a. A deviation is zero at first, and an aggregation without its
+///   sender does not change it.
+/// - mean(u_i): over the aggregations since the previous gather, with 0 for those without sender i.
+/// - eta: the learning rate of the gather's step. With momentum at the server, gathers change no deviation.
 /// - w, rho: the parameters `weight` and `decay`.
 /// - Condition: that of MDA. Then every coordinate of a is between honest values, whatever the deviations are.
 /// - Special cases: the average for f = 0, and the median for n = 2f + 1.
@@ -54,7 +66,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     return AggregationSpecification(Self.name, parameters)
   }
 
-  public var hasMemory: Bool { true }
+  public var memorySize: RuleMemory.Size? { RuleMemory.Size(vectorsPerSender: 1) }
 
   public var isotropicPart: (any AggregationRule)? { mda }
 
@@ -72,10 +84,50 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   }
 
   public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
     if f == 0 { return mda.aggregate(inputs, tolerating: f, in: round) }
+    let state = memory.state as? State
+    let given = round.senders?.map { state?.deviations[$0] } ?? inputs.map { _ in nil }
+    return evaluate(inputs, deviations: given, tolerating: f, in: round, writingDeviationsTo: []).aggregate
+  }
+
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+    -> Aggregate
+  {
+    guard let senders = round.senders else { return aggregate(inputs, tolerating: f, in: round) }
+    return memory.withState { (state: inout State) in
+      if f == 0 {
+        state.record([], of: [], Weights())
+        return mda.aggregate(inputs, tolerating: f, in: round)
+      }
+      let updated = state.storage(for: senders, length: commonLength(of: inputs))
+      let given = senders.map { state.deviations[$0] }
+      let result = evaluate(inputs, deviations: given, tolerating: f, in: round, writingDeviationsTo: updated)
+      state.record(updated, of: senders, result.weights)
+      return result.aggregate
+    }
+  }
+
+  /// The u_i and the v_i of one aggregation.
+  fileprivate struct Weights {
+    var ofInputs: [Float] = []
+    var ofDeviations: [Double] = []
+  }
+
+  /// Evaluates the formula for f > 0.
+  ///
+  /// - Parameters:
+  ///   - given: the e_i. Nil stands for zeros.
+  ///   - updated: the vectors that get the new e_i, which may be the given ones. Empty if these are not needed.
+  private func evaluate(
+    _ inputs: [Vector], deviations given: [Vector?], tolerating f: Int, in round: Round,
+    writingDeviationsTo updated: [Vector]
+  ) -> (aggregate: Aggregate, weights: Weights) {
     requireCondition(inputs: inputs.count, tolerating: f)
-    let given = round.deviations.isEmpty ? inputs.map { _ in nil } : round.deviations
-    precondition(given.count == inputs.count, "\(inputs.count) inputs need as many deviations")
+    precondition(given.count == inputs.count, "\(inputs.count) inputs need as many senders")
     let length = commonLength(of: inputs + given.compactMap(\.self))
     let zeros = given.contains { $0 == nil } ? Vector(repeating: 0, count: length) : nil
     let deviations = given.compactMap { $0 ?? zeros }
@@ -90,9 +142,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       shares: lasting.map { Float($0 / total) }, weights: distances.guardWeights(tolerating: f).map(Float.init),
       weight: Float(weight), decay: Float(decay))
 
-    func newVector() -> Vector { Vector(uninitialized: length) { _ in } }
-    let result = newVector()
-    let updated = round.isTrial ? [] : given.map { (round.ownsDeviations ? $0 : nil) ?? newVector() }
+    let result = Vector(uninitialized: length) { _ in }
     let rows = inputs + deviations + [center]
     Vector.overwrite([result] + updated) { outputs in
       // Threads write to disjoint chunks.
@@ -106,30 +156,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
         }
       }
     }
-    return Aggregate(
-      vector: result, selected: selected, deviations: updated, weights: round.isTrial ? [] : step.weights,
-      lastingWeights: lasting)
-  }
-
-  /// `deviation` + `factor` (`end` - `start`), which is finite as every deviation is.
-  ///
-  /// - Precondition: all vectors are finite and equally long, and `factor` is not negative.
-  package static func deviation(_ deviation: Vector, adding factor: Double, timesMoveFrom start: Vector, to end: Vector)
-    -> Vector
-  {
-    let vectors = [end, deviation, start]
-    let weight = min(Float(factor), .greatestFiniteMagnitude)
-    return Vector(uninitialized: commonLength(of: vectors)) { result in
-      nonisolated(unsafe) let result = result
-      CoordinateChunks.forEach(of: result.count, threads: 1) { _, chunk in
-        withElements(of: vectors, in: chunk) { rows in
-          let update = byz_deviation_update(
-            row: rows[0], deviation: rows[1], aggregate: rows[2], weight: weight, decay: 1)
-          byz_update_deviation(
-            byz_best_instructions(), update, chunk.count, result.baseAddress.map { $0 + chunk.lowerBound })
-        }
-      }
-    }
+    return (Aggregate(vector: result, selected: selected), Weights(ofInputs: step.weights, ofDeviations: lasting))
   }
 
   /// What is the same for all coordinates of an aggregation.
@@ -166,5 +193,102 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
         byz_update_deviation(byz_best_instructions(), update, length, output)
       }
     }
+  }
+}
+
+// MARK: - Memory
+
+extension GuardedMinimumDiameterAveraging {
+  /// The lasting deviations. Checkpoints omit them, since they take as much space as a model for each worker.
+  public struct State: RuleState {
+    /// The e_i by sender. All are finite.
+    public private(set) var deviations: [Int: Vector] = [:]
+    /// The v_i of the last aggregation.
+    public private(set) var senderWeights: [Double] = []
+    /// The number of aggregations since the last gather.
+    private var aggregationCount = 0
+    /// The sum of each sender's u_i in these. Each of these senders has a deviation.
+    private var weightSums: [Int: Double] = [:]
+
+    /// The share of a gather's move that a server undoes. Below 1, so that honest servers agree again in the end.
+    private static let undoneShare = 0.97
+
+    public init() {}
+
+    /// The state with these deviations of the senders 0, 1, ... Nil stands for zeros.
+    public init(deviations: [Vector?]) {
+      for (sender, deviation) in deviations.enumerated() { self.deviations[sender] = deviation }
+    }
+
+    public var identity: [UInt64]? {
+      deviations.sorted { $0.key < $1.key }.reduce(into: [UInt64(aggregationCount)]) { numbers, entry in
+        numbers += [UInt64(entry.key), entry.value.identity, weightSums[entry.key, default: 0].bitPattern]
+      }
+    }
+
+    public mutating func noteGather(_ move: GatherMove?) {
+      defer {
+        aggregationCount = 0
+        weightSums = [:]
+      }
+      guard let move, !weightSums.isEmpty, move.start != move.end else { return }
+      // One at a time, so that a large model needs space for only one more.
+      for (sender, sum) in weightSums where sum > 0 {
+        let factor = Self.undoneShare * sum / Double(aggregationCount) / move.rate
+        deviations[sender] = deviations[sender].map {
+          deviation($0, adding: factor, timesMoveFrom: move.start, to: move.end)
+        }
+      }
+    }
+
+    /// Vectors for the next deviations of `senders`: the present ones, unless something else refers to them, such as a
+    /// copy of this state.
+    fileprivate mutating func storage(for senders: [Int], length: Int) -> [Vector] {
+      let areDistinct = Set(senders).count == senders.count
+      return senders.map { sender in
+        let isReusable = areDistinct && isKnownUniquelyReferenced(&deviations[sender])
+        return (isReusable ? deviations[sender] : nil) ?? Vector(uninitialized: length) { _ in }
+      }
+    }
+
+    /// Counts an aggregation, which has given `senders` the deviations `updated`.
+    fileprivate mutating func record(_ updated: [Vector], of senders: [Int], _ weights: Weights) {
+      for (index, sender) in senders.enumerated() {
+        deviations[sender] = updated[index]
+        weightSums[sender, default: 0] += Double(weights.ofInputs[index])
+      }
+      senderWeights = weights.ofDeviations
+      aggregationCount += 1
+    }
+  }
+
+  /// `deviation` + `factor` (`end` - `start`), which is finite as every deviation is.
+  ///
+  /// - Precondition: all vectors are finite and equally long, and `factor` is not negative.
+  static func deviation(_ deviation: Vector, adding factor: Double, timesMoveFrom start: Vector, to end: Vector)
+    -> Vector
+  {
+    let vectors = [end, deviation, start]
+    let weight = min(Float(factor), .greatestFiniteMagnitude)
+    return Vector(uninitialized: commonLength(of: vectors)) { result in
+      nonisolated(unsafe) let result = result
+      CoordinateChunks.forEach(of: result.count, threads: 1) { _, chunk in
+        withElements(of: vectors, in: chunk) { rows in
+          let update = byz_deviation_update(
+            row: rows[0], deviation: rows[1], aggregate: rows[2], weight: weight, decay: 1)
+          byz_update_deviation(
+            byz_best_instructions(), update, chunk.count, result.baseAddress.map { $0 + chunk.lowerBound })
+        }
+      }
+    }
+  }
+}
+
+extension RuleMemory {
+  /// The lasting deviations of `senders`; nil unless this is a memory of guarded MDA that has all of them.
+  package func lastingDeviations(of senders: some Collection<Int>) -> [Vector]? {
+    guard let state = state as? GuardedMinimumDiameterAveraging.State else { return nil }
+    let known = senders.compactMap { state.deviations[$0] }
+    return known.count == senders.count ? known : nil
   }
 }

@@ -67,12 +67,10 @@ public struct ProtocolConfiguration: Sendable {
     generationQuorum = quorums.servers.byzantine + 1
   }
 
-  /// The inputs of an aggregation rule at `step` besides the momentums of `senders`: a seed that is equal on all
-  /// servers, and the `memory` of earlier steps.
-  public func round(at step: Int, of senders: [NodeID] = [], after memory: RuleMemory = RuleMemory()) -> Round {
+  /// The round in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
+  public func round(at step: Int, of senders: [NodeID] = []) -> Round {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
-    var round = Round(seed: generator.next(), previous: memory.aggregate, threads: threads())
-    round.deviations = senders.map { memory.deviations[$0] }
+    var round = Round(seed: generator.next(), senders: senders.map(\.index), threads: threads())
     round.distanceCache = distanceCache
     return round
   }

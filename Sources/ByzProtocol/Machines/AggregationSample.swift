@@ -9,7 +9,7 @@ public struct AggregationSample: Sendable {
   public let tolerated: Int
   /// The rule's result.
   public let aggregate: Vector
-  /// `Aggregate.lastingWeights` of that result.
+  /// `RuleState.senderWeights` after that result.
   public let weights: [Double]
   /// The variance-to-norm ratio of the honest momentums, and then of their gradients. Only a simulation knows these.
   public var exactNoise: [Double]?

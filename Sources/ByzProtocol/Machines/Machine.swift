@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 
 /// The state machine of a node: events go in, actions come out.

@@ -357,15 +357,13 @@ extension ServerMachine {
     let statistics = configuration.statistics
     let vectors = inputs.map { $0.vector.dropLast(statistics) }
     let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: momentums.missingConvicted(at: step))
-    let ownsDeviations = ruleMemory.ownsDeviations(of: contributors)
-    var round = configuration.round(at: step, of: contributors, after: ruleMemory)
-    round.ownsDeviations = ownsDeviations
-    let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: round)
-    ruleMemory.record(aggregate, of: configuration.rule, from: contributors)
+    let round = configuration.round(at: step, of: contributors)
+    let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: round, updating: &ruleMemory)
     let sample =
       Report.includesNoise(of: step + 1)
       ? AggregationSample(
-        of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: aggregate.lastingWeights) : nil
+        of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: ruleMemory.state?.senderWeights ?? [])
+      : nil
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, sample)
     arrivals.aggregate(step, contributors, selected: selected, at: now)
@@ -404,7 +402,7 @@ extension ServerMachine {
     self.step = step
     self.model = model
     aggregated?.sample = nil
-    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.aggregate)
+    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.saved)
     recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
     peerCheckpoints.forget(before: step + 1)
@@ -437,7 +435,8 @@ extension ServerMachine {
 
   mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
     recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
-    ruleMemory.resume(with: checkpoint.aggregate)
+    // The rule's other state stays, like that of a server that catches up.
+    ruleMemory.saved = checkpoint.aggregate
     aggregated = nil
     if let signed = signedCheckpoints(of: checkpoint.step) { keptQuorum = signed }
     let warning = resumption.noteResuming(from: checkpoint.step)
@@ -467,12 +466,15 @@ extension ServerMachine {
     let ordered = models.sorted { $0.sender < $1.sender }
     let median = widenedMedian(
       of: ordered.map(\.vector), tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
-    // With momentum at the server, an aggregate does not move the model by the rate.
-    if configuration.training.momentum?.location != .server {
-      let statistics = configuration.statistics
-      let rate = configuration.training.rate(at: step)
-      ruleMemory.recordGather(from: own.dropLast(statistics), to: median.dropLast(statistics), rate: rate)
-    }
+    ruleMemory.noteGather(gatherMove(from: own, to: median))
     return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
+  }
+
+  /// Nil with momentum at the server, where an aggregate does not move the model by the rate.
+  private func gatherMove(from own: Vector, to median: Vector) -> GatherMove? {
+    guard configuration.training.momentum?.location != .server else { return nil }
+    let statistics = configuration.statistics
+    return GatherMove(
+      from: own.dropLast(statistics), to: median.dropLast(statistics), rate: configuration.training.rate(at: step))
   }
 }

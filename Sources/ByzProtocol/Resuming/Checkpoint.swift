@@ -8,7 +8,7 @@ public struct Checkpoint: Sendable {
   public let model: Vector?
   /// The node's momentum m after step t - 1; nil for zeros.
   public let momentum: Vector?
-  /// The server's aggregate of step t - 1, if its aggregation rule uses it.
+  /// `RuleMemory.saved` of a server, such as its aggregate of step t - 1.
   public let aggregate: Vector?
 
   public init(step: Int, model: Vector? = nil, momentum: Vector? = nil, aggregate: Vector? = nil) {

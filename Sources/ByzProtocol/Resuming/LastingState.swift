@@ -1,3 +1,5 @@
+import ByzAggregation
+
 /// What a node knows of its run beyond one generation.
 ///
 /// Each generation has a new machine, which begins with the node's checkpoints and with this state. Everything else

@@ -4,17 +4,20 @@ import Synchronization
 
 /// An aggregation rule that caches its results, since most servers of a process aggregate the same momentums.
 final class AggregateCache: AggregationRule {
-  private struct Entry {
-    let inputs: [Vector]
+  /// All that decides the result of an aggregation.
+  private struct Key: Equatable {
+    /// The identities of the inputs, and that of the memory before the aggregation.
+    let inputs, memory: [UInt64]
+    let senders: [Int]?
     let f: Int
-    let round: Round
-    let aggregate: Aggregate
+    let seed: UInt64
+  }
 
-    func matches(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Bool {
-      self.f == f && self.round.seed == round.seed && self.round.previous === round.previous
-        && self.round.deviations.elementsEqual(round.deviations) { $0 === $1 }
-        && self.inputs.elementsEqual(inputs) { $0 === $1 }
-    }
+  private struct Entry {
+    let key: Key
+    let aggregate: Aggregate
+    /// The memory after the aggregation.
+    let memory: RuleMemory
   }
 
   private let rule: any AggregationRule
@@ -28,9 +31,7 @@ final class AggregateCache: AggregationRule {
 
   var specification: AggregationSpecification { rule.specification }
 
-  var usesPreviousAggregate: Bool { rule.usesPreviousAggregate }
-
-  var hasMemory: Bool { rule.hasMemory }
+  var memorySize: RuleMemory.Size? { rule.memorySize }
 
   var isCoordinatewise: Bool { rule.isCoordinatewise }
 
@@ -43,12 +44,25 @@ final class AggregateCache: AggregationRule {
   }
 
   func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    if round.isTrial { return rule.aggregate(inputs, tolerating: f, in: round) }
-    if let known = entries.withLock({ $0.first { $0.matches(inputs, tolerating: f, in: round) } }) {
+    rule.aggregate(inputs, tolerating: f, in: round)
+  }
+
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
+    rule.aggregate(inputs, tolerating: f, in: round, after: memory)
+  }
+
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
+  {
+    guard let before = memory.identity else {
+      return rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+    }
+    let key = Key(inputs: inputs.map(\.identity), memory: before, senders: round.senders, f: f, seed: round.seed)
+    if let known = entries.withLock({ $0.first { $0.key == key } }) {
+      memory = known.memory
       return known.aggregate
     }
-    let aggregate = rule.aggregate(inputs, tolerating: f, in: round)
-    let entry = Entry(inputs: inputs, f: f, round: round, aggregate: aggregate)
+    let aggregate = rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+    let entry = Entry(key: key, aggregate: aggregate, memory: memory)
     entries.withLock { $0 = [entry] + $0.prefix(Self.capacity - 1) }
     return aggregate
   }
