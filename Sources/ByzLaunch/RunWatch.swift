@@ -107,7 +107,7 @@ struct RunWatch {
     var messages: [String] = []
     for node in topology.quorums.nodeIDs where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
       // A worker's own program may still measure and save its model.
-      let maySave = node.role == .worker && topology.model.hasOwnLoop && directory.hasCompletedStep(node)
+      let maySave = node.role == .worker && topology.model.loop.outlivesTraining && directory.hasCompletedStep(node)
       let isBusy = maySave || finished.contains(node) && !killedAtEnd.contains(node)
       let limit =
         if unreachable.contains(node) {

@@ -82,7 +82,8 @@ extension Node {
       return
     }
     // A worker's own script may end in any step, and would start again.
-    guard record.step == 0, !(topology.model.hasOwnLoop && hasRequestedGradient), !topology.model.sources.isEmpty,
+    guard record.step == 0, !(topology.model.loop.needsOwnProcess && hasRequestedGradient),
+      !topology.model.sources.isEmpty,
       model.count == topology.model.dimension,
       compared.insert(server).inserted
     else { return }

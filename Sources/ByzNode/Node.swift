@@ -199,7 +199,7 @@ public final class Node {
 
   /// Lets a worker's program with its own training loop end by itself: it may still save its model.
   private func awaitProgram() {
-    guard let gradients, topology.model.hasOwnLoop else { return }
+    guard let gradients, topology.model.loop.outlivesTraining else { return }
     isProgramRunning = true
     gradients.perform { [mailbox] source in
       do { try source.awaitEnd { mailbox.isInterrupted } } catch {

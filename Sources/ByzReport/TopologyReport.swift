@@ -114,7 +114,7 @@ public struct TopologyReport {
 
   /// What happens if scripts end early; nil without scripts.
   private var leaving: String? {
-    guard topology.simulatesOwnLoops else { return nil }
+    guard topology.simulatedLoop.mayEndEarly else { return nil }
     let spare = topology.quorums.spareWorkers
     return """
       scripts that end early:

@@ -31,7 +31,7 @@ package struct GradientPlan {
       left.gradientClip = nil
     }
     machineTraining = left
-    full = WorkSize(batch: model.hasOwnLoop ? 1 : training.batch, localSteps: training.localSteps)
+    full = WorkSize(batch: model.loop.drawsOwnBatches ? 1 : training.batch, localSteps: training.localSteps)
     (calls, gradientsPerCall) = model.hasOwnOptimizer ? (1, training.localSteps) : (training.localSteps, 1)
   }
 }

@@ -9,7 +9,9 @@ package enum ScriptLength {
 
   /// Runs the script of `topology` up to its first step. Nil if the model has no training loop of its own.
   package init?(in topology: Topology) {
-    guard topology.model.hasOwnLoop, let model = topology.model(of: .worker(0)) as? PythonModel else { return nil }
+    guard topology.model.loop.mayEndEarly, let model = topology.model(of: .worker(0)) as? PythonModel else {
+      return nil
+    }
     do {
       let localSteps = topology.training.localSteps
       self =

@@ -9,7 +9,7 @@ extension Topology {
   package var balanceAdvice: String? {
     guard training.balance == .none, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
     let field = "'training.balance: classes'" + (model is PythonModel ? " with byzsgd.train" : "")
-    let remedy = model.hasOwnLoop ? "a WeightedRandomSampler in the script" : field
+    let remedy = model.loop.drawsOwnBatches ? "a WeightedRandomSampler in the script" : field
     return "\(remedy) makes their momentums more alike, but changes what the model's probabilities mean; see "
       + Self.balanceGuide
   }
@@ -22,7 +22,7 @@ extension Topology {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
         + "epsilon assumes; leave out one of the two"
     }
-    guard model.hasOwnLoop else { return nil }
+    guard model.loop.drawsOwnBatches else { return nil }
     return "a script with byzsgd.join draws its own batches; leave it out, and give the script's DataLoader a "
       + "WeightedRandomSampler, as \(Self.balanceGuide) shows"
   }

@@ -9,7 +9,7 @@ extension Topology {
       return
         "needs a PyTorch program, since Opacus computes the gradients of single examples; topologies/digits.py is one"
     }
-    if model.hasOwnLoop {
+    if model.loop.drawsOwnBatches {
       return "needs a program that calls byzsgd.train; a script with byzsgd.join can use Opacus itself, see "
         + "Documentation/guides/privacy.md"
     }

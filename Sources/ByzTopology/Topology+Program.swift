@@ -31,10 +31,10 @@ extension Topology {
   /// Why the described program cannot run with this topology, as a sentence; nil if it can.
   package var programProblem: String? {
     guard isDescribed else { return nil }
-    guard model.hasOwnLoop else {
-      return fieldOfProcesses.map { "\($0): only a program that calls byzsgd.join can have several; leave it out" }
+    if let field = fieldOfProcesses, !model.loop.permitsRanks {
+      return "\(field): only a program that calls byzsgd.join can have several; leave it out"
     }
-    if statesSteps { return nil }
+    guard model.loop.mayEndEarly, !statesSteps else { return nil }
     return "training.steps: missing; a program that calls byzsgd.join runs as long as the topology says. byzsgd try "
       + "PROGRAM and byzsgd describe TOPOLOGY print the value that equals the script alone"
   }

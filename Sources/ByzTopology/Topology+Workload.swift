@@ -24,7 +24,7 @@ extension Topology {
       common: common
     )
     run.validation = ValidationSchedule(
-      every: training.evaluateEvery, steps: training.steps + (model.hasOwnLoop ? 1 : 0),
+      every: training.evaluateEvery, steps: training.steps + (model.loop.getsFinalModel ? 1 : 0),
       gradientsPerStep: work.calls)
     run.balance = training.balance
     run.usesAllExamples = faults[node]?.usesAllExamples ?? false
@@ -76,8 +76,8 @@ extension Topology {
     }
     if !unfit.isEmpty { throw TopologyError(problems: unfit) }
     if let problem = computing(with: model).programProblem { throw TopologyError(problems: [problem]) }
-    if model.hasOwnLoop { try checkOwnLoop() }
-    if computing(with: model).simulatesOwnLoops, let violation = quorums.violationAfterLeaving(under: rule) {
+    try check(model.loop)
+    if computing(with: model).simulatedLoop.mayEndEarly, let violation = quorums.violationAfterLeaving(under: rule) {
       throw TopologyError(problems: [
         "training.aggregation: workers may leave this run, and \(violation); add workers, or choose another rule"
       ])
@@ -85,16 +85,16 @@ extension Topology {
     return computing(with: model)
   }
 
-  /// Checks what a program with its own training loop cannot do.
-  private func checkOwnLoop() throws {
+  /// Checks that the faults and the processes of this run are possible with `loop`.
+  private func check(_ loop: TrainingLoop) throws {
     let poisoning = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
-      fault.parts.filter { $0.poison != nil }.map {
+      fault.parts.filter { $0.poison != nil && loop.drawsOwnBatches }.map {
         "faults.\(node): \($0.name) needs a program that calls byzsgd.train: byzsgd.join leaves the examples to the "
           + "program"
       }
     }
     let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"
-    let problems = poisoning + ((model as? PythonModel)?.isShared == true ? [shared] : [])
+    let problems = poisoning + (loop.needsOwnProcess && (model as? PythonModel)?.isShared == true ? [shared] : [])
     if !problems.isEmpty { throw TopologyError(problems: problems) }
   }
 }

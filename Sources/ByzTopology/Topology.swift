@@ -229,8 +229,8 @@ extension Topology {
   /// Whether the filters of a synchronous run work for this model. If not, `described(by:)` rejects `pull: filtered`.
   package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics && training.privacy == nil }
 
-  /// Whether workers have training loops of their own, or behave so in a simulation because of `simulation.leaves`.
-  public var simulatesOwnLoops: Bool { model.hasOwnLoop || !schedule.leaves.isEmpty }
+  /// The workers' loop in a simulation, where `simulation.leaves` lets any model behave like a script.
+  public var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
 
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {
@@ -238,12 +238,12 @@ extension Topology {
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
       dimension: model.dimension, statistics: model.statistics, seed: seed, topologyDigest: digest,
-      usesFilters: usesFilters, hasOwnLoops: model.hasOwnLoop, work: work.full)
+      usesFilters: usesFilters, loop: model.loop, work: work.full)
   }
 
   private var leavingWarnings: [String] {
     let workers = quorums.workers
-    guard simulatesOwnLoops, workers.quorum <= 2 * workers.byzantine else { return [] }
+    guard simulatedLoop.mayEndEarly, workers.quorum <= 2 * workers.byzantine else { return [] }
     return [
       "scripts can leave, so servers wait for 2 f_w + 1 = \(2 * workers.byzantine + 1) of \(workers.count) workers, "
         + "and silent ones can stall the run; \(3 * workers.byzantine + 1) workers prevent that"

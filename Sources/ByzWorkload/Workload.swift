@@ -20,9 +20,8 @@ public protocol Workload: Hashable, Sendable {
   /// Learning rate, clipping and weight decay of the topology do not apply then.
   var hasOwnOptimizer: Bool { get }
 
-  /// Whether the workload's program has its own training loop, which gets the final model, and may end early. Such a
-  /// program has its own optimizer, too. It cannot repeat a mini-batch, and runs in one process for each worker.
-  var hasOwnLoop: Bool { get }
+  /// Who runs a worker's training loop.
+  var loop: TrainingLoop { get }
 
   /// The paths of the user's programs that compute the gradients.
   var sources: [String] { get }
@@ -102,8 +101,8 @@ extension Workload {
   /// False by default.
   public var hasOwnOptimizer: Bool { false }
 
-  /// False by default.
-  public var hasOwnLoop: Bool { false }
+  /// The node by default.
+  public var loop: TrainingLoop { .node }
 
   /// Empty by default.
   public var sources: [String] { [] }
@@ -253,7 +252,7 @@ public struct GradientSample: Sendable {
   public let loss: Double
   /// The number of the worker's examples that were skipped so far because they cannot be used.
   public let skippedExamples: Int
-  /// Whether the worker's own training loop has ended early (`Workload.hasOwnLoop`). The gradient is then NaN.
+  /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.
   public let hasLeft: Bool
   /// The quality of the common model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?

@@ -13,7 +13,7 @@ import Testing
       quorums: Quorums(servers: servers, workers: (4, 1)),
       training: TrainingParameters(steps: 10, gatherEvery: 100, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(graceMilliseconds: 0, startGraceMilliseconds: 0),
-      rule: GuardedMinimumDiameterAveraging(), dimension: 1, hasOwnLoops: true)
+      rule: GuardedMinimumDiameterAveraging(), dimension: 1, loop: .script)
   }
 
   /// A server that has started with checkpoints of the steps `saved`.

@@ -164,7 +164,7 @@ extension Transcript {
         checkpointEvery: Int(settings["every"] ?? "0") ?? 0),
       rule: settings["guarded"] == "yes" ? GuardedMinimumDiameterAveraging() : MinimumDiameterAveraging(), dimension: 1,
       usesFilters: settings["filters"] != "no",
-      hasOwnLoops: settings["loops"] == "own")
+      loop: settings["loops"] == "own" ? .script : .node)
   }
 
   private static func mode(_ settings: [String: String]) -> TrainingMode {

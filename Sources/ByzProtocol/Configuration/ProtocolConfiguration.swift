@@ -20,9 +20,8 @@ public struct ProtocolConfiguration: Sendable {
   /// Whether workers of a synchronous run can check pulled models with filters. These rely on the learning rate and the
   /// trained parameters, so they do not work where workers have their own optimizers or send buffers of the model.
   public let usesFilters: Bool
-  /// Whether workers have training loops of their own. They then get the model after the last step, too, and can leave
-  /// (`Departures`).
-  public package(set) var hasOwnLoops: Bool
+  /// Who runs the workers' training loops.
+  public package(set) var loop: TrainingLoop
   /// The full work of a step.
   public let work: WorkSize
   /// How many *other* servers' models of one step a server needs in order to adopt their median
@@ -43,7 +42,7 @@ public struct ProtocolConfiguration: Sendable {
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
     dimension: Int,
     statistics: Int = 0, seed: UInt64 = 0, topologyDigest: [UInt8] = [], usesFilters: Bool = true,
-    hasOwnLoops: Bool = false, work: WorkSize? = nil
+    loop: TrainingLoop = .node, work: WorkSize? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -61,7 +60,7 @@ public struct ProtocolConfiguration: Sendable {
     self.seed = seed
     self.topologyDigest = topologyDigest
     self.usesFilters = usesFilters
-    self.hasOwnLoops = hasOwnLoops
+    self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
     adoptionQuorum = quorums.adoptionQuorum
     generationQuorum = quorums.servers.byzantine + 1
@@ -99,8 +98,8 @@ public struct ProtocolConfiguration: Sendable {
   /// are several servers.
   public func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
 
-  /// The number of steps whose models are sent. Workers with their own loops also get the model after the last step.
-  public var modelSteps: Int { training.steps + (hasOwnLoops ? 1 : 0) }
+  /// The number of steps whose models are sent.
+  public var modelSteps: Int { training.steps + (loop.getsFinalModel ? 1 : 0) }
 
   private func steps(of message: Message) -> Int {
     switch message {
@@ -157,7 +156,7 @@ public struct ProtocolConfiguration: Sendable {
     if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
     if case .generation = message, !quorums.hasServerMajority { return .unexpected }
-    if case .left = message, !hasOwnLoops { return .unexpected }
+    if case .left = message, !loop.mayEndEarly { return .unexpected }
     if sender.role == .worker, receiver.role == .worker { return .unexpected }
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     if case .vector(_, _, let vector) = message, vector.count != dimension { return .wrongDimension }

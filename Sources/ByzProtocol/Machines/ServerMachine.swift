@@ -164,7 +164,7 @@ public struct ServerMachine: Machine {
         return [.reject(from: sender, rejection)]
       }
       if sender.role == .worker, isCutOffFromWorkers { heardWorkers.insert(sender) }
-      if configuration.hasOwnLoops, departures.hear(message, from: sender) { noteReturn(of: sender) }
+      if departures.hear(message, from: sender) { noteReturn(of: sender) }
       return receive(message, from: sender)
     case (_, .saved(let checkpoint)):
       return claim(checkpoint)
@@ -418,9 +418,9 @@ extension ServerMachine {
     return sendFinalModel() + lingering.begin(forMilliseconds: waitPolicy.lingerMilliseconds)
   }
 
-  /// Workers with their own loops get the model without a request: a slow one may ask only after this server has ended.
+  /// Workers get the final model without a request: a slow one may ask only after this server has ended.
   private mutating func sendFinalModel() -> [Action] {
-    guard configuration.hasOwnLoops else { return [] }
+    guard configuration.loop.getsFinalModel else { return [] }
     sentModels.keep(model, of: step)
     let receivers = workers.filter { departures.of(.worker)[$0] == nil }
     return receivers.isEmpty

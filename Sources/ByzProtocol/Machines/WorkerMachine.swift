@@ -404,7 +404,7 @@ extension WorkerMachine {
       step: step, loss: loss, contributors: candidate.contributors, source: candidate.source,
       distances: candidate.distances)
     // A worker's own training loop may not report its loss, and a private worker must not.
-    let needsLoss = !configuration.hasOwnLoops && configuration.training.privacy == nil
+    let needsLoss = configuration.loop.reportsLoss && configuration.training.privacy == nil
     let nonFinite =
       isFinite && (loss.isFinite || !needsLoss) ? [] : [Action.report(.nonFinite(step: step))]
     let sent =

@@ -12,7 +12,7 @@ struct QuorumCollector {
   init(of kind: VectorKind, by peers: [NodeID], wanting step: Int, in configuration: ProtocolConfiguration) {
     self.kind = kind
     quorums = configuration.quorums
-    mayWorkersLeave = configuration.hasOwnLoops
+    mayWorkersLeave = configuration.loop.mayEndEarly
     self.peers = peers
     inbox = Inbox(wanting: step)
     failureDetector = FailureDetector(of: peers, in: configuration.training.mode)

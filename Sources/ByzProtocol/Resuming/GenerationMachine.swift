@@ -177,9 +177,8 @@ public struct GenerationMachine: Machine {
   /// Passes an event to the machine by which `peer` may have left or returned.
   private mutating func process(_ event: Event, of peer: NodeID) -> [Action] {
     var actions = process(event)
-    guard configuration.hasOwnLoops, case let step = machine.departure(of: peer),
-      step != lasting.durable.departures[peer]
-    else { return actions }
+    let step = machine.departure(of: peer)
+    guard step != lasting.durable.departures[peer] else { return actions }
     lasting.durable.departures[peer] = step
     writesForPeer[peer, default: 0] += 1
     guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }

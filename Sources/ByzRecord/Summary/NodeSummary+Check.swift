@@ -34,7 +34,7 @@ extension NodeSummary {
       ),
       (
         "it left or stopped in a run without scripts",
-        topology.simulatesOwnLoops || ![.left, .stopped].contains(outcome)
+        topology.simulatedLoop.mayEndEarly || ![.left, .stopped].contains(outcome)
       ),
       ("it left, but is no worker", outcome != .left || node.role == .worker),
       ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Plausible.isTime)),

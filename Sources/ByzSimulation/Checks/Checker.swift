@@ -121,7 +121,7 @@ struct Checker {
 
   mutating func computed(_ step: Int, by number: Int) {
     nodes[number].isComputing = false
-    if configuration.hasOwnLoops { computedSteps[number, default: []].insert(step) }
+    if configuration.loop.mayEndEarly { computedSteps[number, default: []].insert(step) }
   }
 
   /// Checks whether node `number` should have continued. Called after everything that an event caused.
@@ -167,9 +167,9 @@ extension Checker {
     case .updated(let step, let parameters, let contributors, _, _):
       // Vectors of convicted workers do not count.
       let convicted = nodes[number].convictedWorkers.subtracting(contributors).count
-      let left = configuration.hasOwnLoops ? quorums.workers.byzantine : 0
+      let left = configuration.loop.mayEndEarly ? quorums.workers.byzantine : 0
       checkQuorum(contributors, quorums.momentumQuorum(besides: convicted + left), .momentum, step - 1, by: number)
-      if configuration.hasOwnLoops { checkUpdates(contributors, besides: convicted, at: step - 1, by: number) }
+      if configuration.loop.mayEndEarly { checkUpdates(contributors, besides: convicted, at: step - 1, by: number) }
       checkPresence(contributors, by: number, of: .momentum, at: step - 1)
       if configuration.gathers(after: step - 1) { checkGather(parameters, before: step, by: number) }
       reach(step, with: parameters, by: number)
@@ -396,7 +396,7 @@ extension Checker {
       nodes[number].waits = [Wait(kind: .model, step: step, quorum: quorums.servers.quorum, isActive: true)]
       return
     }
-    let quorum = configuration.hasOwnLoops ? quorums.momentumQuorum(besides: 0, left: 0) : quorums.workers.quorum
+    let quorum = configuration.loop.mayEndEarly ? quorums.momentumQuorum(besides: 0, left: 0) : quorums.workers.quorum
     nodes[number].waits = [Wait(kind: .momentum, step: step, quorum: quorum, isActive: true)]
     let gather = configuration.nextGather(from: step)
     guard quorums.servers.count > 1, gather < configuration.training.steps else { return }

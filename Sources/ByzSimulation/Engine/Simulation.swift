@@ -142,7 +142,7 @@ public final class Simulation {
     self.gradients = Gradients(threads: threads, needNorms: needNorms)
     self.observer = observer
     var configuration = topology.protocolConfiguration
-    configuration.hasOwnLoops = topology.simulatesOwnLoops
+    configuration.loop = topology.simulatedLoop
     configuration.distanceCache = DistanceCache()
     self.configuration = configuration
     self.hooks = hooks
@@ -374,8 +374,8 @@ public final class Simulation {
       if isHonest[node] { equivocations?.used(report, by: node) }
       if case .counted = report { return }
       if case .adapted = report { return }
-      // A worker with its own loop reaches the last step only with the final model.
-      let awaitsModel = configuration.hasOwnLoops && !roster.isServer(node)
+      // A worker that gets the final model reaches the last step only with it.
+      let awaitsModel = configuration.loop.getsFinalModel && !roster.isServer(node)
       try advance(node, to: awaitsModel ? min(report.step, configuration.training.steps - 1) : report.step)
     case .notify(let notice):
       try handle(notice, of: node)

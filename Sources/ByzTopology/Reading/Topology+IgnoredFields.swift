@@ -32,7 +32,7 @@ extension Topology {
         ["quorum.grace_share", "quorum.adapt_above_ms"], if: isSynchronous,
         "a synchronous run waits for slow workers up to Delta; leave it out"),
       idle(["quorum.adapt_above_ms"], if: training.privacy != nil, "private workers do all their work; leave it out"),
-      idle(["training.batch"], if: model.hasOwnLoop, "the program makes its own batches"),
+      idle(["training.batch"], if: model.loop.drawsOwnBatches, "the program makes its own batches"),
       idle(
         ["training.local_learning_rate"], if: training.localSteps == 1 && !model.hasOwnOptimizer,
         "runs with one local step use training.learning_rate; leave it out"),

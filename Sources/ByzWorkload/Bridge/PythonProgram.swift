@@ -1,5 +1,6 @@
 import ByzFields
 import ByzNumerics
+import ByzProtocol
 import ByzSystem
 import ByzText
 import Foundation
@@ -164,8 +165,7 @@ struct PythonDescription: Hashable, Sendable {
   var loss: String
   /// See ``Workload/hasOwnOptimizer``.
   var hasOwnOptimizer = false
-  /// See ``Workload/hasOwnLoop``.
-  var hasOwnLoop = false
+  var loop = TrainingLoop.node
 
   var dimension: Int { tensors.dimension }
   var statisticTensors: ArraySlice<ParameterShape> { tensors.suffix(statistics) }
@@ -208,8 +208,8 @@ struct PythonDescription: Hashable, Sendable {
     if hasOwnOptimizer != other.hasOwnOptimizer {
       return "it must have \(hasOwnOptimizer ? "its own" : "no") optimizer, as in the topology"
     }
-    if hasOwnLoop != other.hasOwnLoop {
-      return "it must call byzsgd.\(hasOwnLoop ? "join" : "train"), as in the topology"
+    if loop != other.loop {
+      return "it must call \(loop.function), as in the topology"
     }
     return loss == other.loss ? nil : "its loss is \(other.loss) and must be \(loss), as in the topology"
   }
@@ -217,7 +217,7 @@ struct PythonDescription: Hashable, Sendable {
 
 extension PythonDescription: Decodable {
   private enum Key: String, CodingKey {
-    case tensors, statistics, loss, hasOwnOptimizer = "moves", hasOwnLoop = "joins"
+    case tensors, statistics, loss, hasOwnOptimizer = "moves", joins
   }
 
   /// Accepts invalid values, which `problem` reports.
@@ -228,7 +228,7 @@ extension PythonDescription: Decodable {
     self.init(
       tensors: trained + statistics, statistics: statistics.count, loss: try fields.decode(String.self, forKey: .loss),
       hasOwnOptimizer: try fields.decodeIfPresent(Bool.self, forKey: .hasOwnOptimizer) ?? false,
-      hasOwnLoop: try fields.decodeIfPresent(Bool.self, forKey: .hasOwnLoop) ?? false)
+      loop: try fields.decodeIfPresent(Bool.self, forKey: .joins) == true ? .script : .node)
   }
 }
 

@@ -72,7 +72,7 @@ struct SimulateCommand: Command {
     try requireSimulable(topology.training.steps, of: "\(path): training.steps")
     let directory = try destination.directory(for: topology)
     let display = terminal.display(for: topology, isQuiet: trace)
-    if topology.model.hasOwnLoop {
+    if topology.model.loop.needsOwnProcess {
       display.show(
         "the program has its own training loop: each of the \(topology.quorums.workers.count) workers needs a Python "
           + "process, and one computes at a time"
