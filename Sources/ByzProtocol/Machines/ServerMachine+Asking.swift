@@ -36,7 +36,7 @@ extension ServerMachine {
     // A closure would copy the whole machine.
     var ahead = 0
     for worker in workers
-    where max(momentums.inbox.newestStep(from: worker) ?? -1, (pendingRequests[worker]?.step ?? 0) - 1) > step {
+    where max(momentums.inbox.newestStep(from: worker) ?? -1, (service.awaitedStep(of: worker) ?? 0) - 1) > step {
       ahead += 1
     }
     return ahead > configuration.quorums.workers.byzantine

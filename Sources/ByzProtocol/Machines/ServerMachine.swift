@@ -21,8 +21,6 @@ public struct ServerMachine: Machine {
     case diverged
   }
 
-  typealias PendingRequest = (step: Int, isDigest: Bool)
-
   public let id: NodeID
   let configuration: ProtocolConfiguration
   let workers: [NodeID]
@@ -34,20 +32,9 @@ public struct ServerMachine: Machine {
   var wait: QuorumWait
   var momentums: QuorumCollector
   var gatherModels: QuorumCollector
-  var sentModels: Retention
-  var sentGatherModels: Retention
-  /// Other servers' models, which this server requests when it falls behind.
-  var peerModels: PeerHistory
-  var peerGatherModels: PeerHistory
-  /// The models of the last median that it adopted, where they are signed.
-  var keptQuorum = KeptQuorum()
-  /// Workers that wait for a model or its digest, with the oldest step that they can use.
-  var pendingRequests: [NodeID: PendingRequest] = [:]
-  var replies: ReplyThrottle
+  var service: ModelService
+  var catchUp: CatchUp
   var now = Duration.zero
-  /// Rounded copies of kept models, made when a worker needs them.
-  var modelsForWorkers: [Int: Vector] = [:]
-  var digests: [Int: ModelDigest] = [:]
   var waitPolicy: WaitPolicy
   private var lockstep: Lockstep?
   /// The inputs of the last update, for the next report; nil if the model was adopted.
@@ -61,8 +48,6 @@ public struct ServerMachine: Machine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   private var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
-  /// Other servers' checkpoints of steps for which this server has none.
-  var peerCheckpoints: PeerHistory
   var lingering: Lingering
   var departures: Departures
   /// The last step in which this server has reported a stall.
@@ -93,39 +78,35 @@ public struct ServerMachine: Machine {
     arrivals = ArrivalCounter(workers: workers.count)
     gatherModels = QuorumCollector(
       of: .gatherModel, by: others, wanting: configuration.nextGather(from: 0), in: configuration)
-    sentModels = Retention(steps: configuration.settings.retainedSteps)
-    sentGatherModels = Retention(steps: configuration.settings.retainedSteps)
-    peerModels = PeerHistory(
-      steps: configuration.settings.retainedSteps, commonTo: configuration.quorumOfForwarded)
-    peerGatherModels = PeerHistory(steps: configuration.settings.retainedSteps)
+    service = ModelService(configuration)
+    catchUp = CatchUp(configuration)
     recursion = MomentumRecursion(configuration.training, at: .server)
     lingering = Lingering(for: others + workers)
     for peer in state.durable.departures.keys { _ = lingering.release(peer) }
     departures = Departures(configuration.quorums, inheriting: state.durable)
     ruleMemory = state.ruleMemory
-    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
-    peerCheckpoints = PeerHistory(steps: ResumeVote.maxSteps, commonTo: configuration.quorumOfForwarded)
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
     resumption = Resumption(from: checkpoints ?? recentCheckpoints, in: configuration)
   }
 
   public var checkpoints: [Checkpoint] {
     // For a step that the server skipped, only the model exists.
-    let skipped = sentModels.vectors(from: 0).filter { kept in !recentCheckpoints.contains { $0.step == kept.step } }
+    let skipped = service.models.vectors(from: 0).filter { kept in !recentCheckpoints.contains { $0.step == kept.step }
+    }
     return (recentCheckpoints + skipped.map { Checkpoint(step: $0.step, model: $0.vector) }).sorted {
       $0.step < $1.step
     }
   }
 
-  public var keptVectors: [Message] { (fetchedQuorum ?? keptQuorum).forwarded }
+  public var keptVectors: [Message] { (resumption.fetchedQuorum(at: id) ?? catchUp.keptQuorum).forwarded }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
-    if keptQuorum.holds(kind, step, from: author) { return true }
+    if catchUp.keptQuorum.holds(kind, step, from: author) { return true }
     return switch kind {
     case .momentum: momentums.inbox.holds(step, from: author)
     case .gatherModel: gatherModels.inbox.holds(step, from: author)
-    case .model: peerModels.holds(step, from: author)
-    case .checkpoint: peerCheckpoints.holds(step, from: author)
+    case .model: catchUp.models.holds(step, from: author)
+    case .checkpoint: resumption.fetched.holds(step, from: author)
     }
   }
 
@@ -135,7 +116,7 @@ public struct ServerMachine: Machine {
     switch phase {
     case .collecting:
       if momentums.wanted != step { return "is at step \(step) and collects momentums of step \(momentums.wanted)" }
-      if sentModels[step] == nil { return "is at step \(step) and does not keep its model" }
+      if service.models[step] == nil { return "is at step \(step) and does not keep its model" }
       if gatherModels.wanted != configuration.nextGather(from: step) {
         return "is at step \(step) and expects a gather after step \(gatherModels.wanted)"
       }
@@ -282,16 +263,10 @@ extension ServerMachine {
     // keep doubling.
     waitPolicy.beginStep(at: now, timingLastStep: !isCutOffFromWorkers)
     arrivals.begin(step, at: now)
-    sentModels.keep(model, of: step)
     forgetOld()
-    let due = pendingRequests.filter { $0.value.step <= step }
-    for worker in due.keys { pendingRequests[worker] = nil }
-    let models = due.filter { !$0.value.isDigest }.keys.sorted()
-    let digests = due.filter { $0.value.isDigest }.keys.sorted()
-    for worker in models { arrivals.modelSent(of: step, to: worker, at: now) }
-    return (models.isEmpty ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: models)])
-      + (digests.isEmpty ? [] : [.send(.digest(step: step, digest(of: step, model)), to: digests)])
-      + awaitQuorum(of: .momentum) + announceStep() + (lockstep?.begin(step) ?? []) + advance()
+    let (answers, receivers) = service.publish(model, of: step)
+    for worker in receivers { arrivals.modelSent(of: step, to: worker, at: now) }
+    return answers + awaitQuorum(of: .momentum) + announceStep() + (lockstep?.begin(step) ?? []) + advance()
   }
 
   /// Where steps are slow, workers that get neither this server's model nor its digest learn from a request that it has
@@ -302,13 +277,8 @@ extension ServerMachine {
   }
 
   private mutating func forgetOld() {
-    sentModels.advance(to: step)
-    modelsForWorkers = modelsForWorkers.filter { sentModels[$0.key] != nil }
-    digests = digests.filter { sentModels[$0.key] != nil }
-    sentGatherModels.advance(to: step)
-    peerModels.forget(before: oldestKept)
-    peerGatherModels.forget(before: oldestKept)
-    replies.forget(before: oldestKept, except: resumption.alwaysServed)
+    service.retain(oldestKept...step, servingCheckpointsOf: resumption.alwaysServed)
+    catchUp.forget(before: oldestKept)
   }
 
   private var isCutOffFromWorkers: Bool { heardWorkers.count < momentums.quorum(of: step) }
@@ -405,7 +375,6 @@ extension ServerMachine {
     let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.saved)
     recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
     resumption.discard(upTo: step)
-    peerCheckpoints.forget(before: step + 1)
     momentums.inbox.want(step)
     gatherModels.inbox.want(configuration.nextGather(from: step))
     if step == configuration.training.steps { return sendCounts() + linger() }
@@ -421,10 +390,9 @@ extension ServerMachine {
   /// Workers get the final model without a request: a slow one may ask only after this server has ended.
   private mutating func sendFinalModel() -> [Action] {
     guard configuration.loop.getsFinalModel else { return [] }
-    sentModels.keep(model, of: step)
+    service.models.keep(model, of: step)
     let receivers = workers.filter { departures.of(.worker)[$0] == nil }
-    return receivers.isEmpty
-      ? [] : [.send(.vector(.model, step: step, modelForWorkers(of: step, model)), to: receivers)]
+    return service.send(model, of: step, to: receivers)
   }
 
   private func sendCounts() -> [Action] {
@@ -438,7 +406,7 @@ extension ServerMachine {
     // The rule's other state stays, like that of a server that catches up.
     ruleMemory.saved = checkpoint.aggregate
     aggregated = nil
-    if let signed = signedCheckpoints(of: checkpoint.step) { keptQuorum = signed }
+    if let signed = resumption.signedCheckpoints(of: checkpoint.step, at: id) { catchUp.keptQuorum = signed }
     let warning = resumption.noteResuming(from: checkpoint.step)
     return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning
       + move(to: checkpoint.step, with: model)
@@ -453,7 +421,7 @@ extension ServerMachine {
     phase = .gathering(own: updated)
     // The momentums of this step are no longer needed.
     momentums.inbox.want(step + 1)
-    sentGatherModels.keep(updated, of: step)
+    service.gatherModels.keep(updated, of: step)
     return [.send(.vector(.gatherModel, step: step, updated), to: others)] + awaitQuorum(of: .gatherModel) + advance()
   }
 

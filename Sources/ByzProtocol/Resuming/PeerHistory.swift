@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 
 /// Other servers' vectors of one kind, as a server that has fallen behind collects them: the newest R of each peer, as
@@ -51,4 +52,7 @@ struct PeerHistory: ReceivedVectors {
     held.compactMap { peer, vectors in vectors[step].map { (sender: peer, vector: $0) } }
       .sorted { $0.sender < $1.sender }
   }
+
+  /// - Precondition: there is a vector of `step`.
+  func median(of step: Int) -> Vector { coordinatewiseMedian(of: vectors(of: step).map(\.vector)) }
 }

@@ -1,3 +1,6 @@
+import ByzAggregation
+import ByzNumerics
+
 /// How servers agree on the step to continue from, after a stop or in a new generation, although f_ps of them may be
 /// Byzantine.
 ///
@@ -55,6 +58,8 @@ struct Resumption {
   private var own: ResumeVote
   private var others: [NodeID: ResumeVote] = [:]
   private var requested: Set<Int> = []
+  /// Other servers' checkpoints of `requested` steps after this server's own.
+  private(set) var fetched: PeerHistory
   /// Whether this server needs others' signed checkpoints of a step in order to be the first that is ready for it.
   let forwardsCheckpoints: Bool
   /// The steps after this server's own of which it has enough signed checkpoints to forward.
@@ -74,7 +79,7 @@ struct Resumption {
   /// The retries since a quorum of servers has voted. Operators may start their servers hours apart.
   private(set) var retries = 0
   /// Whether the timer for the next retry is set.
-  var isRetrying = false
+  private(set) var isRetrying = false
 
   init(from checkpoints: [Checkpoint], in configuration: ProtocolConfiguration) {
     // A run cannot continue from its last step.
@@ -87,6 +92,7 @@ struct Resumption {
     lastStep = configuration.training.steps
     onDisk = Set(self.checkpoints.map(\.step))
     own = ResumeVote(saved: onDisk)
+    fetched = PeerHistory(steps: ResumeVote.maxSteps, commonTo: configuration.quorumOfForwarded)
     newestOnDisk = own.saved.max() ?? 0
     let settings = configuration.settings
     let transfers = 32 * configuration.dimension * configuration.quorums.servers.count / Self.slowestBitsPerMillisecond
@@ -121,6 +127,7 @@ struct Resumption {
     let served = alwaysServed
     checkpoints.removeAll { $0.step <= step && !served.contains($0.step) }
     forwardable = forwardable.filter { $0 > step }
+    fetched.forget(before: step + 1)
   }
 
   /// Whether this server is ready to continue from any step.
@@ -212,13 +219,72 @@ extension Resumption {
   /// The other servers that claim a checkpoint of `step`.
   func servers(with step: Int) -> [NodeID] { others.filter { $0.value.saved.contains(step) }.keys.sorted() }
 
-  /// Whether checkpoints of `step` are accepted. A Byzantine server must not choose the step by forwarding old ones.
-  func hasRequested(_ step: Int) -> Bool { requested.contains(step) && lacks(step) }
+  /// Requests the checkpoints of the `wanted` step from those of `peers` that claim one, and have not sent it.
+  mutating func requestCheckpoints(from peers: [NodeID]) -> [Action] {
+    guard let wanted else { return [] }
+    requested.insert(wanted)
+    let missing = servers(with: wanted).filter { peers.contains($0) && !fetched.holds(wanted, from: $0) }
+    return missing.isEmpty ? [] : [.send(.request(.checkpoint, step: wanted), to: missing)]
+  }
 
-  mutating func noteRequest(for step: Int) { requested.insert(step) }
+  /// Accepts only requested checkpoints. A Byzantine server must not choose the step by forwarding old ones.
+  mutating func take(_ checkpoint: Vector, of step: Int, from server: NodeID) -> Rejection? {
+    requested.contains(step) && lacks(step) ? fetched.take(checkpoint, step: step, from: server) : .late
+  }
 
-  /// Records that this server has 2 f_ps + 1 others' signed checkpoints of `step`.
-  mutating func noteSignedCheckpoints(of step: Int) { forwardable.insert(step) }
+  /// Returns whether enough checkpoints of `step` have arrived. This server then has one, too: its own, or their
+  /// median.
+  mutating func completeFetching(of step: Int) -> Bool {
+    guard fetched.vectors(of: step).count >= adoptionQuorum else { return false }
+    if self[step] == nil { add(Checkpoint(step: step, model: fetched.median(of: step))) }
+    if forwardsCheckpoints { forwardable.insert(step) }
+    _ = updateReady()
+    return true
+  }
+
+  /// The checkpoint of `step` of this `server` with the signed ones of 2 f_ps + 1 others; nil if it lacks them.
+  func signedCheckpoints(of step: Int, at server: NodeID) -> KeptQuorum? {
+    guard forwardable.contains(step), let own = self[step]?.model else { return nil }
+    var quorum = KeptQuorum()
+    quorum.keep([(sender: server, vector: own)] + fetched.vectors(of: step), of: step, as: .checkpoint)
+    return quorum
+  }
+
+  /// The newest signed checkpoints of a step that this `server` has not reached. They do not replace
+  /// `CatchUp.keptQuorum`, since the servers may never agree on that step.
+  func fetchedQuorum(at server: NodeID) -> KeptQuorum? {
+    forwardable.max().flatMap { signedCheckpoints(of: $0, at: server) }
+  }
+
+  /// Begins another round of requests. Returns false if none is needed.
+  ///
+  /// - Parameter isWaiting: whether this server has not resumed yet.
+  mutating func retry(isWaiting: Bool) -> Bool {
+    isRetrying = isWaiting || isOpen
+    guard isRetrying else { return false }
+    noteRetry()
+    if isWaiting, retries >= Self.requestsForNewest { addConfirmedCheckpoints() }
+    _ = updateReady()
+    return true
+  }
+
+  /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them
+  /// are at most the median, and f_ps + 1 at least. Then it is between honest values.
+  /// `Documentation/concepts/recovery.md` shows that no weaker condition is safe.
+  ///
+  /// The step must be later than this server's own checkpoints. Otherwise one that had fallen behind and f_ps Byzantine
+  /// ones could turn the run back.
+  private mutating func addConfirmedCheckpoints() {
+    let needed = byzantine + 1
+    for step in fetched.steps(heldFrom: needed) where step > newestOnDisk && self[step] == nil {
+      let models = fetched.vectors(of: step).map(\.vector)
+      let median = coordinatewiseMedian(of: models)
+      let isConfirmed = (0..<median.count).allSatisfy { index in
+        models.count { $0[index] <= median[index] } >= needed && models.count { $0[index] >= median[index] } >= needed
+      }
+      if isConfirmed { add(Checkpoint(step: step, model: median)) }
+    }
+  }
 
   mutating func noteRetry() {
     if others.count + 1 >= quorum { retries += 1 }

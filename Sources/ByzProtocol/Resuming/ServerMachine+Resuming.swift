@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 
 /// Resuming: a restarted server continues from a checkpoint if the servers agree on one, and otherwise from the
@@ -13,34 +12,11 @@ extension ServerMachine {
 
   /// Continues after this server has resumed, as long as the servers may agree on a later step.
   mutating func retryResuming() -> [Action] {
-    resumption.isRetrying = isResuming || resumption.isOpen
-    guard resumption.isRetrying else { return [] }
-    resumption.noteRetry()
+    guard resumption.retry(isWaiting: isResuming) else { return [] }
     if isResuming { wait.requestCount += 1 }
-    if isResuming, resumption.retries >= Resumption.requestsForNewest { addConfirmedCheckpoints() }
-    _ = resumption.updateReady()
     let warning = isResuming ? resumption.warningOfWait.map { [Action.warn($0)] } : nil
     return negotiateResumption() + (warning ?? [])
       + [.schedule(.resume, afterMilliseconds: configuration.settings.retryMilliseconds)] + resumeFromAgreedStep()
-  }
-
-  /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them
-  /// are at most the median, and f_ps + 1 at least. Then it is between honest values.
-  /// `Documentation/concepts/recovery.md` shows that no weaker condition is safe.
-  ///
-  /// The step must be later than this server's own checkpoints. Otherwise one that had fallen behind and f_ps Byzantine
-  /// ones could turn the run back.
-  private mutating func addConfirmedCheckpoints() {
-    let needed = configuration.quorums.servers.byzantine + 1
-    for step in peerCheckpoints.steps(heldFrom: needed) where step > resumption.newestOnDisk && resumption[step] == nil
-    {
-      let models = peerCheckpoints.vectors(of: step).map(\.vector)
-      let median = coordinatewiseMedian(of: models)
-      let isConfirmed = (0..<median.count).allSatisfy { index in
-        models.count { $0[index] <= median[index] } >= needed && models.count { $0[index] >= median[index] } >= needed
-      }
-      if isConfirmed { resumption.add(Checkpoint(step: step, model: median)) }
-    }
   }
 
   /// Sends this server's vote, and requests the votes, models and checkpoints of others.
@@ -55,16 +31,7 @@ extension ServerMachine {
       let first = isResuming ? 0 : step + 1
       actions += [.send(.request(.model, step: first), to: peers)] + requestFromWorker(modelsFrom: first)
     }
-    return actions + requestCheckpoints(from: peers)
-  }
-
-  private mutating func requestCheckpoints(from peers: [NodeID]) -> [Action] {
-    guard let wanted = resumption.wanted else { return [] }
-    resumption.noteRequest(for: wanted)
-    let missing = resumption.servers(with: wanted).filter {
-      peers.contains($0) && !peerCheckpoints.holds(wanted, from: $0)
-    }
-    return missing.isEmpty ? [] : [.send(.request(.checkpoint, step: wanted), to: missing)]
+    return actions + resumption.requestCheckpoints(from: peers)
   }
 
   mutating func receive(_ vote: ResumeVote, from server: NodeID) -> [Action] {
@@ -96,34 +63,12 @@ extension ServerMachine {
   }
 
   mutating func serve(_ server: NodeID, checkpointOf step: Int) -> [Action] {
-    resumption[step]?.model.map { answer(server, with: .checkpoint, step, $0) } ?? []
+    guard let model = resumption[step]?.model else { return [] }
+    return service.answer(server, with: [.vector(.checkpoint, step: step, model)], at: now)
   }
 
-  /// When enough checkpoints of a step have arrived, this server has one, too: its own, or their median.
   mutating func receive(checkpoint: Vector, of step: Int, from server: NodeID) -> [Action] {
-    guard resumption.hasRequested(step) else { return [.reject(from: server, .late)] }
-    if let rejection = peerCheckpoints.take(checkpoint, step: step, from: server) {
-      return [.reject(from: server, rejection)]
-    }
-    let models = peerCheckpoints.vectors(of: step)
-    guard models.count >= configuration.adoptionQuorum else { return [] }
-    if resumption[step] == nil {
-      resumption.add(Checkpoint(step: step, model: coordinatewiseMedian(of: models.map(\.vector))))
-    }
-    if resumption.forwardsCheckpoints { resumption.noteSignedCheckpoints(of: step) }
-    _ = resumption.updateReady()
-    return sendVote(to: others) + resumeFromAgreedStep()
+    if let rejection = resumption.take(checkpoint, of: step, from: server) { return [.reject(from: server, rejection)] }
+    return resumption.completeFetching(of: step) ? sendVote(to: others) + resumeFromAgreedStep() : []
   }
-
-  /// This server's checkpoint of `step` with the signed ones of 2 f_ps + 1 others; nil if it has not fetched them.
-  func signedCheckpoints(of step: Int) -> KeptQuorum? {
-    guard resumption.forwardable.contains(step), let own = resumption[step]?.model else { return nil }
-    var quorum = KeptQuorum()
-    quorum.keep([(sender: id, vector: own)] + peerCheckpoints.vectors(of: step), of: step, as: .checkpoint)
-    return quorum
-  }
-
-  /// The newest signed checkpoints of a step that this server has not reached. They do not replace `keptQuorum`, since
-  /// the servers may never agree on that step.
-  var fetchedQuorum: KeptQuorum? { resumption.forwardable.max().flatMap(signedCheckpoints) }
 }

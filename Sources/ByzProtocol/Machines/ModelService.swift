@@ -1,0 +1,118 @@
+import ByzNumerics
+
+/// The models that a server offers to its peers, and the workers that wait for one.
+struct ModelService {
+  /// A worker's request that cannot be answered yet.
+  struct Request {
+    /// The oldest step that the worker can use.
+    let step: Int
+    /// Whether it wants only the model's digest.
+    var isDigest = false
+  }
+
+  /// The models with which the last R steps began.
+  var models: Retention
+  /// The server's inputs to the gathers of these steps.
+  var gatherModels: Retention
+  private var waiting: [NodeID: Request] = [:]
+  private var replies: ReplyThrottle
+  /// Made when a worker needs them, and only for steps in `models`.
+  private var roundedModels: [Int: Vector] = [:]
+  private var digests: [Int: ModelDigest] = [:]
+  private let encoding: VectorEncoding
+  private let topologyDigest: [UInt8]
+
+  init(_ configuration: ProtocolConfiguration) {
+    models = Retention(steps: configuration.settings.retainedSteps)
+    gatherModels = Retention(steps: configuration.settings.retainedSteps)
+    replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
+    encoding = configuration.encoding
+    topologyDigest = configuration.topologyDigest
+  }
+
+  /// Forgets all but the R steps in `kept`.
+  ///
+  /// - Parameter checkpoints: older steps whose checkpoints peers can still request.
+  mutating func retain(_ kept: ClosedRange<Int>, servingCheckpointsOf checkpoints: Set<Int>) {
+    models.advance(to: kept.upperBound)
+    gatherModels.advance(to: kept.upperBound)
+    roundedModels = roundedModels.filter { models[$0.key] != nil }
+    digests = digests.filter { models[$0.key] != nil }
+    replies.forget(before: kept.lowerBound, except: checkpoints)
+  }
+
+  // MARK: Waiting workers
+
+  /// The step for which `worker` waits; nil if it does not wait.
+  func awaitedStep(of worker: NodeID) -> Int? { waiting[worker]?.step }
+
+  /// Momentums can overtake each other. The worker's request for the newest step counts, and at the same step that for
+  /// a model rather than a digest.
+  mutating func postpone(_ request: Request, of worker: NodeID) {
+    if let known = waiting[worker], known.step > request.step || (known.step == request.step && request.isDigest) {
+      return
+    }
+    waiting[worker] = request
+  }
+
+  mutating func dropRequest(of worker: NodeID, upTo step: Int = .max) {
+    if let request = waiting[worker], request.step <= step { waiting[worker] = nil }
+  }
+
+  /// Offers the `model` of a new step, and answers the workers that have waited for it.
+  ///
+  /// - Returns: the answers, and the workers that get the whole model.
+  mutating func publish(_ model: Vector, of step: Int) -> (actions: [Action], receivers: [NodeID]) {
+    models.keep(model, of: step)
+    let due = waiting.filter { $0.value.step <= step }
+    for worker in due.keys { waiting[worker] = nil }
+    let receivers = due.filter { !$0.value.isDigest }.keys.sorted()
+    let others = due.filter { $0.value.isDigest }.keys.sorted()
+    return (send(model, of: step, to: receivers) + send(digestOf: model, of: step, to: others), receivers)
+  }
+
+  // MARK: Answers
+
+  /// Sends `worker` the digest of the model of `step`, now or when that exists.
+  mutating func serve(_ worker: NodeID, digestOf step: Int) -> [Action] {
+    guard let model = models[step] else {
+      postpone(Request(step: step, isDigest: true), of: worker)
+      return []
+    }
+    dropRequest(of: worker, upTo: step)
+    return send(digestOf: model, of: step, to: [worker])
+  }
+
+  /// Sends `peer` those of the vectors that it has requested which it did not get a moment ago.
+  mutating func answer(_ peer: NodeID, with messages: [Message], at time: Duration) -> [Action] {
+    replies.send(messages, to: peer, at: time)
+  }
+
+  /// The models of `first` and later steps, newest first, since a server that has fallen behind continues from that.
+  ///
+  /// - Parameter areSigned: a server may sign only one model of a step, which is the one that workers get.
+  mutating func history(from first: Int, areSigned: Bool) -> [Message] {
+    models.vectors(from: first).map { step, model in
+      .vector(.model, step: step, areSigned ? rounded(model, of: step) : model)
+    }
+  }
+
+  mutating func send(_ model: Vector, of step: Int, to workers: [NodeID]) -> [Action] {
+    workers.isEmpty ? [] : [.send(.vector(.model, step: step, rounded(model, of: step)), to: workers)]
+  }
+
+  /// `model` in the precision in which workers get it.
+  mutating func rounded(_ model: Vector, of step: Int) -> Vector {
+    if encoding.precision == .float32 { return model }
+    let rounded = roundedModels[step] ?? encoding.rounded(model).lasting
+    roundedModels[step] = rounded
+    return rounded
+  }
+
+  private mutating func send(digestOf model: Vector, of step: Int, to workers: [NodeID]) -> [Action] {
+    if workers.isEmpty { return [] }
+    let digest = digests[step] ?? ModelDigest(of: rounded(model, of: step), step: step, topologyDigest: topologyDigest)
+    digests[step] = digest
+    return [.send(.digest(step: step, digest), to: workers)]
+  }
+}
