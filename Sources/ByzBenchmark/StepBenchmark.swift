@@ -21,9 +21,9 @@ public enum StepBenchmark {
   ) throws -> StepReport {
     let topology = topology.varied(name: topology.name)
     let gradient = PartBenchmark.gradient(of: topology)
-    var bare = [Double]()
-    var gradients = [Double]()
-    var evaluations = [Double]()
+    var bare: [Double] = []
+    var gradients: [Double] = []
+    var evaluations: [Double] = []
     var runs: [ModeReport.Links: StepReport.Runs] = [:]
     var modes: [ModeReport.Links: [ModeReport.Mode: [RunSummary]]] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []

@@ -29,13 +29,13 @@ struct LocalSteps: GradientSource {
     let count = work?.localSteps ?? training.localSteps
     let rate = Float(descent.rate)
     var position = parameters
-    var sum = nil as Vector?
+    var sum: Vector?
     var loss = 0.0
     var skippedExamples = 0
-    var validation = nil as Evaluation?
+    var validation: Evaluation?
     var ignoresWork = false
-    var warnings = [String]()
-    var epsilon = nil as Double?
+    var warnings: [String] = []
+    var epsilon: Double?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,

@@ -65,7 +65,7 @@ struct Chart {
       let width = 24 + Self.letterWidth * Double(name.text.count)
       if position + width > SVGDrawing.width && position > Self.left {
         position = Self.left
-        row = row + 1
+        row += 1
       }
       defer { position += width + 8 }
       let baseline = Self.top + Double(row) * Self.lineHeight + 8

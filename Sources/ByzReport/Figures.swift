@@ -234,7 +234,7 @@ struct Figures {
     var unit = 0
     while value >= 1000, unit < units.count - 1 {
       value = value / 1000
-      unit = unit + 1
+      unit += 1
     }
     return String(format: unit == 0 ? "%.0f " : "%.3g ", value) + units[unit]
   }

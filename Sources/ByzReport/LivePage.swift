@@ -98,7 +98,7 @@ public final class LivePage: Sendable {
     let fragments = ReportPage([state.run]).fragments
     if fragments != state.fragments {
       state.fragments = fragments
-      state.version = state.version + 1
+      state.version += 1
     }
   }
 

@@ -53,7 +53,7 @@ import Testing
         heard[sender, default: []].append(message)
         guard round < Plan.rounds, heard == expected(round) else { return }
         try answer(round)
-        round = round + 1
+        round += 1
         heard = [:]
       }
       // Only a missed wake-up takes this long.

@@ -107,7 +107,7 @@ struct TridiagonalMatrix {
     while last > 0 {
       if abs(offDiagonal[last - 1]) <= negligible || steps == 50 {
         offDiagonal[last - 1] = 0
-        last = last - 1
+        last -= 1
         steps = 0
         continue
       }

@@ -142,8 +142,8 @@ struct SigningGuard {
   }
 
   private mutating func performDeferred(at time: Duration) -> [Action] {
-    var waiting = [Action]()
-    var actions = [Action]()
+    var waiting: [Action] = []
+    var actions: [Action] = []
     swap(&waiting, &deferred)
     for action in waiting { perform(action, at: time, in: &actions) }
     return actions

@@ -19,7 +19,8 @@ final class NodeMetrics {
   private var omitted: Tally
   private var lastOmitted = 0
   /// The highest accuracy of this process, and the one that a line `omitted` has.
-  private var (bestAccuracy, writtenAccuracy): (Double?, Double?) = (nil, nil)
+  private var bestAccuracy: Double?
+  private var writtenAccuracy: Double?
   private var hasStep = false
   /// For each kind of irregular event, the first step at which it gets a line again.
   private var nextSteps: [String: Int] = [:]

@@ -24,7 +24,7 @@ extension RunDirectory {
     // If a step was repeated, its checkpoint may not be the model that was ranked.
     let files = modelFiles([.best, .checkpoint], in: topology)
     var warnings = [topology.skippedEvaluations(among: ranked)].compactMap(\.self)
-    var problems = [String]()
+    var problems: [String] = []
     for candidate in ranked {
       guard let model = medianModel(of: candidate.step, files, in: topology, problems: &problems) else { continue }
       if candidate != ranked[0] {

@@ -71,8 +71,8 @@ extension RunDirectory {
   ) throws -> (found: [Checkpoint], problems: [String]) {
     try checkFormats(of: node)
     let steps = steps(of: .checkpoint, node, in: topology)
-    var found = [Checkpoint]()
-    var problems = [String]()
+    var found: [Checkpoint] = []
+    var problems: [String] = []
     do {
       if let initial = try topology.initialCheckpoint(of: node, besides: steps) { found.append(initial) }
     } catch  where topology.initialModel != nil {

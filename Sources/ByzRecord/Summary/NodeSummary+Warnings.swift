@@ -22,7 +22,7 @@ extension NodeSummary {
 extension [NodeSummary] {
   /// Each warning of the nodes' programs once, after the nodes that have it. The texts are untrusted.
   var programWarnings: [String] {
-    var texts = [String]()
+    var texts: [String] = []
     var nodes = [String: [String]]()
     for summary in self {
       for text in summary.warnings ?? [] {

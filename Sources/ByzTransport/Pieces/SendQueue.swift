@@ -6,7 +6,8 @@ struct SendQueue {
   /// The vector that is partly sent. A newer one does not replace it, or none might ever arrive over a slow link.
   private var current: (message: OutgoingMessage, offset: Int)?
   /// The sequence numbers of the last piece that was sent, and of the last that the peer has read.
-  private var (sent, credited): (UInt64, UInt64) = (0, 0)
+  private var sent: UInt64 = 0
+  private var credited: UInt64 = 0
   /// This node's newest credit for the peer. It overtakes all else: both ends may be waiting for one.
   var credit: OutgoingMessage?
 

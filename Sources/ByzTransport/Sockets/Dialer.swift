@@ -62,7 +62,7 @@ final class Dialer {
     case ZMQ_EVENT_HANDSHAKE_SUCCEEDED: failures = -1
     case ZMQ_EVENT_DISCONNECTED: isConnected = false
     case ZMQ_EVENT_CONNECT_RETRIED:
-      failures = failures + 1
+      failures += 1
       isConnected = false
     default: break
     }

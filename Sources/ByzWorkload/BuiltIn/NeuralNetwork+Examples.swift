@@ -104,8 +104,11 @@ final class NetworkEvaluator: Evaluator {
     batches.withUnsafeMutableBufferPointer { batches in
       scores.withUnsafeMutableBufferPointer { scores in
         // Threads have separate batches, and write the scores of separate chunks.
-        nonisolated(unsafe) let (batches, scores) = (batches, scores)
-        let (model, dataset, chunkSize) = (model, dataset, chunkSize)
+        nonisolated(unsafe) let batches = batches
+        nonisolated(unsafe) let scores = scores
+        let model = model
+        let dataset = dataset
+        let chunkSize = chunkSize
         DispatchQueue.concurrentPerform(iterations: batches.count) { thread in
           for chunk in stride(from: thread, to: starts.count, by: batches.count) {
             let start = starts[chunk]

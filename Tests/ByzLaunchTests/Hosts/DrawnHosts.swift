@@ -130,7 +130,7 @@ struct DrawnHosts {
       host.preparations += 1
     case .start:
       host.facts.phase = .starting
-      host.starts = host.starts + 1
+      host.starts += 1
     case .stop: host.facts.phase = status.phase == .running ? .stopping : .ended
     case .remove: host.facts = HostStatus(phase: .absent)
     case .refuse:

@@ -45,7 +45,7 @@ struct DirectoryStream {
   {
     var isAll = true
     var hasSentModel = false
-    var running = [NodeID]()
+    var running: [NodeID] = []
     for node in nodes {
       // Opened first: a node writes its exit last, so its other files are complete.
       let exitFile = try? directory.open(directory.exitFile(of: node))

@@ -49,7 +49,7 @@ package struct Preflight {
 
   /// The errors of the user's program on the data of each node, and of the initial model.
   private func errors(of order: HostOrder, in topology: Topology) -> [String] {
-    var errors = [String]()
+    var errors: [String] = []
     var testPaths = Set<String?>()
     let model = topology.model
     defer { model.release() }

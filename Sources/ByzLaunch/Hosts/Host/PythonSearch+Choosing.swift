@@ -34,7 +34,7 @@ extension PythonSearch {
       "\($0)/python3"
     }
     let others = listed.split(separator: "\n").map(String.init) + Self.environments.flatMap { paths(expanded($0)) }
-    var best = (python: String, missing: [String])?.none
+    var best: (python: String, missing: [String])?
     var seen = Set<String>()
     for python in active + [ofLauncher] + inPath + others.map({ "\($0)/bin/python3" })
     where seen.insert(python).inserted && (active.contains(python) || inPath.contains(python) || isTrusted(python)) {

@@ -58,11 +58,11 @@ final class HostConnection {
     var others = [self.log.writing]
     defer { for descriptor in own + others { close(descriptor) } }
     let toHost = try PrivatePipe()
-    own = own + [toHost.writing]
-    others = others + [toHost.reading]
+    own.append(toHost.writing)
+    others.append(toHost.reading)
     let fromHost = try PrivatePipe()
-    own = own + [fromHost.reading]
-    others = others + [fromHost.writing]
+    own.append(fromHost.reading)
+    others.append(fromHost.writing)
     input = toHost.writing
     output = fromHost.reading
     for descriptor in [input, output] { _ = fcntl(descriptor, F_SETFL, O_NONBLOCK) }

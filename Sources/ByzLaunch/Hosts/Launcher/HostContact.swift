@@ -27,13 +27,13 @@ final class HostContact {
     case .open: break
     case .lost(let reason):
       failure = reason
-      events = events + [.lost]
+      events.append(.lost)
     case .refused(let reason):
       failure = "it reported: \(reason)"
-      events = events + [.refused]
+      events.append(.refused)
     case .failed(let reason):
       failure = reason
-      events = events + [.violated]
+      events.append(.violated)
     }
     return events
   }
