@@ -15,14 +15,14 @@ extension Node {
     meter.charge(\.links)
     let actions = machine.handle(event, at: started.duration(to: .now))
     meter.charge(\.machine)
-    if let failure = CustomFunctions.shared.failure { return end(.failed, "\(failure)") }
-    for action in actions where conclusion == nil { try perform(action) }
-    if conclusion == nil, let failure = VectorStore.current?.failure { end(ofStore: failure) }
+    if let failure = CustomFunctions.shared.failure { return lifecycle.fail("\(failure)") }
+    for action in actions where lifecycle.isActive { try perform(action) }
+    if lifecycle.isActive, let failure = VectorStore.current?.failure { end(ofStore: failure) }
   }
 
   func end(ofStore failure: String) {
     let advice = "free some space or set \(VectorPlacement.directoryVariable), and resume the node"
-    end(.failed, "\(failure); \(advice)", status: ExitStatus.temporary)
+    lifecycle.fail("\(failure); \(advice)", status: ExitStatus.temporary)
   }
 
   func perform(_ action: Action) throws {
@@ -31,9 +31,9 @@ extension Node {
       if case .vector(let kind, let step, _) = message, kind != .checkpoint, topology.settings.areVectorsSigned {
         updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
-      if conclusion == nil { try links.send(message, nil, to: receivers) }
+      if lifecycle.isActive { try links.send(message, nil, to: receivers) }
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
-      compute(step: step, draw: draw, poison: poison, work: work, at: parameters)
+      gradients?.compute(step: step, draw: draw, poison: poison, work: work, at: parameters, in: generation)
     case .schedule(let timer, let milliseconds):
       timers.schedule(timer, afterMilliseconds: milliseconds)
     case .report(let report):
@@ -64,11 +64,11 @@ extension Node {
     case .reject(let sender, let reason):
       links.countDropped(from: sender, reason.rawValue)
     case .diverge(let step):
-      end(.diverged, Outcome.divergence(of: id.role, at: step), status: ExitStatus.unrecoverable)
+      lifecycle.fail(Outcome.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
     case .finish:
       // The node may have completed the run in an earlier generation.
-      if departure == nil { record.noteFinalModel() }
-      end(departure?.outcome ?? .completed, departure?.reason)
+      if case .running = lifecycle { record.noteFinalModel() }
+      lifecycle.finish(.completed)
     case .crash:
       logger.info("\(id) crashes: its fault says so")
       exitAsCrashed()
@@ -88,7 +88,7 @@ extension Node {
       continues from its checkpoints\(names.isEmpty ? "" : "; restarts were claimed by \(names)")
       """)
     self.generation = generation
-    departure = nil
+    lifecycle.enterGeneration()
     links.enter(generation: generation)
     timers.cancelAllButFaults()
     checkpoints.saveAndWait(retained)
@@ -97,7 +97,7 @@ extension Node {
 
   /// If the update fails, the node ends: it must not sign or promise what it could forget.
   private func updateRestartRecord(_ write: (RestartRecord) throws -> Void) {
-    do { try write(restartRecord) } catch { end(.failed, "\(error)", status: ExitStatus.temporary) }
+    do { try write(restartRecord) } catch { lifecycle.fail("\(error)", status: ExitStatus.temporary) }
   }
 
   /// The node continues if the disk is full. Otherwise a Byzantine worker could end it by leaving.
@@ -127,60 +127,26 @@ extension Node {
     }
   }
 
-  private func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector) {
-    hasRequestedGradient = true
-    if draw == 0, topology.training.mode.reusesGradients {
-      // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
-      // must not make a slow step start over.
-      let isUnderWay = pendingGradient.map { $0.step == step && $0.generation < generation } ?? false
-      pendingGradient = (step, generation)
-      if isUnderWay { return }
-    }
-    gradients?.perform { [mailbox, generation] source in
-      do {
-        let sample = try source.gradient(
-          at: parameters, step: step, draw: draw, poison: poison, work: work)
-        if sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
-          mailbox.post(.fellBack(sample))
-        }
-        if let epsilon = sample.epsilon { mailbox.post(.spent(step: step, epsilon: epsilon)) }
-        if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
-        if sample.ignoresWork { mailbox.post(.ignoresWork) }
-        if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
-        mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
-      } catch {
-        let reason = "cannot compute the gradient of step \(step): \(error)"
-        mailbox.post(.failed(reason, status: ExitStatus.ofNode(after: error)))
-      }
-    }
-  }
-
   func handle(_ notice: Notice) {
     switch notice {
     case .finalModel(let parameters, _):
       record.noteFinalModel()
-      gradients?.perform { [mailbox, steps = topology.training.steps] source in
-        do {
-          if let result = try source.finish(with: parameters) { mailbox.post(.validated(step: steps, result)) }
-        } catch {
-          mailbox.post(.failed("cannot hand the final model to the program: \(error)"))
-        }
-      }
+      gradients?.finish(with: parameters)
     case .stalled:
       checkpoints.saveAll(machine.checkpoints)
       logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
     case .left:
-      departure = Conclusion(outcome: .left, reason: "\(notice)")
+      lifecycle.depart(.left, "\(notice)")
       logger.notice("\(notice)")
     case .stopped:
-      departure = Conclusion(outcome: .stopped, reason: "\(notice)")
+      lifecycle.depart(.stopped, "\(notice)")
       logger.notice("stops at step \(record.step): \(notice)")
     }
   }
 
   var processorTime: ProcessorTime {
     meter.total(
-      work: gradients?.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, records: record.threadSeconds,
+      work: gradients?.thread.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, records: record.threadSeconds,
       links: links.linkProcessorSeconds)
   }
 
@@ -189,53 +155,12 @@ extension Node {
     record.note(
       report, processor: { [self] in processorTime }, traffic: { try? links.report(silentFor: .zero).counters })
     meter.charge(\.records)
-    if !hasCompletedStep && record.step > 0 {
-      hasCompletedStep = true
-      logger.info("completed step \(record.step), its first")
-    }
+    log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)
     switch report {
-    case .updated(let step, let parameters, _, _, _):
-      evaluate(parameters, step: step)
-    case .resumed(let step, let parameters):
-      logger.info("resumed from its checkpoint of step \(step)")
-      evaluate(parameters, step: step)
-    case .adopted(let step, let parameters, let servers):
-      // A server that too few workers reach does nothing else.
-      if unconnectedPeers.isEmpty || logThrottle.note("caught up") != nil {
-        logger.info(
-          """
-          caught up: continues at step \(step) with the median of the models of \
-          \(servers.map(\.description).joined(separator: ", "))
-          """
-        )
-      }
-      evaluate(parameters, step: step)
-    case .nonFinite(let step):
-      let line =
-        """
-        the loss or the gradient is not finite, and is not used: check the data for infinite values and NaN, and the \
-        learning rate
-        """
-      if let line = logThrottle.note(line) { logger.warning("step \(step): \(line)") }
-    case .counted(_, let counts):
-      if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
-    case .adapted(let step, let share):
-      let line =
-        share < 1 ? "this worker computes less, so that it arrives in time" : "this worker does the full work again"
-      if let line = logThrottle.note(line) { logger.notice("step \(step), \(percent(share)) of the work: \(line)") }
-    case .estimated, .rejected, .forged:
+    case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
+      if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
+    case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged:
       break
-    }
-  }
-
-  private func evaluate(_ parameters: Vector, step: Int) {
-    if topology.training.evaluates(after: step) { evaluations?.request(step: step, parameters) }
-  }
-
-  func end(_ outcome: Outcome, _ reason: String?, status: Int32? = nil) {
-    // A run that has completed all steps can still fail in the last evaluation, and a program after its loop.
-    if conclusion == nil || (hasEndedOrderly && outcome == .failed) {
-      conclusion = Conclusion(outcome: outcome, reason: reason, status: status)
     }
   }
 }

@@ -29,56 +29,37 @@ public enum NodeResumption: Sendable {
 public final class Node {
   let id: NodeID
   let topology: Topology
-  let logger: Logger
   let links: any Links
   let mailbox: Mailbox
-  let record: NodeRecord
   var machine: any Machine
   let started = ContinuousClock.now
   var timers = TimerQueue()
-  var stall = StallWatch()
-  let health: Health
-  var peers = PeerWatch()
-  /// When a server on TCP next looks for peers that have never connected; nil once all have.
-  var nextReachCheck: ContinuousClock.Instant?
-  var unconnectedPeers: [NodeID] = []
-  var logThrottle = LogThrottle()
-  var influence = InfluenceWatch()
-  var meter = ProcessorMeter()
-  var hasCompletedStep = false
-  var logTrimmedAt = MonotonicTime.now
-  var gradients: WorkThread<any GradientSource>?
+  var lifecycle = Lifecycle.running
+  var generation: Int
+
+  // The work of a worker or of a server; nil in the other role, and before `run`.
+  var gradients: Gradients?
   var evaluations: Evaluations?
+
+  // The disk.
+  let directory: RunDirectory
+  let record: NodeRecord
   let checkpoints: CheckpointWriter
   let restartRecord: RestartRecord
-  var generation: Int
-  /// The step of the worker's own gradient that is being computed, and the generation that requested it.
-  var pendingGradient: (step: Int, generation: Int)?
-  let directory: RunDirectory
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
-  private let metricsPage: WebServer?
-  /// The servers whose first model was compared with the initial model of this node's own program.
-  var compared: Set<NodeID> = []
-  /// The first initial model that arrived, in a run whose servers read it from a file.
-  var firstStart: (server: NodeID, norm: Double)?
-  var conclusion: Conclusion?
-  var isInterrupted = false
-  /// Whether the worker's program still runs after the last step, because it has its own training loop.
-  var isProgramRunning = false
-  var hasRequestedGradient = false
-  /// The conclusion of a node that lingers before the last step, because it or its peers left.
-  var departure: Conclusion?
 
-  struct Conclusion {
-    let outcome: Outcome
-    let reason: String?
-    /// The exit status, if it says more than that of the outcome.
-    var status: Int32?
-  }
+  // What the operator sees.
+  let log: NodeLog
+  let watchdog: Watchdog
+  var initialModels: InitialModelCheck
+  var meter = ProcessorMeter()
+  private let metricsPage: WebServer?
+
+  var logger: Logger { log.logger }
 
   /// The status with which the process exits after `run`. It tells a supervisor whether a restart can help.
-  public var exitStatus: Int32 { conclusion.map { $0.status ?? $0.outcome.exitStatus } ?? ExitStatus.failed }
+  public var exitStatus: Int32 { lifecycle.exitStatus }
 
   /// Prepares a node and opens its links.
   ///
@@ -98,7 +79,8 @@ public final class Node {
   ) throws {
     self.id = id
     self.topology = topology
-    self.logger = logger
+    log = NodeLog(logger, of: id, in: directory)
+    initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
     try topology.checkSocketPaths(of: id)
     let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
@@ -106,7 +88,7 @@ public final class Node {
     links = try topology.openLinks(of: id, secretKey, store: stores?.links, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
-    health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
+    let health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
     let page = MetricsPage(health: health, mailbox: mailbox, steps: topology.training.steps)
     metricsPage = try metrics.map(page.open)
     // The models that an earlier summary describes are archived below.
@@ -146,6 +128,8 @@ public final class Node {
     checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger) {
       mailbox.post(.saved($0))
     }
+    watchdog = Watchdog(
+      of: id, in: topology, links: links, health: health, log: log, wasRestarted: restartRecord.previous != nil)
     // A resumed server may lack the file of the initial model.
     if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
   }
@@ -170,48 +154,32 @@ public final class Node {
     logger.info("\(id) started with topology digest \(topology.digestText) as process \(getpid())")
     startWork()
     defer {
-      gradients?.end()
+      gradients?.thread.end()
       evaluations?.end()
       metricsPage?.stop()
     }
-    if topology.endpoints[id]?.isTCP == true { nextReachCheck = .now + StallWatch.timeout }
     try pass(.start)
-    while conclusion == nil { try waitAndHandle() }
-    if nextReachCheck != nil, hasCompleted { try logUnconnectedPeers() }
+    while lifecycle.isActive { try waitAndHandle() }
+    let hasCompleted = lifecycle.hasCompleted
+    if hasCompleted { try watchdog.noteCompletion() }
     // An operator who resumes a stopped run starts those workers again.
-    if conclusion?.outcome == .stopped { note(departures: [:]) }
+    if lifecycle.isStopped { note(departures: [:]) }
     checkpoints.end()
     // The checkpoint is saved before the last evaluation, which can take long.
     let final = machine.checkpoints.suffix(1).filter { !checkpoints.hasJustWritten($0.step) }
     try record.keep(
       hasCompleted ? final : machine.checkpoints, hasCompleted: hasCompleted,
       traffic: links.report(silentFor: .zero).counters)
-    if hasEndedOrderly { awaitProgram() }
-    while hasEndedOrderly, !isInterrupted, evaluations?.isIdle == false || isProgramRunning { try waitAndHandle() }
+    if lifecycle.hasEndedOrderly { gradients?.awaitProgram() }
+    while lifecycle.hasEndedOrderly, !mailbox.isInterrupted, hasUnfinishedWork { try waitAndHandle() }
     evaluations?.best.write()
-    let conclusion = conclusion ?? Conclusion(outcome: .failed, reason: "the node stopped without a reason")
-    directory.trimLog(of: id)
-    if let text = influence.conclusion { logger.notice("\(text)") }
-    logger.info("\(id) ended: \(conclusion.outcome.rawValue)\(conclusion.reason.map { ", \($0)" } ?? "")")
+    let conclusion = lifecycle.conclusion ?? .init(outcome: .failed, reason: "the node stopped without a reason")
+    log.end(with: conclusion)
     return try record.finish(
       conclusion.outcome, reason: conclusion.reason, traffic: links.report(silentFor: .zero).counters)
   }
 
-  /// Lets a worker's program with its own training loop end by itself: it may still save its model.
-  private func awaitProgram() {
-    guard let gradients, topology.model.loop.outlivesTraining else { return }
-    isProgramRunning = true
-    gradients.perform { [mailbox] source in
-      do { try source.awaitEnd { mailbox.isInterrupted } } catch {
-        mailbox.post(.failed("after its training loop: \(error)"))
-      }
-      mailbox.post(.programEnded)
-    }
-  }
-
-  private var hasCompleted: Bool { conclusion?.outcome == .completed }
-
-  var hasEndedOrderly: Bool { [.completed, .left, .stopped].contains(conclusion?.outcome) }
+  private var hasUnfinishedWork: Bool { evaluations?.isIdle == false || gradients?.isProgramRunning == true }
 
   private func startWork() {
     let failed: @Sendable (any Error) -> Void = { [mailbox] in
@@ -219,13 +187,7 @@ public final class Node {
     }
     switch id.role {
     case .worker:
-      gradients = WorkThread(
-        name: "gradients",
-        prepare: { [mailbox, topology, id, programState] in
-          let source = try topology.gradientSource(of: id, keepingIn: programState)
-          mailbox.post(.ready)
-          return source
-        }, failed: failed)
+      gradients = Gradients(of: id, in: topology, keepingIn: programState, mailbox: mailbox, failed: failed)
     case .server:
       evaluations = Evaluations(
         in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox, failed: failed)

@@ -1,0 +1,95 @@
+import ByzNumerics
+import ByzProtocol
+import ByzSystem
+import ByzTopology
+import ByzWorkload
+
+/// A worker's gradients, which a thread of their own computes. The results arrive in the mailbox.
+final class Gradients {
+  let thread: WorkThread<any GradientSource>
+  private let mailbox: Mailbox
+  private let training: TrainingParameters
+  private let loop: TrainingLoop
+  /// The step of the worker's own gradient that is being computed, and the generation that requested it.
+  private var pending: (step: Int, generation: Int)?
+  private var hasBegun = false
+  /// Whether the node waits for the end of a program that outlives its training.
+  private(set) var isProgramRunning = false
+
+  /// - Parameter state: the directory in which a user's program keeps its state.
+  init(
+    of worker: NodeID, in topology: Topology, keepingIn state: String?, mailbox: Mailbox,
+    failed: @escaping @Sendable (any Error) -> Void
+  ) {
+    self.mailbox = mailbox
+    training = topology.training
+    loop = topology.model.loop
+    thread = WorkThread(
+      name: "gradients",
+      prepare: {
+        let source = try topology.gradientSource(of: worker, keepingIn: state)
+        mailbox.post(.ready)
+        return source
+      }, failed: failed)
+  }
+
+  /// Whether the program can be asked for its initial model. A script that has ended in some step would start again.
+  var canTellInitialModel: Bool { !(hasBegun && loop.mayEndEarly) }
+
+  func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector, in generation: Int) {
+    hasBegun = true
+    if draw == 0, training.mode.reusesGradients {
+      // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
+      // must not make a slow step start over.
+      let isUnderWay = pending.map { $0.step == step && $0.generation < generation } ?? false
+      pending = (step, generation)
+      if isUnderWay { return }
+    }
+    thread.perform { [mailbox] source in
+      do {
+        let sample = try source.gradient(
+          at: parameters, step: step, draw: draw, poison: poison, work: work)
+        if sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
+          mailbox.post(.fellBack(sample))
+        }
+        if let epsilon = sample.epsilon { mailbox.post(.spent(step: step, epsilon: epsilon)) }
+        if let result = sample.validation { mailbox.post(.validated(step: step, result)) }
+        if sample.ignoresWork { mailbox.post(.ignoresWork) }
+        if sample.hasLeft, draw == 0 { return mailbox.post(.left(step: step)) }
+        mailbox.post(.gradient(step: step, draw: draw, sample.gradient, loss: sample.loss, generation: generation))
+      } catch {
+        let reason = "cannot compute the gradient of step \(step): \(error)"
+        mailbox.post(.failed(reason, status: ExitStatus.ofNode(after: error)))
+      }
+    }
+  }
+
+  func noteResult(of step: Int, draw: Int) { if draw == 0, pending?.step == step { pending = nil } }
+
+  func noteLeaving() { pending = nil }
+
+  /// Hands the model after the last step to the program.
+  func finish(with parameters: Vector) {
+    thread.perform { [mailbox, steps = training.steps] source in
+      do {
+        if let result = try source.finish(with: parameters) { mailbox.post(.validated(step: steps, result)) }
+      } catch {
+        mailbox.post(.failed("cannot hand the final model to the program: \(error)"))
+      }
+    }
+  }
+
+  /// Lets a worker's program with its own training loop end by itself: it may still save its model.
+  func awaitProgram() {
+    guard loop.outlivesTraining else { return }
+    isProgramRunning = true
+    thread.perform { [mailbox] source in
+      do { try source.awaitEnd { mailbox.isInterrupted } } catch {
+        mailbox.post(.failed("after its training loop: \(error)"))
+      }
+      mailbox.post(.programEnded)
+    }
+  }
+
+  func noteEndOfProgram() { isProgramRunning = false }
+}

@@ -1,0 +1,83 @@
+import ByzProtocol
+import ByzRecord
+import ByzSystem
+import ByzText
+import Logging
+
+/// A node's log. It stays short, whatever peers do. Other threads may use only `logger`.
+final class NodeLog {
+  let logger: Logger
+  private let id: NodeID
+  private let directory: RunDirectory
+  private var throttle = LogThrottle()
+  private var influence = InfluenceWatch()
+  private var hasCompletedStep = false
+  private var trimmedAt = MonotonicTime.now
+
+  private static let trimIntervalMilliseconds = 100
+
+  init(_ logger: Logger, of id: NodeID, in directory: RunDirectory) {
+    self.logger = logger
+    self.id = id
+    self.directory = directory
+  }
+
+  /// Logs an event that a peer can cause at will (`LogThrottle`).
+  func throttled(_ level: Logger.Level, _ line: String) {
+    if let line = throttle.note(line) { logger.log(level: level, "\(line)") }
+  }
+
+  func trimIfDue() {
+    guard MonotonicTime.now.milliseconds - trimmedAt.milliseconds >= Self.trimIntervalMilliseconds else { return }
+    directory.trimLog(of: id)
+    trimmedAt = .now
+  }
+
+  func end(with conclusion: Lifecycle.Conclusion) {
+    directory.trimLog(of: id)
+    if let text = influence.conclusion { logger.notice("\(text)") }
+    logger.info("\(id) ended: \(conclusion.outcome.rawValue)\(conclusion.reason.map { ", \($0)" } ?? "")")
+  }
+
+  /// Logs what an operator should know of `report`.
+  ///
+  /// - Parameters:
+  ///   - reached: the node's step after the report.
+  ///   - lacksPeers: whether some peers have never connected.
+  func note(_ report: Report, at reached: Int, lacksPeers: Bool) {
+    if !hasCompletedStep && reached > 0 {
+      hasCompletedStep = true
+      logger.info("completed step \(reached), its first")
+    }
+    switch report {
+    case .resumed(let step, _):
+      logger.info("resumed from its checkpoint of step \(step)")
+    case .adopted(let step, _, let servers):
+      // A server that too few workers reach does nothing else.
+      if !lacksPeers || throttle.note("caught up") != nil {
+        logger.info(
+          """
+          caught up: continues at step \(step) with the median of the models of \
+          \(servers.map(\.description).joined(separator: ", "))
+          """
+        )
+      }
+    case .nonFinite(let step):
+      let line =
+        """
+        the loss or the gradient is not finite, and is not used: check the data for infinite values and NaN, and the \
+        learning rate
+        """
+      if let line = throttle.note(line) { logger.warning("step \(step): \(line)") }
+    case .counted(_, let counts):
+      if let own = counts[id], let warning = influence.warning(after: own) { logger.warning("\(warning)") }
+    case .adapted(let step, let share):
+      let line =
+        share < 1 ? "this worker computes less, so that it arrives in time" : "this worker does the full work again"
+      if let line = throttle.note(line) { logger.notice("step \(step), \(percent(share)) of the work: \(line)") }
+    case .updated, .estimated, .rejected, .forged:
+      break
+    }
+  }
+
+}
