@@ -18,9 +18,7 @@ public final class Transport: Links {
   public private(set) var counters = TrafficCounters()
 
   private(set) var codec: Codec
-  private let vectorWriter: SharedVectorWriter?
-  private let vectorReader: SharedVectorReader?
-  private var sharedFiles: SharedFiles
+  private var hostVectors: HostVectors
   private var assemblies: [Inlet: Assembly] = [:]
   private let listener: Listener?
   let dialed: [DialedLink]
@@ -66,12 +64,8 @@ public final class Transport: Links {
     let limits = SocketLimits(
       largestFrame: codec.largestFrame, queuedMessages: codec.maxBurst + window, isProtected: keys != nil,
       hasUnboundedReceiveQueue: host != nil, firstVectors: max(2, window))
-    sharedFiles = SharedFiles(retaining: codec.retainedSteps)
     let shared = SharedDirectory(besideSocketsAt: endpoints.values, dimension: codec.dimension)
-    let layout = SlotLayout(
-      dimension: codec.dimension, slotCount: Message.vectorSlots(retaining: codec.retainedSteps))
-    vectorWriter = shared.flatMap { SharedVectorWriter(of: codec.node, in: $0, layout: layout) }
-    vectorReader = shared.map { SharedVectorReader(in: $0, layout: layout) }
+    hostVectors = HostVectors(in: shared, codec)
     func isShared(_ endpoint: Endpoint) -> Bool {
       shared != nil && shared == SharedDirectory(besideSocketAt: endpoint.address, dimension: codec.dimension)
     }
@@ -148,8 +142,7 @@ extension Transport {
     guard generation != codec.generation else { return }
     codec.generation = generation
     session.enter(generation: generation)
-    vectorWriter?.releaseSlots()
-    sharedFiles.releaseAll()
+    hostVectors.releaseAll()
   }
 
   public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
@@ -215,19 +208,14 @@ extension Transport {
     codec.generation = envelope.generation
     let message = envelope.message
     let signature = envelope.signed?.signature ?? []
-    if encoding.isShared, let reference = reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot) {
+    if encoding.isShared,
+      let reference = hostVectors.reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot)
+    {
       return try OutgoingMessage(
         header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
     }
     return try OutgoingMessage(
       message, codec, number: encoding.number, payloadBytes: encoding.payloadBytes, signature: signature)
-  }
-
-  /// What tells a node of this host where to copy the vector from; nil if it must go over the socket.
-  private func reference(toVectorOf message: Message, byteCount: Int, in slot: Int) -> [UInt8]? {
-    guard case .vector(_, let step, let vector) = message else { return nil }
-    guard VectorStore.takes(byteCount) else { return vectorWriter?.reference(to: vector, of: step, in: slot)?.bytes }
-    return vector.file.flatMap { sharedFiles.reference(to: $0, of: step, in: slot)?.bytes }
   }
 
   private func flush(toAccepted peer: NodeID) throws {
@@ -361,9 +349,9 @@ extension Transport {
       defer { withExtendedLifetime(frames) {} }
       var bytes = frames.map(\.bytes)
       var memory = frames.last as AnyObject?
-      if let (header, position) = piece(in: bytes) {
-        guard case .complete(let vector) = assemble(bytes[1], at: position, of: header, in: inlet) else { continue }
-        bytes = [header, vector.bytes]
+      if case .piece(let piece) = VectorDelivery(of: bytes, codec, isShared: false) {
+        guard case .complete(let vector) = assemble(piece, in: inlet) else { continue }
+        bytes = [piece.header, vector.bytes]
         memory = vector.keeper
       }
       let frame = memory.flatMap { try? codec.decode(bytes, owner: $0) }
@@ -407,7 +395,7 @@ extension Transport {
     var signature: [UInt8] = []
     if codec.areVectorsSigned, bytes[0].count == WireFormat.headerLength + Signature.length {
       signature = Array(bytes[0][WireFormat.headerLength...])
-      bytes[0] = UnsafeRawBufferPointer(rebasing: bytes[0].prefix(WireFormat.headerLength))
+      bytes[0] = bytes[0].withoutSignature
     }
     do {
       switch try codec.decode(bytes, owner: memory) {
@@ -518,56 +506,56 @@ extension Transport {
   private func vector(
     in frames: inout [UnsafeRawBufferPointer], over connection: Connection, _ handle: LinkHandler
   ) throws -> Payload {
-    guard frames.count == 2 else { return .inFrames }
-    let header = UnsafeRawBufferPointer(rebasing: frames[0].prefix(WireFormat.headerLength))
-    if let (signed, position) = piece(in: frames) {
-      frames[0] = signed
-      guard let author = codec.claimedAuthor(ofVectorIn: header) else { return .inFrames }
-      guard let peer = try deliver(nil, claimed: connection.owner ?? author, over: connection, handle) else {
-        return .absent(from: nil)
-      }
-      return try receive(piece: frames[1], at: position, of: signed, from: peer, over: connection)
-    }
-    guard connection.isShared, let claimed = codec.claimedSender(ofVectorIn: header) else { return .inFrames }
-    let outcome: SharedVectorReader.Outcome
-    if let reference = FileReference(frames[1]) {
-      outcome = reference.copy(havingOneOf: codec.vectorByteCounts).map { .read($0) } ?? .missing
-    } else if let reference = VectorReference(frames[1]) {
-      outcome = vectorReader?.read(reference, of: claimed) ?? .missing
-    } else {
+    switch VectorDelivery(of: frames, codec, isShared: connection.isShared) {
+    case .whole:
       return .inFrames
+    case .piece(let piece):
+      frames[0] = piece.header
+      return try receive(piece, over: connection, handle)
+    case .slot(let reference, let sender):
+      return payload(after: hostVectors.copy(reference, of: sender), from: connection.owner)
+    case .descriptor(let reference):
+      return payload(after: hostVectors.copy(reference), from: connection.owner)
     }
-    if case .read(let vector) = outcome { return .copied(vector) }
-    let isMissing = if case .missing = outcome { true } else { false }
-    countDropped(from: connection.owner, isMissing ? "missing" : "overwritten")
-    return .absent(from: isMissing ? nil : connection.owner)
   }
 
-  private func piece(in frames: [UnsafeRawBufferPointer]) -> (UnsafeRawBufferPointer, Pieces.Position)? {
-    codec.usesPieces && frames.count == 2 ? Pieces.split(frames[0]) : nil
+  private func payload(after outcome: SharedVectorReader.Outcome, from peer: NodeID?) -> Payload {
+    switch outcome {
+    case .read(let vector):
+      return .copied(vector)
+    case .overwritten:
+      countDropped(from: peer, "overwritten")
+      return .absent(from: peer)
+    case .missing:
+      countDropped(from: peer, "missing")
+      return .absent(from: nil)
+    }
   }
 
-  private func assemble(
-    _ piece: UnsafeRawBufferPointer, at position: Pieces.Position, of header: UnsafeRawBufferPointer, in inlet: Inlet
-  ) -> Assembly.Outcome {
+  private func assemble(_ piece: VectorDelivery.Piece, in inlet: Inlet) -> Assembly.Outcome {
     let totals = codec.vectorByteCounts
-    return assemblies[inlet, default: Assembly(of: totals)].add(piece, at: position, of: Array(header))
+    return assemblies[inlet, default: Assembly(of: totals)].add(
+      piece.bytes, at: piece.position, of: Array(piece.header))
   }
 
-  private func receive(
-    piece: UnsafeRawBufferPointer, at position: Pieces.Position, of header: UnsafeRawBufferPointer, from peer: NodeID,
-    over connection: Connection
-  ) throws -> Payload {
+  private func receive(_ piece: VectorDelivery.Piece, over connection: Connection, _ handle: LinkHandler) throws
+    -> Payload
+  {
+    guard let author = codec.claimedAuthor(ofVectorIn: piece.header.withoutSignature) else { return .inFrames }
+    guard let peer = try deliver(nil, claimed: connection.owner ?? author, over: connection, handle) else {
+      return .absent(from: nil)
+    }
+    let sequence = piece.position.sequence
     let credit =
-      try position.sequence.isMultiple(of: Pieces.creditInterval)
-      ? OutgoingMessage(header: codec.credit(upTo: position.sequence)) : nil
+      try sequence.isMultiple(of: Pieces.creditInterval)
+      ? OutgoingMessage(header: codec.credit(upTo: sequence)) : nil
     try updateQueue(to: peer, over: connection) { $0.credit = credit ?? $0.credit }
-    switch assemble(piece, at: position, of: header, in: .link(peer, isDialed: connection.route == nil)) {
+    switch assemble(piece, in: .link(peer, isDialed: connection.route == nil)) {
     case .complete(let vector): return .copied(vector)
     case .incomplete: break
     case .misplaced:
       countDropped(from: peer, "piece")
-      if position.total - position.offset == piece.count { session.lose(number: codec.number(in: header), from: peer) }
+      if piece.isLast { session.lose(number: codec.number(in: piece.header), from: peer) }
     }
     return .absent(from: peer)
   }
