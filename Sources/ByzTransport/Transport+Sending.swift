@@ -1,0 +1,104 @@
+import ByzProtocol
+
+/// From a message to the queues of its links.
+extension Transport {
+  public func enter(generation: Int) {
+    guard generation != codec.generation else { return }
+    codec.generation = generation
+    session.enter(generation: generation)
+    hostVectors.releaseAll()
+  }
+
+  public func send(_ message: Message, _ signed: SignedStatement? = nil, to receivers: [NodeID]) throws {
+    var links: [NodeID: DialedLink] = [:]
+    // A peer that has not connected yet gets no messages. Later it requests the vectors that it lacks.
+    let connected = try receivers.filter { peer in
+      links[peer] = try dialedLink(forSendingTo: peer)
+      guard links[peer] != nil || accepted.route(to: peer) != nil else { return false }
+      if sending.note(peer, overDialedLink: links[peer] != nil) { session.reconnect(peer) }
+      return true
+    }
+    let slot = message.slot(retaining: codec.retainedSteps)
+    var encodings: [Encoding: OutgoingMessage] = [:]
+    for (peer, envelope) in session.send(message, signed, to: connected) {
+      let payloadBytes = codec.configuration.encoding.payloadBytes(of: envelope.message, to: peer.role)
+      counters.countSent(envelope.message, payloadBytes: payloadBytes)
+      let isShared = links[peer]?.isShared ?? (listener?.isShared == true)
+      let encoding = Encoding(number: envelope.number, payloadBytes: payloadBytes, isShared: isShared)
+      let outgoing = try encodings[encoding] ?? encode(envelope, as: encoding, in: slot)
+      encodings[encoding] = outgoing
+      if let link = links[peer] {
+        try link.send(outgoing, in: slot, atMost: message.maxInSlot)
+      } else {
+        accepted.queues[peer, default: SendQueue()].put(outgoing, in: slot, atMost: message.maxInSlot)
+        try flush(toAccepted: peer)
+      }
+    }
+  }
+
+  /// The dialed link to `peer` if it works, or if it queues messages for a peer that has not connected to this node.
+  private func dialedLink(forSendingTo peer: NodeID) throws -> DialedLink? {
+    guard let link = dialed.first(where: { $0.peer == peer }) else { return nil }
+    try link.redialIfAbandoned()
+    return link.problem == nil || (peer < codec.node && accepted.route(to: peer) == nil) ? link : nil
+  }
+
+  /// Publishes a message that `sender` sent to the other Byzantine nodes.
+  public func leak(_ message: Message, of sender: NodeID) throws {
+    try bus.publish(try OutgoingMessage(message, codec.with(node: sender)))
+  }
+
+  /// Sends `message` to `receivers` with changes to its header.
+  public func garble(_ message: Message, to receivers: [NodeID], _ damages: [Damage]) throws {
+    let garbled = try OutgoingMessage(message, codec, damages).piece(at: 0, sequence: 0)
+    for peer in receivers {
+      if let link = try dialedLink(forSendingTo: peer) {
+        _ = try link.socket.send(garbled)
+      } else if let listener, let route = accepted.route(to: peer) {
+        _ = try listener.socket.send(garbled, route: route)
+      }
+    }
+  }
+
+  /// What can differ between the receivers of one message.
+  private struct Encoding: Hashable {
+    let number: UInt32
+    let payloadBytes: Int
+    let isShared: Bool
+  }
+
+  private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Int) throws -> OutgoingMessage {
+    var codec = codec
+    codec.generation = envelope.generation
+    let message = envelope.message
+    let signature = envelope.signed?.signature ?? []
+    if encoding.isShared,
+      let reference = hostVectors.reference(toVectorOf: message, byteCount: encoding.payloadBytes, in: slot)
+    {
+      return try OutgoingMessage(
+        header: codec.header(of: message, number: encoding.number) + signature, payload: SharedBytes(reference))
+    }
+    return try OutgoingMessage(
+      message, codec, number: encoding.number, payloadBytes: encoding.payloadBytes, signature: signature)
+  }
+
+  func flush(toAccepted peer: NodeID) throws {
+    guard let listener, var queue = accepted.queues[peer], queue.isReady else { return }
+    var hasLostRoute = false
+    try queue.flush { message in
+      while let route = accepted.route(to: peer) {
+        switch try listener.socket.send(message, route: route) {
+        case .sent: return true
+        case .full: return false
+        case .unreachable:
+          accepted.removeRoute(to: peer)
+          session.reconnect(peer)
+          hasLostRoute = true
+        }
+      }
+      return false
+    }
+    if hasLostRoute { queue.reconnect() }
+    accepted.queues[peer] = accepted.route(to: peer) == nil ? nil : queue
+  }
+}
