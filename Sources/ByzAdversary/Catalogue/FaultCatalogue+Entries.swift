@@ -44,11 +44,14 @@ extension FaultCatalogue {
     FaultDescription("zero", summary: "sends zeros", formula: "y = 0") { _ in
       Forging { Vector(repeating: 0, count: $0.count) }
     },
-    FaultDescription("nan", summary: "sends NaNs, which receivers reject", formula: "y = NaN") { _ in
+    FaultDescription(
+      "nan", traits: [.sendsInvalidVectors], summary: "sends NaNs, which receivers reject", formula: "y = NaN"
+    ) { _ in
       Forging { Vector(repeating: .nan, count: $0.count) }
     },
     FaultDescription(
-      "infinite", summary: "sends infinities, which receivers reject", formula: "y = infinity"
+      "infinite", traits: [.sendsInvalidVectors], summary: "sends infinities, which receivers reject",
+      formula: "y = infinity"
     ) { _ in Forging { Vector(repeating: .infinity, count: $0.count) } },
     FaultDescription(
       "huge-norm",

@@ -16,12 +16,25 @@ let observing: [Parameter] = [
 
 private let manipulating = "Shejwalkar and Houmansadr, Manipulating the Byzantine (NDSS 2021)"
 
-/// The parameter of all attacks that search.
-func disguise(_ value: Double) -> Parameter {
-  .integer(
-    "disguise", value, in: 0...2,
-    "against lasting deviations: 1 to steer its own like an honest worker's, 2 to stay ahead of the honest median as "
-      + "well, 0 to search for the strongest single step")
+extension Parameter {
+  /// How far workers shift their vectors to drive servers apart.
+  static func push(_ deviations: Double?, _ explanation: String) -> Parameter {
+    Parameter(name: "push", defaultValue: deviations, explanation: explanation, range: 0...1e3)
+  }
+
+  /// When the last `phase` of an attack begins.
+  static func onset(_ share: Double?, of phase: String) -> Parameter {
+    Parameter(
+      name: "onset", defaultValue: share, explanation: "the share of the steps after which \(phase)", range: 0...1)
+  }
+
+  /// The parameter of all attacks that search.
+  static func disguise(_ kind: Disguise.Kind) -> Parameter {
+    .integer(
+      "disguise", kind.rawValue, in: 0...2,
+      "against lasting deviations: 1 to steer its own like an honest worker's, 2 to stay ahead of the honest median as "
+        + "well, 0 to search for the strongest single step")
+  }
 }
 
 private func search(_ what: String) -> Parameter {
@@ -34,8 +47,8 @@ private func conflict(of given: String, with values: [String: Double], for fault
 }
 
 /// - Parameter usual: the fault's default of `disguise`.
-private func idleDisguise(in values: [String: Double], for fault: String, usual: Double) -> String? {
-  guard values["search"] != 1, values["disguise", default: usual] != usual else { return nil }
+private func idleDisguise(in values: [String: Double], for fault: String, usual: Disguise.Kind) -> String? {
+  guard values["search"] != 1, values["disguise", default: usual.rawValue] != usual.rawValue else { return nil }
   return "'disguise' of '\(fault)' has no effect without search=1"
 }
 
@@ -58,7 +71,7 @@ extension FaultCatalogue {
           explanation:
             "the shift in standard deviations; by default the largest that still hides among n - f honest vectors",
           range: -1e6...1e6),
-        search("-deviation(honest)"), disguise(2),
+        search("-deviation(honest)"), .disguise(.ratchet),
       ] + observing, usesHonestMomentums: true,
       summary:
         "shifts every coordinate of the honest mean a little, always to the same side; a server shifts its own "
@@ -70,7 +83,7 @@ extension FaultCatalogue {
       conflict: { role, values in
         onlyForWorkers(role, values, of: "little-is-enough", besides: "z")
           ?? conflict(of: "z", with: values, for: "little-is-enough")
-          ?? idleDisguise(in: values, for: "little-is-enough", usual: 2)
+          ?? idleDisguise(in: values, for: "little-is-enough", usual: .ratchet)
       }
     ) { setting in
       let quorums = setting.configuration.quorums
@@ -87,7 +100,7 @@ extension FaultCatalogue {
       "fall-of-empires", of: [.worker],
       [
         Parameter(name: "epsilon", defaultValue: 0.1, explanation: "the factor, without its sign", range: 0...1e30),
-        search("-mean(honest)"), disguise(0),
+        search("-mean(honest)"), .disguise(.off),
       ]
         + observing, usesHonestMomentums: true,
       summary: "sends the honest mean times a negative factor (inner product manipulation)",
@@ -95,7 +108,7 @@ extension FaultCatalogue {
       source: "Xie, Koyejo and Gupta, Fall of Empires (UAI 2019, arXiv 1903.03936), section 3",
       conflict: { _, values in
         conflict(of: "epsilon", with: values, for: "fall-of-empires")
-          ?? idleDisguise(in: values, for: "fall-of-empires", usual: 0)
+          ?? idleDisguise(in: values, for: "fall-of-empires", usual: .off)
       }
     ) { setting in
       if setting.specification.searches { return setting.searching { _, honest, _ in honest.mean.scaled(by: -1) } }
@@ -145,7 +158,7 @@ extension FaultCatalogue {
   ]
 
   static let wedge = FaultDescription(
-    "wedge", Wedge.parameters + observing, usesHonestMomentums: true,
+    "wedge", Wedge.parameters + observing, usesHonestMomentums: true, traits: [.splitsServers],
     summary:
       "needs workers and a server with this fault: the workers poison half of the honest servers, and the server "
       + "hides that half from the honest workers and keeps it apart in gathers, until the last gather chooses it",
@@ -155,7 +168,7 @@ extension FaultCatalogue {
   static let custom = FaultDescription(
     CustomFunction.prefix,
     [
-      search("that the function returns"), disguise(0),
+      search("that the function returns"), .disguise(.off),
       .integer("equivocate", 0, in: 0...1, "1 to call the function for each receiver"),
     ] + observing, usesHonestMomentums: true,
     summary:
@@ -165,7 +178,7 @@ extension FaultCatalogue {
     conflict: { role, values in
       onlyForWorkers(role, values, of: CustomFunction.prefix, besides: "equivocate")
         ?? (values["equivocate"] == 1 ? conflict(of: "equivocate", with: values, for: CustomFunction.prefix) : nil)
-        ?? idleDisguise(in: values, for: CustomFunction.prefix, usual: 0)
+        ?? idleDisguise(in: values, for: CustomFunction.prefix, usual: .off)
     }
   ) { CustomAttack($0).fault }
 }

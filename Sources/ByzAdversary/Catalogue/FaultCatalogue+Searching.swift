@@ -5,14 +5,16 @@ import ByzText
 extension FaultDescription {
   /// An attack of workers that gives a direction u, in which `DirectionSearch` finds the vector.
   fileprivate init(
-    searching name: String, of roles: [Role] = [.worker], _ parameters: [Parameter] = [], disguised: Double? = 1,
-    needs: Need = .momentums,
+    searching name: String, of roles: [Role] = [.worker], _ parameters: [Parameter] = [],
+    disguise: Disguise.Kind? = .steering,
+    needs: Need = .momentums, traits: Set<Trait> = [],
     summary: String, direction: String, source: String? = nil, conflict: @escaping Conflict = { _, _ in nil },
     make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.init(
-      name, of: roles, parameters + (disguised.map { [disguise($0)] } ?? []) + observing, usesHonestMomentums: true,
-      summary: summary,
+      name, of: roles, parameters + (disguise.map { [Parameter.disguise($0)] } ?? []) + observing,
+      usesHonestMomentums: true,
+      traits: traits, summary: summary,
       formula: "y = the strongest vector in the direction \(direction)", source: source, conflict: conflict, make: make)
     self.needs = needs
     searches = true
@@ -95,27 +97,10 @@ private func window(_ steps: Double) -> Parameter {
   .integer("window", steps, in: 0...1e6, "over how many steps it averages the honest mean; 0 to raise all weights")
 }
 
-private func dark(_ share: Double) -> Parameter {
-  Parameter(
-    name: "dark", defaultValue: share,
-    explanation: "an input is dark if its mean is negative, and below this share of the lowest mean", range: 0...1)
+private func equivocate(byDefault isOn: Bool) -> Parameter {
+  .integer(
+    "equivocate", isOn ? 1 : 0, in: 0...1, "1 to push each server in only a part of the coordinates before the onset")
 }
-
-private func onset(_ share: Double) -> Parameter {
-  Parameter(
-    name: "onset", defaultValue: share, explanation: "the share of the steps after which it makes the last layer swing",
-    range: 0...1)
-}
-
-private func equivocate(_ value: Double) -> Parameter {
-  .integer("equivocate", value, in: 0...1, "1 to push each server in only a part of the coordinates before the onset")
-}
-
-private let lastWeight = Parameter(
-  name: "weight", defaultValue: 0, explanation: "the weight of the last matrix before the onset", range: 0...1e3)
-
-private let rest = Parameter(
-  name: "rest", defaultValue: 0.1, explanation: "the weight of the other layers after the onset", range: 0...1e3)
 
 private let poisoning: [Parameter] = [
   .integer("search", 1, in: 0...1, "0 to send the momentum of the poisoned examples as it is"),
@@ -131,35 +116,75 @@ private func unusedWithoutSearch(_ values: [String: Double], of fault: String) -
     .map { "'\($0)' of '\(fault)' has no effect with search=0; remove one of them" }
 }
 
-extension FaultCatalogue {
-  /// Inflation with these defaults. Which ones are strongest depends on the data.
-  private static func inflation(
-    _ name: String, steps: Double, every: Double, weight: Double, disguised: Double = 0, more: [Parameter] = [],
-    summary: String,
-    formula: String = "of smoothed-fang, and -w sign(weight) in the last matrix",
-    direction: @escaping @Sendable (FaultSetting) -> FaultSetting.Direction = { $0.inflation }
-  ) -> FaultDescription {
-    let parameters: [Parameter] = [
+/// The defaults of an attack that inflates weights. Which ones are strongest depends on the data.
+private struct Inflation {
+  /// What the attack does in the layers before the last.
+  enum BuildUp {
+    case opposeTrend(overSteps: Double)
+    case raiseAllWeights
+  }
+
+  /// The second phase, in which the last layer swings.
+  struct Resonance {
+    var darkShare = 0.0
+    var isPerServer = false
+
+    var parameters: [Parameter] {
+      [
+        Parameter(
+          name: "dark", defaultValue: darkShare,
+          explanation: "an input is dark if its mean is negative, and below this share of the lowest mean", range: 0...1
+        ),
+        .onset(0.92, of: "it makes the last layer swing"),
+        Parameter(
+          name: "rest", defaultValue: 0.1, explanation: "the weight of the other layers after the onset", range: 0...1e3
+        ),
+        equivocate(byDefault: isPerServer),
+      ]
+    }
+  }
+
+  let buildUp: BuildUp
+  var lastMatrixWeight = 0.0
+  /// In steps; nil for never.
+  var farVectorInterval: Double?
+  var resonance: Resonance?
+
+  private var parameters: [Parameter] {
+    let steps = if case .opposeTrend(let steps) = buildUp { steps } else { 0.0 }
+    let common: [Parameter] = [
       window(steps),
-      .integer("every", every, in: 0...1e9, "every how many steps it sends mean + 300 deviations; 0 for never"),
-      Parameter(name: "weight", defaultValue: weight, explanation: "the weight w of the last matrix", range: 0...1e3),
+      .integer(
+        "every", farVectorInterval ?? 0, in: 0...1e9, "every how many steps it sends mean + 300 deviations; 0 for never"
+      ),
+      Parameter(
+        name: "weight", defaultValue: lastMatrixWeight, explanation: "the weight w of the last matrix", range: 0...1e3),
     ]
+    return common + (resonance?.parameters ?? [])
+  }
+
+  func entry(
+    _ name: String, summary: String, formula: String = "of smoothed-fang, and -w sign(weight) in the last matrix"
+  ) -> FaultDescription {
+    let disguise: Disguise.Kind = resonance == nil ? .off : .ratchet
     return FaultDescription(
-      searching: name, parameters + more, disguised: disguised, needs: .model, summary: summary, direction: formula,
+      searching: name, parameters, disguise: disguise, needs: .model, summary: summary, direction: formula,
       conflict: { _, values in
-        values["every", default: every] == 1 && values["disguise", default: disguised] != disguised
+        values["every"] == 1 && values["disguise", default: disguise.rawValue] != disguise.rawValue
           ? "'disguise' of '\(name)' has no effect with every=1" : nil
       }
     ) { setting in
       setting.searching(
-        farEvery: setting.integer("every"),
-        hurriesFrom: setting.step("onset") ?? .max, along: direction(setting))
+        farEvery: setting.integer("every"), hurriesFrom: setting.step("onset") ?? .max,
+        along: resonance == nil ? setting.inflation : setting.resonance)
     }
   }
+}
 
+extension FaultCatalogue {
   static let searching: [FaultDescription] = [
     FaultDescription(
-      searching: "fang", disguised: 0, summary: "opposes the sign of the honest mean in every coordinate",
+      searching: "fang", disguise: .off, summary: "opposes the sign of the honest mean in every coordinate",
       direction: "-sign(mean(honest))",
       source: "Fang, Cao, Jia and Gong, Local Model Poisoning Attacks (USENIX Security 2020, arXiv 1911.11815)"
     ) { setting in
@@ -167,57 +192,50 @@ extension FaultCatalogue {
       return setting.searching { _, honest, _ in honest.mean.signs(times: signs).scaled(by: -1) }
     },
     FaultDescription(
-      searching: "smoothed-fang", [window(20)], disguised: 0,
+      searching: "smoothed-fang", [window(20)], disguise: .off,
       summary: "does the same as fang with a moving average, so that its lasting deviation keeps its signs",
       direction: "-sign(moving average of mean(honest))"
     ) { setting in
       let opposing = setting.opposingTrend
       return setting.searching { _, honest, state in opposing(honest, &state) }
     },
-    inflation(
-      "inflation", steps: 20, every: 0, weight: 1,
+    Inflation(buildUp: .opposeTrend(overSteps: 20), lastMatrixWeight: 1).entry(
+      "inflation",
       summary: "does the same as smoothed-fang, but pushes the weights of the last layer away from zero"),
-    inflation(
-      "burst-inflation", steps: 200, every: 4, weight: 4,
+    Inflation(buildUp: .opposeTrend(overSteps: 200), lastMatrixWeight: 4, farVectorInterval: 4).entry(
+      "burst-inflation",
       summary: "does the same as inflation, but now and then sends a far vector"),
-    inflation(
-      "resonant-inflation", steps: 500, every: 0, weight: 1, disguised: 2,
-      more: [dark(0.95), onset(0.92), rest, equivocate(0)],
+    Inflation(buildUp: .opposeTrend(overSteps: 500), lastMatrixWeight: 1, resonance: .init(darkShare: 0.95)).entry(
+      "resonant-inflation",
       summary:
         "does the same as inflation in disguise, and lowers the first hidden layer's weights of dark inputs, such as "
         + "the background of images; later it pushes the last layer in time with that layer's own swings",
       formula:
         "of inflation, and 1 for the weights of dark inputs; after the onset, in the last layer, -sign(the last change "
-        + "of mean(honest))",
-      direction: { $0.resonance }),
-    inflation(
-      "resonant-growth", steps: 0, every: 0, weight: 0, disguised: 2,
-      more: [dark(0), onset(0.92), rest, equivocate(0)],
+        + "of mean(honest))"),
+    Inflation(buildUp: .raiseAllWeights, resonance: .init()).entry(
+      "resonant-growth",
       summary: "does the same as resonant-inflation, but begins by raising the inputs of all hidden units",
-      formula: "of resonant-inflation", direction: { $0.resonance }),
-    inflation(
-      "equivocating-growth", steps: 0, every: 0, weight: 0, disguised: 2,
-      more: [dark(0), onset(0.92), rest, equivocate(1)],
+      formula: "of resonant-inflation"),
+    Inflation(buildUp: .raiseAllWeights, resonance: .init(isPerServer: true)).entry(
+      "equivocating-growth",
       summary: "does the same as resonant-growth, but with a vector for each server, whose median joins their shifts",
-      formula: "of resonant-inflation", direction: { $0.resonance }),
+      formula: "of resonant-inflation"),
     FaultDescription(
       searching: "lock-out",
       [
         .attackedLabel,
-        Parameter(
-          name: "onset", defaultValue: nil,
-          explanation: "the share of the steps after which it raises the loss; by default 0.8, or 0 with a label",
-          range: 0...1),
-        lastWeight,
-        equivocate(0),
-      ], disguised: 2, needs: .model,
+        .onset(nil, of: "it raises the loss; by default 0.8, or 0 with a label"), LockOut.lastWeight,
+        equivocate(byDefault: false),
+      ], disguise: .ratchet, needs: .model, traits: [.usesAllExamples],
       summary:
         "raises all hidden units, and later the loss, so that the rule leaves out the honest workers that object; it "
         + "draws from all examples of a common data set",
       direction: "of -(the mean input) for each hidden unit; after the onset, of -(the gradient on a fresh batch)"
     ) { LockOut($0).attack() },
     FaultDescription(
-      searching: "split-view", of: Role.allCases, SplitView.parameters, disguised: nil, needs: .model,
+      searching: "split-view", of: Role.allCases, SplitView.parameters, disguise: nil, needs: .model,
+      traits: [.splitsServers],
       summary:
         "needs workers and a server with this fault: the workers push two halves of the honest servers apart, and the "
         + "server decides which half is the median of each honest worker",
@@ -225,29 +243,13 @@ extension FaultCatalogue {
         "of resonant-growth after the onset; before it, mean(honest) ± push deviation(honest); a server sends x ± 100"
     ) { SplitView($0).fault },
     FaultDescription(
-      searching: "split-growth", of: Role.allCases,
-      [
-        Parameter(
-          name: "push", defaultValue: nil,
-          explanation: "the shift of the last layer, in standard deviations; "
-            + "by default 1.5 / gather_every, or 1.25 if workers withhold",
-          range: 0...1e3),
-        Parameter(
-          name: "onset", defaultValue: 0.9, explanation: "the share of the steps after which workers raise the loss",
-          range: 0...1),
-        Parameter(
-          name: "goal", defaultValue: 1.2, explanation: "the workers' lasting deviation, in honest standard deviations",
-          range: 0...1e3),
-        lastWeight, ServerHalves.withhold,
-        .integer(
-          "burst", nil, in: 0...1e9,
-          "in how many steps after each gather workers withhold; by default 2, but at most half of them"),
-      ], disguised: 2, needs: .model,
+      searching: "split-growth", of: Role.allCases, SplitGrowth.parameters, disguise: .ratchet, needs: .model,
+      traits: [.splitsServers, .usesAllExamples],
       summary:
         "needs workers and a server with this fault: the workers raise all hidden units as in lock-out, and push only "
         + "the last layer of the honest servers apart; the server does with that layer what it does in split-view",
       direction: "of lock-out, ± push deviation(honest) in the last layer"
-    ) { SplitView($0).withGrowth },
+    ) { SplitGrowth($0).fault },
     FaultDescription(
       searching: "constant", summary: "pushes the model in one direction for the whole run",
       direction: "s, one random vector of signs"
@@ -256,7 +258,7 @@ extension FaultCatalogue {
       return setting.searching { _, _, _ in signs }
     },
     FaultDescription(
-      searching: "poisoned-fl", disguised: 0, needs: .model,
+      searching: "poisoned-fl", disguise: .off, needs: .model,
       summary: "pushes each coordinate to one side for the whole run, by as much as honest workers move it",
       direction: "s |c - p|, with random signs s, the model's last change c, and the last y scaled to |c| as p",
       source: "Xie, Fang and Gong, PoisonedFL (arXiv 2404.15611), with the search in place of its own scaling"

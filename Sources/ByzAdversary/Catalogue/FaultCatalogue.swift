@@ -21,6 +21,7 @@ public struct FaultDescription: Sendable {
   /// Whether the fault searches against the run's aggregation rule, unless its parameter `search` is 0.
   var searches = false
   var needs = Need.momentums
+  let traits: Set<Trait>
   /// Returns why valid parameters cannot be combined on a node of this role; nil if they can.
   fileprivate let conflict: Conflict
   fileprivate let make: @Sendable (FaultSetting) -> any Fault
@@ -33,14 +34,24 @@ public struct FaultDescription: Sendable {
     case hiddenLayer
   }
 
+  /// What other parts of a run must know of a fault.
+  enum Trait {
+    /// Receivers reject all its vectors.
+    case sendsInvalidVectors
+    /// Workers may send their momentums to only half of the honest servers.
+    case splitsServers
+    /// See `FaultSpecification.usesAllExamples`.
+    case usesAllExamples
+  }
+
   typealias Conflict = @Sendable (_ role: Role, _ values: [String: Double]) -> String?
 
   /// - Parameter isTimed: whether the fault's own parameters say when it happens. All other faults have `from` and
   ///   `until`.
   init(
     _ name: String, of roles: [Role] = Role.allCases, _ parameters: [Parameter] = [], isTimed: Bool = false,
-    colludes: Bool = true, usesHonestMomentums: Bool = false, summary: String, formula: String? = nil,
-    source: String? = nil,
+    colludes: Bool = true, usesHonestMomentums: Bool = false, traits: Set<Trait> = [], summary: String,
+    formula: String? = nil, source: String? = nil,
     conflict: @escaping Conflict = { _, _ in nil }, make: @escaping @Sendable (FaultSetting) -> any Fault
   ) {
     self.name = name
@@ -51,6 +62,7 @@ public struct FaultDescription: Sendable {
     self.source = source
     self.colludes = colludes
     self.usesHonestMomentums = usesHonestMomentums
+    self.traits = traits
     self.conflict = conflict
     if isTimed { self.make = make } else { self.make = { Scheduled(fault: make($0), steps: $0.steps) } }
   }

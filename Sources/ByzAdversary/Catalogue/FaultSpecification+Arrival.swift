@@ -4,9 +4,9 @@ extension FaultSpecification {
   public var needsArrival: Bool {
     typealias Catalogue = FaultCatalogue
     let ofMessages = Catalogue.equivocations + Catalogue.silences + Catalogue.links + Catalogue.stops
-    return !(ofMessages.map(\.name) + ["nan", "infinite"]).contains(where: contains)
+    return !has(.sendsInvalidVectors) && !ofMessages.contains { contains($0.name) }
   }
 
   /// The share of the honest servers to which such a worker sends its momentums at least.
-  public var addressedShare: Double { ["split-view", "split-growth", "wedge"].contains(where: contains) ? 0.5 : 1 }
+  public var addressedShare: Double { has(.splitsServers) ? 0.5 : 1 }
 }

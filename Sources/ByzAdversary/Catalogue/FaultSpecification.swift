@@ -21,6 +21,10 @@ public struct FaultSpecification: Hashable, Sendable {
   /// Whether one of the faults has this name.
   public func contains(_ name: String) -> Bool { parts.contains { $0.name == name } }
 
+  func has(_ trait: FaultDescription.Trait) -> Bool {
+    parts.contains { FaultCatalogue.named($0.name)?.traits.contains(trait) == true }
+  }
+
   /// Whether the node calls the run's aggregation rule, which may be a user's code.
   public var callsRule: Bool { parts.contains(where: \.searches) }
 }

@@ -34,5 +34,5 @@ extension FaultSpecification {
 
   /// Whether the worker knows the distribution of the honest data. It then draws from all examples of a common data
   /// set, and not only from its share.
-  public var usesAllExamples: Bool { contains("lock-out") || contains("split-growth") }
+  public var usesAllExamples: Bool { has(.usesAllExamples) }
 }

@@ -7,6 +7,16 @@ import ByzNumerics
 /// the attackers steer their own deviations to the point that moves this mean furthest. Each pushes mostly in its own
 /// share of the coordinates, so that they look like independent honest workers, and keep their weights.
 struct Disguise {
+  /// The values of the parameter `disguise`.
+  enum Kind: Double {
+    /// Attackers search for the strongest single step.
+    case off = 0
+    /// They steer their lasting deviations.
+    case steering = 1
+    /// They also stay ahead of the honest median.
+    case ratchet = 2
+  }
+
   let attackers: Int
   /// The rule's f.
   let byzantine: Int

@@ -77,7 +77,7 @@ extension FaultSetting {
     splitting split: Split? = nil, along direction: @escaping Direction
   ) -> InformedAttack {
     let search = search
-    let disguise = integer("disguise")
+    let disguise = Disguise.Kind(rawValue: number("disguise"))
     let servers = optional("equivocate") == 1 ? configuration.quorums.servers.count : 1
     let attackers = search.attackers
     let rank = (index: attackers.firstIndex(of: node) ?? 0, count: attackers.count)
@@ -95,8 +95,9 @@ extension FaultSetting {
         let part = step < hurry ? direction.share(of: server, among: servers, run: rank.count) : direction
         if isFar { return copies(DirectionSearch.farVector(along: part, others.moments)) }
         let disguised =
-          disguise > 0
-          ? search.disguised(along: part, ratchets: disguise == 2, goal: goal, among: others, memory: memory) : nil
+          disguise != .off
+          ? search.disguised(along: part, ratchets: disguise == .ratchet, goal: goal, among: others, memory: memory)
+          : nil
         return disguised ?? copies(search.forgeries(along: part, among: others, memories: [memory])[0])
       }
     }

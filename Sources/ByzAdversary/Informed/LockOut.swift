@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzText
 
 /// The attack `lock-out`, which was made for runs with a cooldown.
 ///
@@ -11,6 +12,9 @@ import ByzProtocol
 ///
 /// The second part needs the gradient of a fresh batch. With a momentum, which lags, the attack is much weaker.
 struct LockOut: Sendable {
+  static let lastWeight = Parameter(
+    name: "weight", defaultValue: 0, explanation: "the weight of the last matrix before the onset", range: 0...1e3)
+
   private let setting: FaultSetting
   private let layer: HiddenLayer?
   private let matrix: LastMatrix?

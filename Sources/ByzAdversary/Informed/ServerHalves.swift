@@ -12,6 +12,8 @@ struct ServerHalves: Sendable {
 
   /// The smaller half. All other servers get the first vector.
   let second: [NodeID]
+  /// The honest workers that are shown the second half. They are as many as MDA leaves out.
+  let minority: [NodeID]
   private let setting: FaultSetting
 
   /// A shift that takes a weight outside of the honest servers' values.
@@ -21,6 +23,8 @@ struct ServerHalves: Sendable {
     self.setting = setting
     let honest = setting.configuration.quorums.serverIDs.filter { setting.faultPlan.faults[$0] == nil }
     second = Array(honest.suffix(honest.count / 2))
+    let quorums = setting.configuration.quorums
+    minority = Array(setting.faultPlan.honestWorkers(in: quorums).suffix(quorums.workers.byzantine))
   }
 
   var withholds: Bool {

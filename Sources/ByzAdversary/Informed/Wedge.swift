@@ -10,11 +10,7 @@ import ByzText
 /// 3. In gathers, the servers side with each receiver's own half, so that the halves stay apart.
 /// 4. In the last gather, they side with the poisoned half.
 struct Wedge: Sendable {
-  static let parameters = [
-    Parameter(
-      name: "push", defaultValue: 1.5, explanation: "the workers' shift, in standard deviations", range: 0...1e3),
-    ServerHalves.withhold,
-  ]
+  static let parameters = [Parameter.push(1.5, "the workers' shift, in standard deviations"), ServerHalves.withhold]
 
   private let setting: FaultSetting
   private let halves: ServerHalves
