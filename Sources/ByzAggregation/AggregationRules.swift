@@ -147,12 +147,12 @@ public enum AggregationRules {
       if let customRule = custom(specification.rule) {
         customRule
       } else {
-        try make(specification.rule, from: all, kind: "rule")
+        try make(specification.rule, from: all, kind: .rule)
       }
     if specification.preAggregations.isEmpty { return rule }
     var steps: [any PreAggregation] = []
     for step in specification.preAggregations {
-      steps.append(try make(step, from: preAggregations, kind: "pre-aggregation"))
+      steps.append(try make(step, from: preAggregations, kind: .preAggregation))
     }
     return PreAggregatedRule(steps, before: rule)
   }
@@ -164,17 +164,14 @@ public enum AggregationRules {
   }
 
   private static func make<Value: Sendable>(
-    _ specification: Specification, from known: [RuleDescription<Value>], kind: String
+    _ specification: Specification, from known: [RuleDescription<Value>], kind: Vocabulary
   ) throws(SpecificationError) -> Value {
     let name = specification.name
     if let match = known.first(where: { $0.name == name }) { return try match.make(with: specification.parameters) }
-    let isStep = kind == "rule" && preAggregations.contains { $0.name == name }
-    let names = known.map(\.name)
-    // By its spelling, "mean" is nearest to the median.
-    let question = NearestName.question(about: name == "mean" ? "average" : name, among: names)
+    let isStep = kind == .rule && preAggregations.contains { $0.name == name }
     throw SpecificationError(
       description: isStep
         ? "'\(name)' is a pre-aggregation: write {rule: mda, before: [\(specification)]}"
-        : "there is no \(kind) '\(name)'; \(question ?? "there are: \(names.joined(separator: ", "))")")
+        : kind.problem(withUnknown: name, among: known.map(\.name)))
   }
 }

@@ -169,8 +169,12 @@ package struct Section<Key> {
     entries = field.entries(wanted: "a mapping with the keys \(known.joined(separator: ", "))")
     isParentInvalid = field.value.map { $0.entries == nil } ?? field.isParentInvalid
     for entry in entries where !known.contains(entry.key) {
-      let question = NearestName.question(about: entry.key, among: known) ?? field.problems.misplacement(of: entry.key)
-      field.member(entry).report("unknown key; \(question ?? "known keys: \(known.joined(separator: ", "))")")
+      let member = field.member(entry)
+      if let skipped = Vocabulary.skippedFields[member.path], entry.value.text == skipped { continue }
+      let advice =
+        Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
+        ?? field.problems.misplacement(of: entry.key)
+      member.report("unknown key; \(advice ?? "known keys: \(known.joined(separator: ", "))")")
     }
   }
 

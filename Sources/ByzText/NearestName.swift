@@ -1,10 +1,5 @@
 /// Finds what a user meant by a misspelt command, fault, rule or field.
 package enum NearestName {
-  /// For example `did you mean 'launch'?`; nil if no name in `known` is near.
-  package static func question(about name: String, among known: [String]) -> String? {
-    nearest(to: name, among: known).map { "did you mean '\($0)'?" }
-  }
-
   /// The nearest name in `known`; nil if a typing error does not explain the distance.
   package static func nearest(to name: String, among known: [String]) -> String? {
     let characters = Array(name.lowercased())

@@ -168,7 +168,7 @@ extension DataPartition {
     guard let named else { return .equal }
     guard let kind = Kind(rawValue: named.name) else {
       let names = Kind.allCases.map { kind in kind.parameter.map { "\(kind):\($0.name)=NUMBER" } ?? "\(kind)" }
-      field.report("there is no partition '\(named.name)'; there are: \(names.joined(separator: ", "))")
+      field.report(Vocabulary.partition.problem(withUnknown: named.name, among: names))
       return .equal
     }
     if let violation = (kind.parameter.map { [$0] } ?? []).violation(of: named.parameters, for: named.name) {

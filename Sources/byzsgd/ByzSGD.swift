@@ -32,9 +32,6 @@ struct ByzSGD: ParsableCommand {
         ]),
     ])
 
-  /// What other tools call `launch`.
-  private static let synonymsOfLaunch = ["run", "start", "train"]
-
   static func main() {
     if let word = programArguments.dropFirst().first, let problem = problem(withCommand: word) {
       note("byzsgd: \(problem)")
@@ -48,7 +45,6 @@ struct ByzSGD: ParsableCommand {
     let commands = configuration.subcommands.map { $0.configuration }
     if word.hasPrefix("-") || word == "help" || commands.contains(where: { $0.commandName == word }) { return nil }
     let names = commands.filter(\.shouldDisplay).compactMap(\.commandName)
-    let question = NearestName.question(about: synonymsOfLaunch.contains(word) ? "launch" : word, among: names)
-    return "there is no command '\(word.shown())'; \(question ?? "byzsgd --help lists all")"
+    return Vocabulary.command.problem(withUnknown: word.shown(), among: names, otherwise: "byzsgd --help lists all")
   }
 }

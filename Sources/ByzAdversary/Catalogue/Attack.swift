@@ -21,7 +21,7 @@ public enum Attack {
   /// A sentence that says why there is no such attack; nil if there is.
   public static func violation(of specification: Specification) -> String? {
     guard let attack = all.first(where: { $0.name == specification.name }) else {
-      return "there is no attack '\(specification.name)'; there are: \(all.map(\.name).joined(separator: ", "))"
+      return Vocabulary.attack.problem(withUnknown: specification.name, among: all.map(\.name))
     }
     return parameters(of: attack).violation(of: specification.parameters, for: attack.name)
       ?? FaultCatalogue.violation(of: FaultSpecification([specification]), on: .worker(0))

@@ -143,19 +143,17 @@ public enum FaultCatalogue {
 
   /// A sentence that says why `node` cannot have `fault`; nil if it can.
   public static func violation(of fault: FaultSpecification, on node: NodeID) -> String? {
-    let possible = all.filter { $0.roles.contains(node.role) }.map(\.name).joined(separator: ", ")
+    let names = all.filter { $0.roles.contains(node.role) }.map(\.name)
+    let possible = "faults for \(node.role.rawValue)s: \(names.joined(separator: ", "))"
     for part in fault.parts {
       guard let description = named(part.name) else {
         let isJoined = part.name.isEmpty || part.name.contains("+") || part.name.contains(",")
-        if !isJoined, let question = NearestName.question(about: part.name, among: all.map(\.name)) {
-          return "there is no fault '\(part.name)'; \(question)"
-        }
-        return "there is no fault '\(part.name)'"
-          + (isJoined ? " (join several faults with ' + ', including the spaces)" : "")
-          + "; faults for \(node.role.rawValue)s: \(possible)"
+        return isJoined
+          ? "there is no fault '\(part.name)' (join several faults with ' + ', including the spaces); \(possible)"
+          : Vocabulary.fault.problem(withUnknown: part.name, among: all.map(\.name), otherwise: possible)
       }
       guard description.roles.contains(node.role) else {
-        return "'\(part.name)' is not for \(node.role.rawValue)s; faults for \(node.role.rawValue)s: \(possible)"
+        return "'\(part.name)' is not for \(node.role.rawValue)s; \(possible)"
       }
       // A user's Python function has parameters that the catalogue does not know.
       let given = CustomFunction(part) == nil ? part.parameters : description.ownParameters(in: part.parameters)

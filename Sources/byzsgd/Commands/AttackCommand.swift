@@ -135,9 +135,8 @@ struct AttackCommand: Command {
 
   private func chosenAttacks() throws -> [TriedAttack] {
     try Self.items(of: attacks).map { name in
-      let known = TriedAttack.all.map(\.name)
-      let advice = NearestName.question(about: name, among: known) ?? "there are: \(known.joined(separator: ", "))"
-      return try unwrap(TriedAttack(named: name), "--attacks: there is no attack '\(name)'; \(advice)")
+      let problem = Vocabulary.attack.problem(withUnknown: name, among: TriedAttack.all.map(\.name))
+      return try unwrap(TriedAttack(named: name), "--attacks: \(problem)")
     }
   }
 

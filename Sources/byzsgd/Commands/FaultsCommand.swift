@@ -18,9 +18,8 @@ struct FaultsCommand: Command {
   func perform() throws -> Int32 {
     try require(!markdown || names.isEmpty, "--markdown prints all faults; omit their names")
     let chosen = try names.map { name in
-      let known = FaultCatalogue.all.map(\.name)
-      let advice = NearestName.question(about: name, among: known) ?? "there are: \(known.joined(separator: ", "))"
-      return Self.entry(of: try unwrap(FaultCatalogue.named(name), "there is no fault '\(name)'; \(advice)"))
+      let problem = Vocabulary.fault.problem(withUnknown: name, among: FaultCatalogue.all.map(\.name))
+      return Self.entry(of: try unwrap(FaultCatalogue.named(name), problem))
     }
     let list = chosen.isEmpty ? Self.list : chosen.joined(separator: "\n\n")
     return try finish(printing: "\(markdown ? Self.document : list)\n")

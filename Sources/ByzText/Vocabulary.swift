@@ -1,0 +1,53 @@
+/// A kind of names that users type, and what to tell a user whose name does not exist.
+package enum Vocabulary: String {
+  case command, field, rule, fault, attack, partition
+  case preAggregation = "pre-aggregation"
+
+  /// The names of earlier versions, and what to do instead. Fields have their whole paths.
+  private var retired: [String: String] {
+    switch self {
+    case .command:
+      ["fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'"]
+    case .field:
+      [
+        "figure": "in a grid, it is now 'metric'",
+        "simulation.loop_ends": "use 'simulation.leaves'",
+        "training.lipschitz_batch": "the Lipschitz filter now always uses a step's own mini-batch, so leave it out",
+      ]
+    case .fault, .attack:
+      [
+        "far-inflation": "use 'burst-inflation'",
+        "dark-inflation": "use 'resonant-inflation'", "disguised-inflation": "use 'resonant-inflation'",
+        "dark-growth": "use 'resonant-growth'", "disguised-growth": "use 'resonant-growth'",
+      ]
+    case .rule, .preAggregation, .partition: [:]
+    }
+  }
+
+  /// The retired fields that earlier versions wrote to run directories, with the value that is now the only behaviour.
+  /// Readers skip these, so that such runs can still be read and resumed.
+  package static let skippedFields = ["training.lipschitz_batch": "own"]
+
+  /// What other tools call our names.
+  private var synonyms: [String: String] {
+    switch self {
+    case .command: ["run": "launch", "start": "launch", "train": "launch"]
+    case .rule: ["mean": "average"]
+    default: [:]
+    }
+  }
+
+  /// What has replaced `name`, or else a question about the nearest of `known`; nil if there is neither.
+  package func advice(about name: String, at path: String? = nil, among known: [String]) -> String? {
+    retired[path ?? name]
+      ?? NearestName.nearest(to: synonyms[name] ?? name, among: known).map { "did you mean '\($0)'?" }
+  }
+
+  /// For example `there is no rule 'medain'; did you mean 'median'?`.
+  ///
+  /// - Parameter fallback: what to say if there is no advice; by default all of `known`.
+  package func problem(withUnknown name: String, among known: [String], otherwise fallback: String? = nil) -> String {
+    let advice = advice(about: name, among: known) ?? fallback ?? "there are: \(known.joined(separator: ", "))"
+    return "there is no \(rawValue) '\(name)'; \(advice)"
+  }
+}
