@@ -9,11 +9,11 @@ public struct ModeReport: Codable, Sendable {
     case filtered = "synchronous, filtered"
     case certified = "synchronous, certified"
 
-    func training(_ batch: LipschitzBatch) -> TrainingMode {
+    var training: TrainingMode {
       switch self {
       case .asynchronous: .asynchronous
-      case .filtered: .synchronous(.filtered(batch))
-      case .certified: .synchronous(.certified(batch))
+      case .filtered: .synchronous(.filtered)
+      case .certified: .synchronous(.certified)
       }
     }
   }

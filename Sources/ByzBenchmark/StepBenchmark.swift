@@ -90,7 +90,7 @@ extension Topology {
 
   /// This run in another mode with default quorums; nil if its bounds do not permit that.
   fileprivate func varied(name: String, in mode: ModeReport.Mode) -> Topology? {
-    let mode = mode.training(training.mode.pull?.lipschitzBatch ?? .own)
+    let mode = mode.training
     let servers = quorums.servers
     let workers = quorums.workers
     let defaultValue = Quorums(

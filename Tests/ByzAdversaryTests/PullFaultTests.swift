@@ -123,7 +123,7 @@ import Testing
     ] as [(Int, Int, Double?, Int)])
   func theDelayOfPulledModelsIsShorter(servers: Int, byzantine: Int, share: Double?, milliseconds: Int) {
     let filtered = synchronous(servers: (servers, byzantine))
-    let certified = synchronous(.certified(.own), servers: (servers, byzantine))
+    let certified = synchronous(.certified, servers: (servers, byzantine))
     for step in [1, 2, 3, 5, 6, 7, 9] {
       let model = vector(step, [1, 2, 3], to: [.worker(1)])
       #expect(delay(of: model, share: share, in: filtered) == milliseconds, "step \(step)")
@@ -227,8 +227,8 @@ import Testing
   /// digests certify one.
   @Test(
     arguments: [
-      (.filtered(.own), 1, [0, 1, 2]), (.filtered(.same), 2, [0, 1, 2]), (.certified(.own), 1, [2]),
-      (.certified(.same), 2, [0]),
+      (.filtered, 1, [0, 1, 2]), (.filtered, 2, [0, 1, 2]), (.certified, 1, [2]),
+      (.certified, 2, [0]),
     ] as [(ModelPull, Int, [Int])])
   func aSilentWorkerRequestsTheNextModel(pull: ModelPull, worker: Int, atGather: [Int]) {
     func asked(after step: Int, sending receivers: [Int] = [0, 1, 2]) -> [String] {

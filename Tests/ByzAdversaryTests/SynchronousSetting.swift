@@ -6,7 +6,7 @@ import ByzProtocol
 /// A synchronous run with T = 4 and 5 workers, of which two may be Byzantine. By default one of 3 servers may be, and
 /// eta_t = 0.5 / (1 + t / 4).
 func synchronous(
-  _ pull: ModelPull = .filtered(.own), servers: (Int, Int) = (3, 1), momentum: Momentum? = nil, delta: Int = 500
+  _ pull: ModelPull = .filtered, servers: (Int, Int) = (3, 1), momentum: Momentum? = nil, delta: Int = 500
 ) -> ProtocolConfiguration {
   let mode = TrainingMode.synchronous(pull)
   return ProtocolConfiguration(

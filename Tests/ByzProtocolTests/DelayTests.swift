@@ -81,7 +81,7 @@ import Testing
 
   @Test func thePartsOfAWaitPassOneByOne() {
     var wait = QuorumWait(.momentum, step: 4, round: 4, graceInParts: [10, 10, 20])
-    let failureDetector = FailureDetector(of: [.worker(0), .worker(1), .worker(2)], in: .synchronous(.filtered(.own)))
+    let failureDetector = FailureDetector(of: [.worker(0), .worker(1), .worker(2)], in: .synchronous(.filtered))
     /// The lengths of the timers that the wait starts; nil if it is over.
     func timers(with present: [NodeID] = [.worker(0), .worker(1)]) -> [Int]? {
       wait.awaitOthers(than: present, by: failureDetector, at: .zero)?.compactMap { action in
@@ -165,7 +165,7 @@ import Testing
   }
 
   @Test func inASynchronousRunTheGracePeriodIsAtLeastDelta() {
-    let mode = TrainingMode.synchronous(.filtered(.own))
+    let mode = TrainingMode.synchronous(.filtered)
     #expect(grace(.momentum, quorumMilliseconds: 20, in: mode) == 60)
     #expect(grace(.momentum, quorumMilliseconds: 1_000, in: mode) == 1_000)
   }
@@ -190,7 +190,7 @@ import Testing
   @Test func inASynchronousRunAllNodesWaitAgainInTheSameRounds() {
     let here = NodeID.worker(0)
     let silent = NodeID.worker(1)
-    var failureDetector = FailureDetector(of: [here, silent], in: .synchronous(.filtered(.own)))
+    var failureDetector = FailureDetector(of: [here, silent], in: .synchronous(.filtered))
     for round in 1...3 {
       #expect(failureDetector.expectsMore(than: [here], in: round))
       failureDetector.record(present: [here])

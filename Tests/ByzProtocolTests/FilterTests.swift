@@ -104,7 +104,7 @@ import Testing
   /// While the learning rate warms up, steps become a hundred times as long as the reference.
   @Test(arguments: [(0, true), (1, false)]) func aTrustedServersModelPasses(byzantine: Int, passes: Bool) {
     var training = TrainingParameters(
-      mode: .synchronous(.filtered(.own)), steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
+      mode: .synchronous(.filtered), steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
       momentum: nil)
     training.warmupSteps = 100
     var filters = PullFilters(

@@ -16,12 +16,12 @@ import Testing
   }
 
   @Test func workersGetOneModelAStepAndAllModelsAtAReference() {
-    let filtered = configuration(.synchronous(.filtered(.own)))
+    let filtered = configuration(.synchronous(.filtered))
     for step in 0..<40 {
       let models = (0..<7).reduce(0) { $0 + filtered.modelSenders(to: $1, at: step).count }
       #expect(models == (step % 10 == 0 ? 35 : 7), "step \(step)")
     }
-    let certified = configuration(.synchronous(.certified(.own)))
+    let certified = configuration(.synchronous(.certified))
     for step in 1..<40 {
       for worker in 0..<7 {
         #expect(certified.modelSenders(to: worker, at: step) == [.server((worker + step) % 5)])
@@ -30,19 +30,19 @@ import Testing
       }
     }
     // With f_ps = 0 a worker needs no digests.
-    let trusting = configuration(.synchronous(.certified(.own)), servers: (5, 0))
+    let trusting = configuration(.synchronous(.certified), servers: (5, 0))
     #expect((0..<5).allSatisfy { trusting.reply(of: $0, to: 0, at: 3) != .digest })
     let asynchronous = configuration(.asynchronous)
     #expect(asynchronous.modelSenders(to: 3, at: 17).count == 5)
   }
 
   @Test func theOrderHasEveryServerOnce() {
-    let order = configuration(.synchronous(.filtered(.own))).pullOrder(of: 3, at: 4)
+    let order = configuration(.synchronous(.filtered)).pullOrder(of: 3, at: 4)
     #expect(order == [2, 3, 4, 0, 1].map(NodeID.server))
   }
 
   @Test func aSingleServerSendsAllModels() {
-    let alone = configuration(.synchronous(.filtered(.own)), servers: (1, 0))
+    let alone = configuration(.synchronous(.filtered), servers: (1, 0))
     for step in 0..<30 { #expect(alone.modelSenders(to: 4, at: step) == [.server(0)]) }
   }
 }

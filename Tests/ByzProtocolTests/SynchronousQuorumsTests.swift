@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct SynchronousQuorumsTests {
   private func quorums(
-    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: TrainingMode = .synchronous(.filtered(.own))
+    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: TrainingMode = .synchronous(.filtered)
   )
     -> Quorums
   {
@@ -13,7 +13,7 @@ import Testing
   }
 
   @Test(arguments: 0...4, 0...4) func twoFPlusOneNodesAreEnough(servers: Int, workers: Int) {
-    let mode = TrainingMode.synchronous(.certified(.own))
+    let mode = TrainingMode.synchronous(.certified)
     let minimum = quorums((2 * servers + 1, servers), (2 * workers + 1, workers))
     #expect(minimum.violations(under: CoordinatewiseMedian(), in: mode).isEmpty)
     #expect(minimum.servers.quorum == servers + 1 && minimum.workers.quorum == workers + 1)
@@ -31,7 +31,7 @@ import Testing
 
   @Test func quorumsFollowFromTheBounds() {
     let odd = Quorums(servers: (5, 1), workers: (7, 2), serverQuorum: 5, workerQuorum: 6)
-    let found = odd.violations(under: CoordinatewiseMedian(), in: .synchronous(.filtered(.own)))
+    let found = odd.violations(under: CoordinatewiseMedian(), in: .synchronous(.filtered))
     #expect(found.map(\.subject) == [.serverQuorum, .workerQuorum])
     #expect(found[0].sentence.contains("n_ps - f_ps = 4") && found[1].sentence.contains("n_w - f_w = 5"))
   }
@@ -63,7 +63,7 @@ import Testing
 
   @Test func warningsSayWhatDependsOnDelta() {
     func warnings(_ quorums: Quorums, _ delay: DelayBound = DelayBound()) -> [String] {
-      quorums.warnings(under: CoordinatewiseMedian(), in: .synchronous(.filtered(.own)), ProtocolSettings(delay: delay))
+      quorums.warnings(under: CoordinatewiseMedian(), in: .synchronous(.filtered), ProtocolSettings(delay: delay))
     }
     #expect(warnings(quorums((5, 1), (7, 2))).isEmpty)
     let minimum = warnings(quorums((3, 1), (5, 2)))

@@ -84,7 +84,7 @@ extension Transcript {
   ///
   /// - `gather`, `retained`, `grace`, `quorums`, `momentum`, `clip`, `decay`, `rate`, `theta`
   /// - `pull=filtered` or `certified` for a synchronous run, with `delta=80` or `delta=80/20` (the second number is the
-  ///   floor), `batch=same` and `filters=no`
+  ///   floor) and `filters=no`
   /// - `signed=yes` for signed models
   /// - `loops=own` if workers have training loops of their own
   /// - `every=5` to save checkpoints; `saved=0/1,5/7` for a restarted node with checkpoints of steps 0 and 5, whose
@@ -168,12 +168,7 @@ extension Transcript {
   }
 
   private static func mode(_ settings: [String: String]) -> TrainingMode {
-    let batch = LipschitzBatch(rawValue: settings["batch"] ?? "own") ?? .own
-    switch settings["pull"] {
-    case "filtered": return .synchronous(.filtered(batch))
-    case "certified": return .synchronous(.certified(batch))
-    default: return .asynchronous
-    }
+    settings["pull"].flatMap(ModelPull.init).map(TrainingMode.synchronous) ?? .asynchronous
   }
 
   private static func parse(event words: Words) throws -> Event {

@@ -29,7 +29,6 @@ import Testing
     "model.examples": ["500", "model.analytic=logistic"],
     "training.mode": ["synchronous"],
     "training.pull": ["certified", synchronous],
-    "training.lipschitz_batch": ["same", synchronous],
     "training.steps": ["31"],
     "training.batch": ["8"],
     "training.local_steps": ["2"],

@@ -72,7 +72,7 @@ private func topology(_ problem: PatchyProblem, in mode: TrainingMode = .asynchr
 }
 
 private let modes: [TrainingMode] =
-  [.asynchronous] + LipschitzBatch.allCases.flatMap { [.synchronous(.filtered($0)), .synchronous(.certified($0))] }
+  [.asynchronous] + ModelPull.allCases.map(TrainingMode.synchronous)
 
 /// Non-finite gradients.
 @Suite struct LostGradientTests {

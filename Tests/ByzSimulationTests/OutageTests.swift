@@ -38,7 +38,7 @@ import Testing
 
   /// With n_ps = 3 f_ps + 1 and a dead server, there cannot be 2 f_ps + 1 checkpoints of other servers.
   @Test(arguments: [nil, "true"]) func aSynchronousRunResumesWithoutADeadServer(signatures: String?) {
-    let mode = TrainingMode.synchronous(.filtered(.own))
+    let mode = TrainingMode.synchronous(.filtered)
     let draft = quadratic(steps: 20)
     let training = TrainingParameters(
       mode: mode, steps: 20, gatherEvery: 5, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ByzSimulation
 
-private let filtered = TrainingMode.synchronous(.filtered(.own))
+private let filtered = TrainingMode.synchronous(.filtered)
 
 /// While Delta holds, no step may miss an honest node.
 @Suite struct SynchronyInvariantTests {

@@ -31,12 +31,8 @@ private func quadratic(
     faults: faults, schedule: schedule, rule: MinimumDiameterAveraging())
 }
 
-private let filtered = TrainingMode.synchronous(.filtered(.own))
+private let filtered = TrainingMode.synchronous(.filtered)
 private let reversed = FaultSpecification(name: "reversed")
-
-extension ModelPull {
-  fileprivate static let all = LipschitzBatch.allCases.flatMap { [ModelPull.filtered($0), .certified($0)] }
-}
 
 @Suite struct SynchronousScenarioTests {
   private static let scenarios = (0..<100).map { Swarm.synchronousScenario(seed: $0) }
@@ -91,7 +87,7 @@ extension ModelPull {
   }
 
   @Test func allPullModesAndTheFewestNodesOccur() {
-    for pull in ModelPull.all {
+    for pull in ModelPull.allCases {
       #expect(Self.scenarios.contains { $0.training.mode == .synchronous(pull) }, "\(pull)")
     }
     func isLeast(_ group: Group) -> Bool { group.byzantine > 0 && group.count == 2 * group.byzantine + 1 }
@@ -129,7 +125,7 @@ extension ModelPull {
   }
 
   @Test func eachModeHasAnotherDigest() {
-    let modes = [TrainingMode.asynchronous] + ModelPull.all.map(TrainingMode.synchronous)
+    let modes = [TrainingMode.asynchronous] + ModelPull.allCases.map(TrainingMode.synchronous)
     let digests = modes.map { Swarm.run(quadratic(in: $0, servers: (5, 1), workers: (7, 2))).digest }
     #expect(Set(digests).count == modes.count)
   }
@@ -160,7 +156,7 @@ extension ModelPull {
   @Test func itIsNotMeasuredAndTheRunIsSynchronous() {
     #expect(!Simulation.holdsDelta(quadratic(in: filtered, delta: 200, floor: 199)))
     #expect(!Simulation.holdsDelta(quadratic(in: .asynchronous, servers: (5, 1), workers: (7, 2))))
-    #expect(ModelPull.all.allSatisfy { Simulation.holdsDelta(quadratic(in: .synchronous($0))) })
+    #expect(ModelPull.allCases.allSatisfy { Simulation.holdsDelta(quadratic(in: .synchronous($0))) })
   }
 
   private static let disturbed: [Schedule] = [
@@ -237,7 +233,7 @@ extension ModelPull {
   /// coordinates is 10 / 27 = 0.37, with a deviation of 0.37 * sqrt(2 / 20) = 0.12. Six deviations of the difference
   /// of two losses are 6 * sqrt(2) * 0.12 = 1. The initial loss is about 10, and with successful attackers it would
   /// grow.
-  @Test(arguments: ModelPull.all) func theLossIsAsLowAsWithoutFaults(pull: ModelPull) throws {
+  @Test(arguments: ModelPull.allCases) func theLossIsAsLowAsWithoutFaults(pull: ModelPull) throws {
     let steps = 60
     let dimension = 20
     let problem = AnalyticProblem.quadratic(dimension: dimension, noise: 1)
@@ -264,8 +260,8 @@ extension ModelPull {
 
   /// Without noise all honest gradients of a step are equal. So are the average of the three closest together, and a
   /// median with both honest models. So the attackers have no effect, to the bit.
-  @Test(arguments: LipschitzBatch.allCases) func attackersHaveNoEffectIfHonestNodesAgree(batch: LipschitzBatch) throws {
-    let pull = ModelPull.certified(batch)
+  @Test func attackersHaveNoEffectIfHonestNodesAgree() throws {
+    let pull = ModelPull.certified
     let attacked = try train(pull, steps: 30, dimension: 3, noise: 0, faults: Self.attackers)
     let spared = try train(pull, steps: 30, dimension: 3, noise: 0, faults: [:])
     #expect(attacked.models == spared.models && attacked.models[0] == attacked.models[1])
@@ -293,7 +289,7 @@ extension ModelPull {
   }
 
   /// Workers receive rounded models. Digests are those of the rounded models.
-  @Test(arguments: ModelPull.all) func roundedModelsAreHonestServersModels(pull: ModelPull) {
+  @Test(arguments: ModelPull.allCases) func roundedModelsAreHonestServersModels(pull: ModelPull) {
     let (result, occurrences) = watch(quadratic(in: .synchronous(pull), precision: .bfloat16))
     #expect(result.violations == [])
     let certified = occurrences.count {
@@ -305,7 +301,7 @@ extension ModelPull {
 
 /// From 30 to 130 ms, five times as long as Delta, no message arrives.
 @Suite struct TotalCutTests {
-  @Test(arguments: [ModelPull.filtered(.own), .certified(.own)], [false, true])
+  @Test(arguments: [ModelPull.filtered, .certified], [false, true])
   func aRunContinuesAfterTheCut(pull: ModelPull, isLossy: Bool) {
     let nodes = (0..<5).map(NodeID.server) + (0..<7).map(NodeID.worker)
     let cuts = nodes.map { Schedule.Cut([$0], from: 30, to: 130, isLossy: isLossy) }
@@ -342,7 +338,7 @@ extension ModelPull {
   @Test func aStepTakesUpToDeltaLonger() throws {
     let (result, occurrences) = watch(
       quadratic(
-        in: .synchronous(.certified(.own)), servers: (5, 1), workers: (7, 2), delta: 200, floor: 10, startGrace: 1000,
+        in: .synchronous(.certified), servers: (5, 1), workers: (7, 2), delta: 200, floor: 10, startGrace: 1000,
         faults: [.worker(6): FaultSpecification(name: "slow", parameters: ["ms": 190])],
         schedule: Schedule(delay: 0.1...1, gradient: 1)))
     #expect(result.violations == [] && result.steps[.server(0)] == 60)

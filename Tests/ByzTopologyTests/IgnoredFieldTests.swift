@@ -14,25 +14,17 @@ import Testing
   @Test(
     arguments: [
       (Examples.documented, ["training.pull=filtered"], "training.pull has"),
-      (Examples.documented, ["training.lipschitz_batch=same"], "training.lipschitz_batch has"),
       (Examples.documented, ["quorum.delta_ms=80"], "quorum.delta_ms has"),
       (
         Examples.documented, ["quorum.delta_ms=80", "quorum.delta_floor_ms=80"],
         "quorum.delta_ms and quorum.delta_floor_ms have"
       ),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),
-      (
-        Examples.documented, [synchronous, "servers.byzantine=0", "faults={}", "training.lipschitz_batch=same"],
-        "training.lipschitz_batch has"
-      ),
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
       (own, ["training.learning_rate=0.1"], "training.learning_rate has"),
       (
         own, ["training.cooldown_steps=5", "training.weight_decay=0.1", "training.gradient_clip=2"],
         "training.cooldown_steps, training.gradient_clip and training.weight_decay have"
-      ),
-      (
-        own, [synchronous, "training.pull=certified", "training.lipschitz_batch=same"], "training.lipschitz_batch has"
       ),
       (Examples.listed, [], "workers.nodes.address has"),
     ] as [(String, [String], String)])

@@ -179,8 +179,8 @@ struct TopologyDrawing {
 
   mutating func topology() -> Topology {
     let mode: TrainingMode = pick([
-      .asynchronous, .synchronous(.filtered(pick(LipschitzBatch.allCases))),
-      .synchronous(.certified(pick(LipschitzBatch.allCases))),
+      .asynchronous, .synchronous(.filtered),
+      .synchronous(.certified),
     ])
     let quorums = quorums(in: mode)
     let delta = integer(0...900)

@@ -17,32 +17,27 @@ import Testing
   /// The documented topology, which has 5 servers and 7 workers, in the other mode.
   private static let documented = Examples.documented.replacing("mode: asynchronous", with: "mode: synchronous")
 
-  private static let pulls: [ModelPull] = [.filtered(.own), .filtered(.same), .certified(.own), .certified(.same)]
+  private static let pulls = ModelPull.allCases
 
   /// What chooses each of `pulls`, in their order.
-  private static let choices = ["filtered", "certified"].flatMap { pull in
-    ["own", "same"].map { ["training.pull=\(pull)", "training.lipschitz_batch=\($0)"] }
-  }
+  private static let choices = pulls.map { ["training.pull=\($0.rawValue)"] }
 
   // MARK: The mode
 
   @Test func modesAsSpelled() throws {
     #expect(try Examples.read(Examples.smallest).training.mode == .asynchronous)
     #expect(try Examples.read(Examples.documented).training.mode == .asynchronous)
-    #expect(try Examples.read(Self.minimal).training.mode == .synchronous(.filtered(.own)))
-    let spelledOut = ["training.pull=null", "training.lipschitz_batch=null"]
-    #expect(try Examples.read(Self.minimal, set: spelledOut).training.mode == .synchronous(.filtered(.own)))
+    #expect(try Examples.read(Self.minimal).training.mode == .synchronous(.filtered))
+    let spelledOut = ["training.pull=null"]
+    #expect(try Examples.read(Self.minimal, set: spelledOut).training.mode == .synchronous(.filtered))
     for (pull, choice) in zip(Self.pulls, Self.choices) {
       #expect(try Examples.read(Self.minimal, set: choice).training.mode == .synchronous(pull), "\(choice)")
       // One assignment switches an asynchronous topology that has the rest ready.
       let switched = try Examples.read(Examples.documented, set: choice + ["training.mode=synchronous"])
       #expect(switched.training.mode == .synchronous(pull), "\(choice)")
     }
-    #expect(
-      try Examples.read(Self.minimal, set: ["training.pull=certified"]).training.mode == .synchronous(.certified(.own)))
-    #expect(
-      try Examples.read(Self.minimal, set: ["training.lipschitz_batch=same"]).training.mode
-        == .synchronous(.filtered(.same)))
+    // As in the run directories of earlier versions.
+    #expect(try Examples.read(Self.minimal, set: ["training.lipschitz_batch=own"]) == Examples.read(Self.minimal))
   }
 
   /// All else is read as in any other run.
@@ -53,7 +48,7 @@ import Testing
     #expect(synchronous.quorums == usual.quorums && synchronous.settings == usual.settings)
     #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
     let configuration = synchronous.protocolConfiguration
-    #expect(configuration.training.mode == .synchronous(.filtered(.own)))
+    #expect(configuration.training.mode == .synchronous(.filtered))
     // Digests of models cover it.
     #expect(configuration.topologyDigest == synchronous.digest && synchronous.digest.count == 32)
   }
@@ -62,7 +57,7 @@ import Testing
     let usual = try Examples.read(Examples.documented)
     let ready = try Examples.read(Examples.documented, set: choice)
     #expect(ready.digest == usual.digest && ready.agreement == usual.agreement)
-    let idle = "training.pull and training.lipschitz_batch have no effect: "
+    let idle = "training.pull has no effect: "
     #expect(ready.warnings.count == 1 && ready.warnings[0].hasPrefix(idle), "\(ready.warnings)")
     // It stays in the file for a later switch.
     #expect(try Examples.read(ready.yaml) == ready)
@@ -74,8 +69,10 @@ import Testing
   private static let mistakes = [
     Mistake(6, "  pull: median", "training.pull: must be filtered or certified, not 'median'"),
     Mistake(6, "  pull: [filtered]", "training.pull: must be a string, not a list"),
-    Mistake(6, "  lipschitz_batch: new", "training.lipschitz_batch: must be own or same, not 'new'"),
-    Mistake(6, "  lipschitz_batch: {own: 1}", "training.lipschitz_batch: must be a string, not a mapping"),
+    Mistake(
+      6, "  lipschitz_batch: same",
+      "training.lipschitz_batch: unknown key; the Lipschitz filter now always uses a step's own mini-batch, so "
+        + "leave it out"),
     Mistake(6, "  pul: filtered", "training.pul: unknown key; did you mean 'pull'?"),
     Mistake(
       18, "quorum: {delta_ms: -1}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '-1'"),
@@ -240,9 +237,8 @@ import Testing
       #expect(read.training.mode == .synchronous(pull), "\(set)")
     }
     let name = pull.isCertified ? "certified" : "filtered"
-    let batch = pull.lipschitzBatch.rawValue
     let written = try Examples.read(Self.minimal, set: choice + delays).yaml
-    #expect(written.contains("\n  mode: synchronous\n  pull: \(name)\n  lipschitz_batch: \(batch)\n  steps: 500\n"))
+    #expect(written.contains("\n  mode: synchronous\n  pull: \(name)\n  steps: 500\n"))
     #expect(written.contains("\n  delta_ms: 400\n  delta_floor_ms: 25\n"))
   }
 
@@ -252,10 +248,10 @@ import Testing
     let digests =
       try [Examples.read(Examples.documented).digest]
       + Self.choices.map { try Examples.read(Self.documented, set: $0).digest }
-    #expect(digests.count == 5 && Set(digests).count == 5)
+    #expect(Set(digests).count == 3)
     // Also for runs that cannot be asynchronous.
     let ofTheLeast = try Self.choices.map { try Examples.read(Self.minimal, set: $0).digest }
-    #expect(Set(ofTheLeast).count == 4)
+    #expect(Set(ofTheLeast).count == 2)
   }
 
   @Test func timeoutsAreNotInTheDigest() throws {
@@ -271,7 +267,7 @@ import Testing
 
   /// A change of this text separates nodes of different versions.
   @Test func theAgreementNamesTheMode() throws {
-    let names = ["filtered own", "filtered same", "certified own", "certified same"]
+    let names = ["filtered own", "certified own"]
     let usual = try Examples.read(Examples.documented).agreement
     for (name, choice) in zip(names, Self.choices) {
       let agreement = try Examples.read(Self.documented, set: choice).agreement

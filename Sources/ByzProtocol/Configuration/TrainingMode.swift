@@ -14,31 +14,13 @@ public enum TrainingMode: Hashable, Sendable {
 }
 
 /// How a worker checks the model that it pulled.
-public enum ModelPull: Hashable, Sendable {
+public enum ModelPull: String, CaseIterable, Sendable {
   /// With the Lipschitz filter and the outliers filter (El-Mhamdi et al., PODC 2020, the synchronous algorithm).
-  case filtered(LipschitzBatch)
+  case filtered
   /// With the digests of the other servers, or with the filters if these do not agree.
-  case certified(LipschitzBatch)
+  case certified
 
-  public var isCertified: Bool { if case .certified = self { true } else { false } }
-
-  /// The name in a topology.
-  package var name: String { isCertified ? "certified" : "filtered" }
-
-  public var lipschitzBatch: LipschitzBatch {
-    switch self {
-    case .filtered(let batch), .certified(let batch): batch
-    }
-  }
-}
-
-/// The mini-batch on which the Lipschitz filter takes the gradient at a worker's previous model.
-public enum LipschitzBatch: String, CaseIterable, Sendable {
-  /// The mini-batch of the previous step, whose gradient is known. The filter then mostly measures the difference
-  /// between two mini-batches.
-  case own
-  /// The mini-batch of the gradient at the pulled model. This costs a second gradient in each step.
-  case same
+  public var isCertified: Bool { self == .certified }
 }
 
 /// The origin of the parameters at which a worker computed a gradient.
@@ -63,40 +45,26 @@ extension FieldDeclaration<TrainingParameters> {
         + "run, a worker pulls one server's model instead of a quorum: see [synchrony.md](../concepts/synchrony.md).",
       name: { $0.mode.isSynchronous ? "synchronous" : "asynchronous" },
       digest: { training in
-        training.mode.pull.map { "synchronous \($0.name) \($0.lipschitzBatch.rawValue)" } ?? "asynchronous"
+        // The last word is of a retired field. Without it, earlier runs would have another digest.
+        training.mode.pull.map { "synchronous \($0.rawValue) own" } ?? "asynchronous"
       },
       take: { name, training in
-        training.mode = name == "synchronous" ? .synchronous(.filtered(.own)) : .asynchronous
+        training.mode = name == "synchronous" ? .synchronous(.filtered) : .asynchronous
       })
   }
 
   static var pull: Self {
     choice(
-      "pull", of: ["filtered", "certified"], agreed: .needed,
+      "pull", of: ModelPull.allCases.map(\.rawValue), agreed: .needed,
       "Only in synchronous runs: whether a worker checks the model with two filters (`filtered`) or with the "
         + "digests of other servers (`certified`).",
-      name: { $0.mode.pull?.name ?? $0.idlePull }, digest: { _ in nil },
+      name: { $0.mode.pull?.rawValue ?? $0.idlePull }, digest: { _ in nil },
       take: { name, training in
-        guard let batch = training.mode.pull?.lipschitzBatch else {
+        if training.mode.isSynchronous, let pull = ModelPull(rawValue: name) {
+          training.mode = .synchronous(pull)
+        } else {
           training.idlePull = name
-          return
         }
-        training.mode = .synchronous(name == "certified" ? .certified(batch) : .filtered(batch))
-      })
-  }
-
-  static var lipschitzBatch: Self {
-    choice(
-      "lipschitz_batch", of: LipschitzBatch.allCases.map(\.rawValue), agreed: .needed,
-      "Only in synchronous runs: the mini-batch on which the Lipschitz filter takes the gradient at the previous "
-        + "model, that of the previous step (`own`) or of this one (`same`).",
-      name: { $0.mode.pull?.lipschitzBatch.rawValue ?? $0.idleLipschitzBatch }, digest: { _ in nil },
-      take: { name, training in
-        guard let pull = training.mode.pull, let batch = LipschitzBatch(rawValue: name) else {
-          training.idleLipschitzBatch = name
-          return
-        }
-        training.mode = .synchronous(pull.isCertified ? .certified(batch) : .filtered(batch))
       })
   }
 }

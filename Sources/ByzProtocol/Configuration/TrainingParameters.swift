@@ -72,8 +72,6 @@ public struct TrainingParameters: Hashable, Sendable {
   public var mode = TrainingMode.asynchronous
   /// `pull` in the topology of an asynchronous run, which ignores it.
   package var idlePull: String?
-  /// `lipschitz_batch` in the topology of an asynchronous run, which ignores it.
-  package var idleLipschitzBatch: String?
   /// The number of updates that a server makes.
   public var steps = 500
   /// The number of examples for a gradient.
@@ -168,7 +166,7 @@ extension TrainingParameters {
 
   /// The section `training` of a topology, except the aggregation rule.
   package static let fields: [FieldDeclaration<Self>] = [
-    .mode, .pull, .lipschitzBatch,
+    .mode, .pull,
     .integer(
       "steps", \.steps, in: 1...NumberBounds.largest, agreed: .needed, "The number of updates of every server."),
     .integer(

@@ -15,8 +15,6 @@ public struct WorkerMachine: Machine {
     /// Waits for one server's model of `models.wanted`.
     case pulling(PullAttempt)
     case computing(Candidate)
-    /// Has the gradient, and computes the one at the previous model on the same mini-batch.
-    case comparing(Candidate, gradient: Vector, loss: Double)
     /// The worker takes no further step. Servers may still request its last momentums.
     case lingering
     case diverged
@@ -114,7 +112,7 @@ public struct WorkerMachine: Machine {
     switch phase {
     case .collecting where wait.step != models.wanted: "waits for step \(wait.step) and wants step \(models.wanted)"
     case .pulling(let pull) where pull.step != models.wanted: "pulls step \(pull.step) and wants step \(models.wanted)"
-    case .computing(let candidate), .comparing(let candidate, _, _):
+    case .computing(let candidate):
       candidate.step < nextStep || models.wanted != candidate.step + (candidate.source == .filtered ? 0 : 1)
         ? "computes step \(candidate.step), has completed \(nextStep) and wants step \(models.wanted)"
         : models.inbox.checkInvariants()
@@ -132,8 +130,7 @@ public struct WorkerMachine: Machine {
     case (_, .ignoresWork):
       workPolicy.keepFullWork()
       return []
-    case (.computing(let candidate), .left(let step)) where step == candidate.step,
-      (.comparing(let candidate, _, _), .left(let step)) where step == candidate.step:
+    case (.computing(let candidate), .left(let step)) where step == candidate.step:
       return [.notify(.left(step: step))] + linger(saying: .left(step: step))
     case (.collecting, .start):
       waitPolicy.beginStep(at: now)
@@ -145,10 +142,6 @@ public struct WorkerMachine: Machine {
       return receive(message, from: sender)
     case (.computing(let candidate), .gradient(let estimated, draw: 0, let gradient, let loss))
     where estimated == candidate.step:
-      return judge(candidate, gradient: gradient, loss: loss)
-    case (.comparing(let candidate, let gradient, let loss), .gradient(let estimated, draw: 0, let previous, _))
-    where estimated == candidate.step:
-      filters.compare(with: previous, at: candidate.step)
       return judge(candidate, gradient: gradient, loss: loss)
     case (.collecting, .timer(.grace)):
       if case .timer(let timer) = event { wait.end(timer) }
@@ -243,7 +236,7 @@ public struct WorkerMachine: Machine {
     switch phase {
     case .collecting: collect()
     case .pulling: advancePull()
-    case .computing, .comparing, .lingering, .diverged: []
+    case .computing, .lingering, .diverged: []
     }
   }
 }
@@ -323,7 +316,7 @@ extension WorkerMachine {
       + [requestGradient(of: candidate.step, at: candidate.parameters)]
   }
 
-  func requestGradient(of step: Int, at parameters: Vector) -> Action {
+  private func requestGradient(of step: Int, at parameters: Vector) -> Action {
     .computeGradient(
       step: step, draw: 0, work: workPolicy.work == configuration.work ? nil : workPolicy.work, at: parameters)
   }

@@ -17,8 +17,6 @@ struct PullFilters {
   private var lipschitz: LipschitzFilter
   private var outliers: OutliersFilter
   private var previous: PreviousStep?
-  /// The gradient at the previous model on the mini-batch of a later step.
-  private var comparison: (step: Int, gradient: Vector)?
 
   init(_ configuration: ProtocolConfiguration) {
     self.configuration = configuration
@@ -51,21 +49,16 @@ struct PullFilters {
     }
     previous = PreviousStep(
       step: step, parameters: candidate.parameters, gradient: gradient, momentum: momentum, learningRate: rate)
-    comparison = nil
   }
 
   /// Discards the previous step if its gradient was not finite. So the next model is a median, and the next gradient
   /// the filters' reference.
   mutating func forget() {
     previous = nil
-    comparison = nil
   }
 
   /// Records the Lipschitz filter's coefficient k of a certified model.
   mutating func observe(_ candidate: WorkerMachine.Candidate, gradient: Vector) {
-    guard configuration.training.mode.pull?.lipschitzBatch == .own, previous(before: candidate.step) != nil else {
-      return
-    }
     lipschitz.note(coefficient(of: gradient, at: candidate.step))
   }
 
@@ -74,16 +67,6 @@ struct PullFilters {
     if case .lipschitz = reason { return }
     lipschitz.note(.infinity)
   }
-
-  /// The previous model, if its gradient on the mini-batch of `step` is still needed.
-  func parametersToCompare(at step: Int) -> Vector? {
-    guard configuration.quorums.servers.byzantine > 0, configuration.training.mode.pull?.lipschitzBatch == .same,
-      comparison?.step != step
-    else { return nil }
-    return previous(before: step)?.parameters
-  }
-
-  mutating func compare(with gradient: Vector, at step: Int) { comparison = (step, trained(gradient)) }
 
   // MARK: Checking
 
@@ -110,7 +93,7 @@ struct PullFilters {
     guard let previous = previous(before: step) else { return nil }
     let length = previous.length ?? previous.learningRate * previous.momentum.norm
     self.previous?.length = length
-    let reference = comparison.flatMap { $0.step == step ? $0.gradient : nil } ?? previous.gradient
-    return LipschitzFilter.coefficient(gradientChange: trained(gradient).distance(to: reference), modelChange: length)
+    return LipschitzFilter.coefficient(
+      gradientChange: trained(gradient).distance(to: previous.gradient), modelChange: length)
   }
 }

@@ -142,10 +142,6 @@ extension WorkerMachine {
       if candidate.source == .certified { filters.observe(candidate, gradient: gradient) }
       return finish(candidate, gradient: gradient, loss: loss)
     }
-    if gradient.isFinite, let parameters = filters.parametersToCompare(at: candidate.step) {
-      phase = .comparing(candidate, gradient: gradient, loss: loss)
-      return [requestGradient(of: candidate.step, at: parameters)]
-    }
     guard let reason = filters.rejection(ofGradient: gradient, at: candidate.step) else {
       return finish(candidate, gradient: gradient, loss: loss)
     }

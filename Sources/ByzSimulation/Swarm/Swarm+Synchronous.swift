@@ -16,8 +16,9 @@ extension Swarm {
     let isCalm = draw.happens(0.5)
     let quorums = draw.synchronousQuorums()
     let steps = steps ?? draw.steps()
-    let batch = draw.pick([LipschitzBatch.own, .own, .same])
-    let mode = TrainingMode.synchronous(draw.happens(0.5) ? .certified(batch) : .filtered(batch))
+    // An unused draw, with which known seeds keep their scenarios.
+    _ = draw.pick([0, 1, 2])
+    let mode = TrainingMode.synchronous(draw.happens(0.5) ? .certified : .filtered)
     var training = draw.training(in: mode, steps: steps)
     var slowness = draw.stream(.slowness)
     training.localSteps = slowness.localSteps()
@@ -55,7 +56,7 @@ extension Draw {
     return Quorums(
       servers: (count(from: 2 * byzantineServers + 1, to: 12), byzantineServers),
       workers: (count(from: 2 * byzantineWorkers + 1, to: 16), byzantineWorkers),
-      in: .synchronous(.filtered(.own)))
+      in: .synchronous(.filtered))
   }
 
   fileprivate mutating func uniformFaults(_ quorums: Quorums, steps: Int) -> [NodeID: FaultSpecification] {

@@ -18,11 +18,8 @@ extension Topology {
     // Add new fields here that some runs ignore.
     return [
       idle(
-        ["training.pull", "training.lipschitz_batch", "quorum.delta_ms", "quorum.delta_floor_ms"], if: !isSynchronous,
+        ["training.pull", "quorum.delta_ms", "quorum.delta_floor_ms"], if: !isSynchronous,
         "this is for synchronous runs; set training.mode: synchronous, or leave it out"),
-      idle(
-        ["training.lipschitz_batch"], if: isSynchronous && (servers.byzantine == 0 || !usesFilters),
-        "this run does not use the Lipschitz filter; leave it out"),
       idle(
         [
           "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps",
@@ -51,7 +48,7 @@ extension Topology {
   private var changedFields: Set<String> {
     var defaultValue = TrainingParameters()
     // Synchronous runs have more fields.
-    if training.mode.isSynchronous { defaultValue.mode = .synchronous(.filtered(.own)) }
+    if training.mode.isSynchronous { defaultValue.mode = .synchronous(.filtered) }
     let ofTraining = TrainingParameters.fields.changes(in: training, from: defaultValue).map { "training.\($0)" }
     let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings()).map { "quorum.\($0)" }
     let workers = quorums.workerIDs.compactMap { nodes[$0] }
