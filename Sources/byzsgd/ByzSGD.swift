@@ -20,8 +20,8 @@ struct ByzSGD: ParsableCommand {
         subcommands: [
           LaunchCommand.self, ResumeCommand.self, FollowCommand.self, NodeCommand.self, CollectCommand.self,
           TryCommand.self, InitCommand.self, DescribeCommand.self, KeysCommand.self, CheckCommand.self,
-          LedgerCommand.self, ManifestsCommand.self, FetchCommand.self, SchemaCommand.self,
-          PageCommand.self, ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
+          LedgerCommand.self, ManifestsCommand.self, SchemaCommand.self,
+          ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
           // Internal commands, which the help does not show.
           HostCommand.self, LinksCommand.self,
         ]),

@@ -13,7 +13,7 @@ import Testing
 
   private func grid(_ axes: String, columns: String = "~", metric: String = "~") throws -> Grid {
     try Grid(
-      yaml: "topology: \(Self.topology)\naxes: \(axes)\ncolumns: \(columns)\nfigure: \(metric)", file: "grid.yaml")
+      yaml: "topology: \(Self.topology)\naxes: \(axes)\ncolumns: \(columns)\nmetric: \(metric)", file: "grid.yaml")
   }
 
   private func rows(of grid: Grid) throws -> [SweepRow] {

@@ -215,11 +215,11 @@ import Testing
     ("[a]", "1: a grid is a mapping with the keys topology and axes, not a list"),
     (
       "topology: T\naxes: {seed: [1]}\nplan: 3",
-      "3: plan: unknown key; known keys: name, topology, set, axes, columns, figure"
+      "3: plan: unknown key; known keys: name, topology, set, axes, columns, metric"
     ),
     (
-      "topology: T\naxes: {seed: [1]}\nfigure: f1",
-      "3: figure: must be accuracy, best_accuracy, loss, model_spread or metrics.NAME, not 'f1'"
+      "topology: T\naxes: {seed: [1]}\nmetric: f1",
+      "3: metric: must be accuracy, best_accuracy, loss, model_spread or metrics.NAME, not 'f1'"
     ),
     ("topology: T\naxis: {seed: [1]}\naxes: {seed: [1]}", "2: axis: unknown key; did you mean 'axes'?"),
     ("axes: {seed: [1]}", "1: topology: missing; give the file of the topology that varies"),

@@ -41,7 +41,7 @@ import Testing
     #expect(try String(contentsOfFile: precious, encoding: .utf8) == "precious\n")
     try replace("topology.yaml") { mkfifo($0, 0o644) }
     for arguments in [
-      ["report", run], ["page", run], ["export", run, "x"], ["evaluate", run], ["resume", run],
+      ["report", run], ["report", "--page", run], ["export", run, "x"], ["evaluate", run], ["resume", run],
     ] {
       let result = try Running(arguments).wait()
       #expect(

@@ -22,9 +22,7 @@ import Testing
   @Test func everyCommandIsInOneOfTwoGroups() throws {
     let training = [
       "launch", "resume", "follow", "node", "collect", "try", "init", "describe", "keys", "check", "ledger",
-      "manifests", "fetch",
-      "schema", "page",
-      "report", "evaluate", "export", "verify",
+      "manifests", "schema", "report", "evaluate", "export", "verify",
     ]
     let studying = ["simulate", "sweep", "attack", "faults", "bench"]
     #expect(try commands() == ["TRAINING SUBCOMMANDS:": training, "STUDYING SUBCOMMANDS:": studying])
@@ -34,5 +32,12 @@ import Testing
   @Test func theVersionIsThatOfTheChangelog() throws {
     let version = try #require(try Repository.text(of: "CHANGELOG.md").firstMatch(of: #/\n## \[(\d[^\]]*)\] - /#)).1
     #expect(try Program.run("--version").output == "\(version)\n")
+  }
+
+  @Test(arguments: [("fetch", "collect --kubernetes"), ("page", "report --page")])
+  func aRetiredCommandNamesItsSuccessor(name: String, successor: String) throws {
+    let result = try Program.run(name)
+    #expect(result.status == 64)
+    #expect(result.errors == "byzsgd: there is no command '\(name)'; it is now 'byzsgd \(successor)'\n")
   }
 }

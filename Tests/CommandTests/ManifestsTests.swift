@@ -121,7 +121,7 @@ import Testing
     chmod(kubectl, 0o700)
     let run = "\(directory.path)/run"
     let variables = ["HOME=\(directory.path)", "PATH=\(directory.path):/usr/bin:/bin"]
-    let command = variables + [Program.path, "fetch", topology, "--run-directory", run]
+    let command = variables + [Program.path, "collect", "--kubernetes", topology, "--run-directory", run]
     let result = try Running(command, program: "/usr/bin/env").wait()
     try #require(result.status == 0, "\(result.errors)")
     #expect(try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes").sorted() == ["worker-0", "worker-1"])

@@ -12,6 +12,10 @@ import Testing
     ("launch TOPOLOGY --keys keys", "are not protected by keys"),
     ("simulate TOPOLOGY --code PROGRAM", "digits.py: \(topology) does not name a Python file with this name"),
     ("verify proof.json TOPOLOGY --fault worker-1=silent", "--fault: a proof does not depend on"),
+    ("collect TOPOLOGY run --kubernetes", "pass either the run directories"),
+    ("collect TOPOLOGY run --namespace alpha", "--namespace is only for --kubernetes"),
+    ("report run --port 8000", "--port is only for --page"),
+    ("report run --page --format csv", "--page writes no file"),
     ("faults mimic --markdown", "--markdown prints all faults"),
   ])
   func isRefused(arguments: String, message: String) throws {

@@ -6,8 +6,8 @@ import Testing
 @Suite(.tier(.commands), .serialized) struct PictureTests {
   @Test func otherDirectoriesAreRejected() throws {
     let directory = try TemporaryDirectory()
-    for command in ["report", "page"] {
-      let result = try Program.run(command, directory.path)
+    for command in [["report"], ["report", "--page"]] {
+      let result = try Running(command + [directory.path]).wait()
       #expect(
         result.status == 64 && result.errors.contains("\(directory.path) is no run directory"), "\(result.errors)")
     }

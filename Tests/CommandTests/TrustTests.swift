@@ -183,7 +183,7 @@ import Testing
     _ = try directory.write(here, to: "post/run/evil.py")
     let model = "\(directory.path)/model.safetensors"
     #expect(try self.run("report", run, "--output", "\(directory.path)/report.html").status == 0)
-    let page = try Running(["page", run])
+    let page = try Running(["report", "--page", run])
     #expect(page.waits(for: "The page is at"))
     page.process.interrupt()
     #expect(try page.wait().status == 0)

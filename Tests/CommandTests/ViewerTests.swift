@@ -14,7 +14,7 @@ import Testing
     let report = "\(directory.path)/report.html"
     #expect(try Program.run("report", run, "--output", report).status == 0)
     let port = try freePorts(1)[0]
-    let page = try Running(["page", run, "--port", "\(port)"])
+    let page = try Running(["report", "--page", run, "--port", "\(port)"])
     defer { page.process.terminate() }
     #expect(page.waits(for: "http://localhost:\(port)/"))
     let live = try Viewers.pageInBrowser("http://localhost:\(port)/")

@@ -3,7 +3,7 @@
 # the table.
 name: byzsgd-gathers
 topology: ../mnist.yaml
-figure: model_spread
+metric: model_spread
 # Nobody waits for more than a quorum, so that servers use different momentums.
 set: {training.aggregation: mda, training.cooldown_steps: 0, quorum.grace_ms: 0, quorum.start_grace_ms: 0}
 axes:

@@ -5,7 +5,7 @@
 # Two to three minutes: --only f=12 --only seed=1 --only training.aggregation=mda,median
 name: distributed-momentum
 topology: ../trusted.yaml
-figure: best_accuracy
+metric: best_accuracy
 axes:
   attack:
     little-is-enough: {faults.worker-27-50: "little-is-enough:z=1.5"}

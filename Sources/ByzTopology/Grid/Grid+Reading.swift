@@ -29,7 +29,7 @@ extension Grid {
     let problems = Problems()
     let root = Section<String>(
       Field(path: "", origin: start, value: tree, problems: problems),
-      known: ["name", "topology", "set", "axes", "columns", "figure"])
+      known: ["name", "topology", "set", "axes", "columns", "metric"])
     let name = root["name"].runName(defaultValue: file.defaultName)
     let topology = root["topology"].topologyTree(in: file.directory, given: varied)
     let settings = root["set"].assignments()
@@ -43,7 +43,7 @@ extension Grid {
 
     axes.reportOverwritten(settings, options: options, to: problems)
     let columns = root["columns"].columns(of: axes)
-    let metric = root["figure"].metric()
+    let metric = root["metric"].metric()
     var base = topology.tree
     var restricted = axes
     for assignment in settings + options {

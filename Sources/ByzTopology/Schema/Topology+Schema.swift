@@ -234,7 +234,7 @@ extension Grid {
             "What varies: a field, or several separated by commas, with a list of values; or a name with a mapping "
               + "from labels to the fields that each sets. Results are averaged over the axis `seed`."),
           "columns": .anyText.described("The axis across the table. Default: the first."),
-          "figure": .either(
+          "metric": .either(
             .choice(of: Metric.named.map(\.name)), ["type": "string", "pattern": "^metrics\\."]
           ).described(
             "The result that the table shows; `metrics.NAME` is a metric of your program. Default: the accuracy after "

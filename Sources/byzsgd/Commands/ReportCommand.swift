@@ -12,6 +12,9 @@ struct ReportCommand: Command {
     discussion: """
       Writes a page as a single HTML file. --format svg writes a file for each chart instead, csv and json write the \
       values of the charts, and tensorboard writes files for TensorBoard.
+
+      With --page, it serves the page of one run to browsers on this host until Ctrl-C. That page follows the run \
+      directory, so it also shows runs on other hosts while launch or follow copies their files.
       """)
 
   enum Format: String, ExpressibleByArgument, CaseIterable {
@@ -33,11 +36,33 @@ struct ReportCommand: Command {
     completion: .file())
   var output: String?
 
+  @Flag(help: "Show one run in the browser, while it runs or afterwards, and write no file.")
+  var page = false
+
+  @Option(help: "With --page: its port. Default: 8710, or any free port if that is in use.")
+  var port: UInt16?
+
   func perform() throws -> Int32 {
+    if page { return try servePage() }
+    try require(port == nil, "--port is only for --page")
     let report = try checkingUsage { try read() }
     for problem in report.runs.flatMap(\.problems) { note(problem.harmless(atMost: 4_000)) }
     let written = try checkingUsage { try write(report) }
     return try finish(printing: written.map { "\($0)\n" }.joined())
+  }
+
+  private func servePage() throws -> Int32 {
+    try require(runs.count == 1, "--page shows one run; pass only its directory")
+    try require(format == .html && output == nil, "--page writes no file; omit --format and --output")
+    let directory = RunDirectory(path: RunDirectory.absolute(runs[0]))
+    let topology = try checkingUsage { try directory.readTopology() }
+    let page = try checkingUsage { try LivePage(RunHistory(of: topology, in: directory), port: port) }
+    // Ctrl-C must work before the message tells the user to press it.
+    let interruption = Interruption()
+    defer { interruption.cancel() }
+    note("The page is at \(page.address) until you press Ctrl-C.")
+    while !interruption.isRaised { Thread.sleep(forTimeInterval: 0.1) }
+    return ExitStatus.completed
   }
 
   private func read() throws -> ReportPage {
