@@ -30,6 +30,8 @@ import Testing
     _ = attacker.handle(.start)
     let served = try #require(sent(attacker.handle(.start)).first?.vector)
     // The shift is 0.9 * 0.25 * 10 * (14 * 3 / 8 + 2).
-    #expect(abs(served[0] - 17.3125) < 1e-3 && served[1] == 2 && served[2] == 500, "\(served)")
+    #expect(abs(served[0] - 17.3125) < 1e-3, "\(served)")
+    #expect(served[1] == 2, "\(served)")
+    #expect(served[2] == 500, "\(served)")
   }
 }

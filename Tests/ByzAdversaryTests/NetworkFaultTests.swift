@@ -81,12 +81,14 @@ import Testing
     #expect(machine.handle(message).count == 1)
     #expect(turn() == texts([.schedule(.fault(0), afterMilliseconds: 300), vector(2, to: [.worker(3)])]))
     // Messages and reconnections from outside the group are lost.
-    #expect(machine.handle(message).isEmpty && machine.handle(.reconnected(.server(0))).isEmpty)
+    #expect(machine.handle(message).isEmpty)
+    #expect(machine.handle(.reconnected(.server(0))).isEmpty)
     #expect(machine.handle(.received(.done, from: .worker(3))).count == 1)
     #expect(turn() == texts([vector(3, to: [.worker(3)])]))
     let back: [NodeID] = [.server(0), .server(2), .worker(0), .worker(1), .worker(2)]
     #expect(texts(machine.handle(.timer(.fault(0)))) == texts(back.map { .reject(from: $0, .late) }))
-    #expect(machine.handle(message).count == 1 && turn() == texts([vector(4, to: all)]))
+    #expect(machine.handle(message).count == 1)
+    #expect(turn() == texts([vector(4, to: all)]))
   }
 }
 

@@ -31,8 +31,10 @@ import Testing
     let found = try #require(arrivals.counts)
     let counts = (0..<4).compactMap { found[.worker($0)] }
     #expect(counts.allSatisfy { $0.steps == 10 && $0.isPossible(in: 10) && $0.allowedMicroseconds == 90_000 })
-    #expect(counts.map(\.early) == [10, 10, 0, 0] && counts.map(\.grace) == [0, 0, 10, 0])
-    #expect(counts.map(\.late) == [0, 0, 0, 9] && counts.map(\.used) == [10, 5, 0, 0])
+    #expect(counts.map(\.early) == [10, 10, 0, 0])
+    #expect(counts.map(\.grace) == [0, 0, 10, 0])
+    #expect(counts.map(\.late) == [0, 0, 0, 9])
+    #expect(counts.map(\.used) == [10, 5, 0, 0])
     #expect(counts.map(\.neededMicroseconds) == [60_000, 70_000, 80_000, 130_000])
     // The median of 0, 0, 5 and 10, the upper one.
     #expect(counts.map(\.medianUsed) == [5, 5, 5, 5])
@@ -50,7 +52,9 @@ import Testing
       arrivals.receive(step, from: .worker(0), at: .zero, isQuorumComplete: false)
     }
     let counts = try #require(arrivals.counts?[.worker(0)])
-    #expect(counts.steps == 4 && counts.late == 2 && counts.neededMicroseconds == 0)
+    #expect(counts.steps == 4)
+    #expect(counts.late == 2)
+    #expect(counts.neededMicroseconds == 0)
   }
 }
 
@@ -90,7 +94,10 @@ import Testing
       let found = reports(received)
       #expect(!found.isEmpty)
       for counts in found {
-        #expect(counts.steps == 20 && 7...8 ~= counts.early && counts.late == 10 && 2...3 ~= counts.used, "\(counts)")
+        #expect(counts.steps == 20, "\(counts)")
+        #expect(7...8 ~= counts.early, "\(counts)")
+        #expect(counts.late == 10, "\(counts)")
+        #expect(2...3 ~= counts.used, "\(counts)")
       }
     }
   }
@@ -104,7 +111,9 @@ import Testing
     let received =
       Array(repeating: counts(400, early: 390), count: 5) + Array(repeating: counts(10, early: 10), count: 5)
     let found = reports(received)
-    #expect(found.first?.steps == 400 && found.last?.steps == 10 && found.last?.early == 10, "\(found)")
+    #expect(found.first?.steps == 400, "\(found)")
+    #expect(found.last?.steps == 10, "\(found)")
+    #expect(found.last?.early == 10, "\(found)")
   }
 
   /// A server sends each worker the counts of its own momentums after each gather and at the end.
@@ -128,9 +137,9 @@ import Testing
         note(server.handle(.received(.vector(.gatherModel, step: step, Vector([0])), from: .server(other)), at: .zero))
       }
     }
-    #expect(
-      received.count == 4
-        && received.values.allSatisfy { $0.map(\.steps) == Array(stride(from: 10, through: 100, by: 10)) })
-    #expect(received[.worker(0)]?.last?.early == 100 && received[.worker(3)]?.last?.inTime == 0)
+    #expect(received.count == 4)
+    #expect(received.values.allSatisfy { $0.map(\.steps) == Array(stride(from: 10, through: 100, by: 10)) })
+    #expect(received[.worker(0)]?.last?.early == 100)
+    #expect(received[.worker(3)]?.last?.inTime == 0)
   }
 }

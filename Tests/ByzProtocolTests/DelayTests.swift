@@ -202,7 +202,8 @@ import Testing
     // These rounds do not depend on when the third miss was.
     #expect(waited == [32, 64, 96])
     failureDetector.record(present: [here, silent])
-    #expect(failureDetector.expectsMore(than: [here], in: 101) && !failureDetector.isSuspected(silent, in: 101))
+    #expect(failureDetector.expectsMore(than: [here], in: 101))
+    #expect(!failureDetector.isSuspected(silent, in: 101))
   }
 
   /// A peer that needs the grace period in the other rounds is worth waiting for.

@@ -16,16 +16,19 @@ import Testing
     let mode = TrainingMode.synchronous(.certified)
     let minimum = quorums((2 * servers + 1, servers), (2 * workers + 1, workers))
     #expect(minimum.violations(under: CoordinatewiseMedian(), in: mode).isEmpty)
-    #expect(minimum.servers.quorum == servers + 1 && minimum.workers.quorum == workers + 1)
+    #expect(minimum.servers.quorum == servers + 1)
+    #expect(minimum.workers.quorum == workers + 1)
     if servers > 0 {
       let few = quorums((2 * servers, servers), (2 * workers + 1, workers)).violations(
         under: CoordinatewiseMedian(), in: mode)
-      #expect(few.map(\.subject) == [.servers] && few[0].sentence.contains("n_ps >= 2 f_ps + 1"))
+      #expect(few.map(\.subject) == [.servers])
+      #expect(few[0].sentence.contains("n_ps >= 2 f_ps + 1"))
     }
     if workers > 0 {
       let few = quorums((2 * servers + 1, servers), (2 * workers, workers)).violations(
         under: CoordinatewiseMedian(), in: mode)
-      #expect(few.map(\.subject) == [.workers] && few[0].sentence.contains("n_w >= 2 f_w + 1"))
+      #expect(few.map(\.subject) == [.workers])
+      #expect(few[0].sentence.contains("n_w >= 2 f_w + 1"))
     }
   }
 
@@ -33,7 +36,8 @@ import Testing
     let odd = Quorums(servers: (5, 1), workers: (7, 2), serverQuorum: 5, workerQuorum: 6)
     let found = odd.violations(under: CoordinatewiseMedian(), in: .synchronous(.filtered))
     #expect(found.map(\.subject) == [.serverQuorum, .workerQuorum])
-    #expect(found[0].sentence.contains("n_ps - f_ps = 4") && found[1].sentence.contains("n_w - f_w = 5"))
+    #expect(found[0].sentence.contains("n_ps - f_ps = 4"))
+    #expect(found[1].sentence.contains("n_w - f_w = 5"))
   }
 
   /// With k momentums missing, the rule tolerates f - k. With 2 f + 1 momentums, it tolerates f, without the assumption

@@ -46,8 +46,10 @@ import Testing
     }
     for path in [directory.summary, directory.topology] { try lay(path) }
     #expect(throws: RunDirectoryFailure.self) { try directory.readTopology() }
-    #expect(directory.readSummary() == nil && directory.convictions(in: topology).isEmpty)
-    #expect(directory.readExit(of: .server(0)) == nil && directory.lastLines(ofLogOf: .server(0)).isEmpty)
+    #expect(directory.readSummary() == nil)
+    #expect(directory.convictions(in: topology).isEmpty)
+    #expect(directory.readExit(of: .server(0)) == nil)
+    #expect(directory.lastLines(ofLogOf: .server(0)).isEmpty)
     #expect(throws: RunDirectoryFailure.self) { try directory.medianModel(in: topology) }
     #expect(try directory.checkpoints(of: .server(0), in: topology).problems.count == 1)
     #expect(throws: (any Error).self) { try directory.claim(.server(0)) }

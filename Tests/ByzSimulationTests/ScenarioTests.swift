@@ -64,7 +64,8 @@ import Testing
     #expect(
       names == ["reversed", "random", "crash", "partial", "little-is-enough", "arbitrary", "complain", "rollback"])
     #expect(Self.scenarios.contains { Set($0.schedule.restarts.map(\.node)).count == $0.quorums.nodeIDs.count })
-    #expect(schedules.contains { $0.late != nil } && schedules.contains { $0.loss != nil })
+    #expect(schedules.contains { $0.late != nil })
+    #expect(schedules.contains { $0.loss != nil })
     #expect(schedules.contains { !$0.slow.isEmpty })
     let cuts = schedules.flatMap(\.cuts)
     for direction in Schedule.Cut.Direction.allCases {

@@ -264,7 +264,8 @@ private let reversed = FaultSpecification(name: "reversed")
     let pull = ModelPull.certified
     let attacked = try train(pull, steps: 30, dimension: 3, noise: 0, faults: Self.attackers)
     let spared = try train(pull, steps: 30, dimension: 3, noise: 0, faults: [:])
-    #expect(attacked.models == spared.models && attacked.models[0] == attacked.models[1])
+    #expect(attacked.models == spared.models)
+    #expect(attacked.models[0] == attacked.models[1])
     // From step 1 on, worker j pulls from server 2 if 3 divides j + t - 2: at 10, 10 and 9 of 29 steps. The other two
     // servers agree on another digest, and one of them sends the model.
     var refusals = [NodeID: Int]()
@@ -273,19 +274,23 @@ private let reversed = FaultSpecification(name: "reversed")
     for (node, report) in attacked.reports {
       switch report {
       case .rejected(_, let server, let refusal):
-        #expect(server == .server(2) && refusal == .digest)
+        #expect(server == .server(2))
+        #expect(refusal == .digest)
         refusals[node, default: 0] += 1
       case .estimated(let step, _, let contributors, .median, _):
-        #expect(step == 0 && contributors.count == 3)
+        #expect(step == 0)
+        #expect(contributors.count == 3)
         medians += 1
       case .estimated(_, _, let contributors, let source, _):
-        #expect(source == .certified && contributors.count == 1)
+        #expect(source == .certified)
+        #expect(contributors.count == 1)
         certified += 1
       default: break
       }
     }
     #expect(refusals == [.worker(0): 10, .worker(1): 10, .worker(2): 9])
-    #expect(medians == 3 && certified == 3 * 29)
+    #expect(medians == 3)
+    #expect(certified == 3 * 29)
   }
 
   /// Workers receive rounded models. Digests are those of the rounded models.
@@ -318,7 +323,8 @@ private let reversed = FaultSpecification(name: "reversed")
         if case .reported(.updated) = occurrence.what { occurrence.time.microseconds } else { nil }
       }
       #expect(!updates.contains { (72_000..<130_000).contains($0) }, "T = \(gatherEvery)")
-      #expect(updates.contains { $0 < 72_000 } && updates.contains { $0 > 130_000 }, "T = \(gatherEvery)")
+      #expect(updates.contains { $0 < 72_000 }, "T = \(gatherEvery)")
+      #expect(updates.contains { $0 > 130_000 }, "T = \(gatherEvery)")
       guard gatherEvery == 50 else { continue }
       // A step takes at least 1.2 ms. So before the cut no worker reaches the gather after step 50. All are pulling,
       // and try one server after the other.
@@ -341,7 +347,8 @@ private let reversed = FaultSpecification(name: "reversed")
         in: .synchronous(.certified), servers: (5, 1), workers: (7, 2), delta: 200, floor: 10, startGrace: 1000,
         faults: [.worker(6): FaultSpecification(name: "slow", parameters: ["ms": 190])],
         schedule: Schedule(delay: 0.1...1, gradient: 1)))
-    #expect(result.violations == [] && result.steps[.server(0)] == 60)
+    #expect(result.violations == [])
+    #expect(result.steps[.server(0)] == 60)
     let times = occurrences.compactMap { occurrence -> Int? in
       guard occurrence.node == .server(0), case .reported(.updated) = occurrence.what else { return nil }
       return occurrence.time.microseconds / 1000

@@ -45,18 +45,21 @@ import Testing
     let synchronous = try Examples.read(Self.documented)
     let usual = try Examples.read(Examples.documented)
     #expect(synchronous.training != usual.training)
-    #expect(synchronous.quorums == usual.quorums && synchronous.settings == usual.settings)
+    #expect(synchronous.quorums == usual.quorums)
+    #expect(synchronous.settings == usual.settings)
     #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
     let configuration = synchronous.protocolConfiguration
     #expect(configuration.training.mode == .synchronous(.filtered))
     // Digests of models cover it.
-    #expect(configuration.topologyDigest == synchronous.digest && synchronous.digest.count == 32)
+    #expect(configuration.topologyDigest == synchronous.digest)
+    #expect(synchronous.digest.count == 32)
   }
 
   @Test(arguments: choices) func asynchronousRunsKeepSynchronousFields(choice: [String]) throws {
     let usual = try Examples.read(Examples.documented)
     let ready = try Examples.read(Examples.documented, set: choice)
-    #expect(ready.digest == usual.digest && ready.agreement == usual.agreement)
+    #expect(ready.digest == usual.digest)
+    #expect(ready.agreement == usual.agreement)
     let idle = "training.pull has no effect: "
     #expect(ready.warnings.count == 1 && ready.warnings[0].hasPrefix(idle), "\(ready.warnings)")
     // It stays in the file for a later switch.
@@ -233,7 +236,9 @@ import Testing
     ] {
       let topology = try Examples.read(text, set: set)
       let read = try Topology(yaml: topology.yaml, file: "elsewhere/x.yaml")
-      #expect(read == topology && read.digest == topology.digest && read.yaml == topology.yaml, "\(set)")
+      #expect(read == topology, "\(set)")
+      #expect(read.digest == topology.digest, "\(set)")
+      #expect(read.yaml == topology.yaml, "\(set)")
       #expect(read.training.mode == .synchronous(pull), "\(set)")
     }
     let name = pull.isCertified ? "certified" : "filtered"

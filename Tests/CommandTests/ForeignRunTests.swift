@@ -32,20 +32,21 @@ import Testing
     try replace("nodes/server-1/metrics.jsonl") { mkfifo($0, 0o644) }
     try replace("nodes/worker-0/log.txt") { symlink(precious, $0) }
     let report = try Program.run("report", run, "--output", "\(temporary.path)/report.html")
-    #expect(
-      report.status == 0 && report.errors.contains("server-0/metrics.jsonl was not read completely: it is a link"))
+    #expect(report.status == 0)
+    #expect(report.errors.contains("server-0/metrics.jsonl was not read completely: it is a link"))
     let export = try Program.run("export", run, "\(temporary.path)/model")
     #expect(export.status == 0, "\(export.errors)")
     let resumed = try Program.run("resume", run, "--set", "training.steps=50", "--quiet")
-    #expect(resumed.status == 1 && resumed.errors.contains("worker-0/log.txt: it is a link"), "\(resumed)")
+    #expect(resumed.status == 1, "\(resumed)")
+    #expect(resumed.errors.contains("worker-0/log.txt: it is a link"), "\(resumed)")
     #expect(try String(contentsOfFile: precious, encoding: .utf8) == "precious\n")
     try replace("topology.yaml") { mkfifo($0, 0o644) }
     for arguments in [
       ["report", run], ["report", "--page", run], ["export", run, "x"], ["evaluate", run], ["resume", run],
     ] {
       let result = try Running(arguments).wait()
-      #expect(
-        result.status == 64 && result.errors.contains("topology.yaml: it is not a file"), "\(arguments): \(result)")
+      #expect(result.status == 64, "\(arguments): \(result)")
+      #expect(result.errors.contains("topology.yaml: it is not a file"), "\(arguments): \(result)")
     }
   }
 

@@ -27,6 +27,7 @@ import Testing
       }
     }
     let result = try Running(words).wait()
-    #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
+    #expect(result.status == 64, "\(result.errors)")
+    #expect(result.errors.contains(message), "\(result.errors)")
   }
 }

@@ -8,8 +8,8 @@ import Testing
     let directory = try TemporaryDirectory()
     for command in [["report"], ["report", "--page"]] {
       let result = try Running(command + [directory.path]).wait()
-      #expect(
-        result.status == 64 && result.errors.contains("\(directory.path) is no run directory"), "\(result.errors)")
+      #expect(result.status == 64, "\(result.errors)")
+      #expect(result.errors.contains("\(directory.path) is no run directory"), "\(result.errors)")
     }
   }
 }

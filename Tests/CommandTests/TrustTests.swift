@@ -192,9 +192,11 @@ import Testing
     #expect(try self.run("follow", run).status == 64)
     let resumed = try self.run("resume", run)
     #expect(
-      resumed.status == 64
-        && resumed.errors.contains(
-          "model.python: code in a run directory may come from an attacker: read \(home)/evil.py"),
+      resumed.status == 64,
+      "\(resumed.errors)")
+    #expect(
+      resumed.errors.contains(
+        "model.python: code in a run directory may come from an attacker: read \(home)/evil.py"),
       "\(resumed.errors)")
   }
 

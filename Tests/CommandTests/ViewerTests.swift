@@ -25,7 +25,8 @@ import Testing
       #expect(figure.output.contains("Last: \(String(format: "%.4g", loss))."))
       // A line for each honest server, with a point for each evaluation.
       let lines = figure.output.matches(of: /<path class="line[^>]* d="([^"]*)"/)
-      #expect(lines.count == 4 && lines.allSatisfy { $0.1.matches(of: /[ML]/).count == 10 }, "\(figure.output)")
+      #expect(lines.count == 4, "\(figure.output)")
+      #expect(lines.allSatisfy { $0.1.matches(of: /[ML]/).count == 10 }, "\(figure.output)")
     }
   }
 

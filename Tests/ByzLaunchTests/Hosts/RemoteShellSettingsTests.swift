@@ -16,9 +16,8 @@ import Testing
     let other = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     #expect(RemoteShellSettings.saved(for: record, in: directory) == nil)
     try settings.save(for: record, in: directory)
-    #expect(
-      RemoteShellSettings.saved(for: record, in: directory) == settings
-        && RemoteShellSettings.saved(for: other, in: directory) == nil)
+    #expect(RemoteShellSettings.saved(for: record, in: directory) == settings)
+    #expect(RemoteShellSettings.saved(for: other, in: directory) == nil)
     // A resumed run keeps its directory.
     let resumed = LaunchRecord(name: "test", shell: .ssh, hosts: [], resuming: record)
     #expect(RemoteShellSettings.saved(for: resumed, in: directory) == settings)
