@@ -298,8 +298,8 @@ public struct TopologyReport {
   }
 
   private var costs: String {
-    let n_ps = servers.count
-    let n_w = workers.count
+    let serverCount = servers.count
+    let workerCount = workers.count
     let vector = 4 * Double(topology.model.dimension)
     let models = modelsToWorkers
     let (modelBytes, momentumBytes, gatherBytes) = bytesPerStep
@@ -308,10 +308,10 @@ public struct TopologyReport {
       a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
         models to workers: \(short(models)) messages\(models == models.rounded() ? "" : " on average"), \
       \(byteSize(modelBytes))
-        momentums to servers: \(n_ps * n_w) messages, \(byteSize(momentumBytes))
+        momentums to servers: \(serverCount * workerCount) messages, \(byteSize(momentumBytes))
         models among servers: \(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))
         all \(topology.training.steps) steps: \(byteSize(total * Double(topology.training.steps)))
-      \(linkTimes(bytes: total / Double(n_ps)))
+      \(linkTimes(bytes: total / Double(serverCount)))
       """
   }
 

@@ -7,9 +7,9 @@
 /// checkpoints (`Resumption`) and its `LastingState`.
 /// Links drop the messages of other generations (`Session`).
 ///
-/// A server complains if it has completed no step for a while (`StallTimeout`), and any node has said that it was restarted
-/// in this generation. A node says so until the generation ends: it cannot know whether the run will still miss what it
-/// has lost. A run without restarts and attackers sends none of these messages.
+/// A server complains if it has completed no step for a while (`StallTimeout`), and any node has said that it was
+/// restarted in this generation. A node says so until the generation ends: it cannot know whether the run will still
+/// miss what it has lost. A run without restarts and attackers sends none of these messages.
 ///
 /// `Documentation/concepts/recovery.md` has the argument.
 public struct GenerationMachine: Machine {

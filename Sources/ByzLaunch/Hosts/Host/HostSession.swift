@@ -236,7 +236,7 @@ extension HostSession {
     try hostDirectory.write(order, to: hostDirectory.preflightOrder)
     try replaceFile(at: hostDirectory.preflightTopology, with: topology)
     let arguments = [executable, "host", hostDirectory.path, "--try", "--launched-by", "\(getpid())"]
-    preflight = (try ChildProcess("the preflight check", arguments, errors: hostDirectory.preflightLog), .now)
+    preflight = (try ChildProcess("the preflight", arguments, errors: hostDirectory.preflightLog), .now)
   }
 
   private func watchPreflight() {
@@ -251,7 +251,7 @@ extension HostSession {
       ?? PreflightReport(problems: process.isRunning ? ["Python does not answer"] : [])
     if !process.isRunning && !report.isComplete {
       report.problems.append(
-        "the preflight check \(process): \(lastLines(ofLog: hostDirectory.preflightLog).split(separator: "\n").last ?? "")"
+        "the preflight \(process): \(lastLines(ofLog: hostDirectory.preflightLog).split(separator: "\n").last ?? "")"
       )
     }
     endPreflight()
