@@ -16,6 +16,7 @@ public final class Sweep {
   private let executable: String
   /// The digest of `executable`, which is a part of the runs' ids, and the file's date.
   private let program: (digest: String, date: Date?)
+  private let sources: PythonSources
   private let display: Display
   private let wake = DispatchSemaphore(value: 0)
   private(set) var rows: [SweepRow]
@@ -38,7 +39,7 @@ public final class Sweep {
   ///   - directory: the sweep's directory. Results in it are reused.
   ///   - executable: the program `byzsgd`.
   ///   - display: shows progress and errors.
-  /// - Throws: if `executable` cannot be read.
+  /// - Throws: if `executable` cannot be read, or no Python can look for the modules of a program.
   public init(
     _ combinations: [Grid.Combination], besides others: [Grid.Combination], of grid: Grid, as kind: RunKind,
     jobs: Int, keepsNodes: Bool, format: SweepTable.Format, directory: SweepDirectory, executable: String,
@@ -54,7 +55,9 @@ public final class Sweep {
     self.display = display
     let program = (digest: digest(of: try Data(contentsOf: URL(filePath: executable))), date: Self.date(of: executable))
     self.program = program
-    let sources = PythonSources(beside: executable)
+    let sources = try PythonSources(
+      of: (combinations + others).compactMap { try? $0.topology.get() }, beside: executable)
+    self.sources = sources
     func row(_ combination: Grid.Combination) -> SweepRow {
       var row = SweepRow(combination, as: kind, by: program.digest, importing: sources)
       // A real run may have failed because the host was busy. A simulated run would fail again.
@@ -237,8 +240,7 @@ extension Sweep {
   /// The changed program or Python file, because of which the result would not belong to the id of `run`; nil if
   /// nothing has changed.
   private func changeOfSources(of run: SweptRun) -> Failure? {
-    let sources = PythonSources(beside: executable)
-    let isSame = SweptRun(run.topology, as: run.kind, by: program.digest, importing: sources).id == run.id
+    let isSame = SweptRun(run.topology, as: run.kind, by: program.digest, importing: sources.reread()).id == run.id
     guard !isSame || Self.date(of: executable) != program.date else { return nil }
     let changed =
       isSame

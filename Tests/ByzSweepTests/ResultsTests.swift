@@ -17,7 +17,9 @@ import Testing
   }
 
   private func rows(of grid: Grid) throws -> [SweepRow] {
-    try grid.combinations().map { SweepRow($0, as: .simulated, by: "a1", importing: PythonSources(beside: "/byzsgd")) }
+    try grid.combinations().map {
+      SweepRow($0, as: .simulated, by: "a1", importing: try PythonSources(of: [], beside: "/byzsgd"))
+    }
   }
 
   private func summary(
@@ -102,7 +104,7 @@ import Testing
   @Test func theNameOfARunCoversAllThatMatters() throws {
     func id(_ set: [String] = [], as kind: RunKind = .simulated, by program: String = "a1") throws -> String {
       let topology = try Topology(file: Self.topology, overriding: set)
-      return SweptRun(topology, as: kind, by: program, importing: PythonSources(beside: "/byzsgd")).id
+      return SweptRun(topology, as: kind, by: program, importing: try PythonSources(of: [], beside: "/byzsgd")).id
     }
     let base = try id()
     #expect(base.count == 16 && base.allSatisfy(\.isHexDigit))
@@ -126,7 +128,9 @@ import Testing
     func id() throws -> String {
       let set = ["training.aggregation=python:\(root)/own/rules.py:middle"]
       let topology = try Topology(file: Self.topology, overriding: set)
-      return SweptRun(topology, as: .simulated, by: "a1", importing: PythonSources(beside: "\(root)/byzsgd")).id
+      return SweptRun(
+        topology, as: .simulated, by: "a1", importing: try PythonSources(of: [topology], beside: "\(root)/byzsgd")
+      ).id
     }
     try write("from parts.inner import middle", to: "own/rules.py")
     try write("middle = 1", to: "own/parts/inner/__init__.py")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import sys
 import tempfile
@@ -146,3 +147,19 @@ class NeedsTests(unittest.TestCase):
 
     def test_modules_of_this_package_do_not_count_as_installed(self):
         self.assertEqual(ask("missing", "json", "bridge", "no_such_module"), ["bridge", "no_such_module"])
+
+    def test_possible_modules_include_those_with_computed_names(self):
+        certain = {
+            "main.py": "import helper, deep\nsys.path.append('lib')\nimport_module(f'nets.{name}')",
+            "helper.py": "",
+        }
+        possible = dict.fromkeys(["beside.py", "lib/deep/__init__.py", "nets/small.py"], "")
+        with tempfile.TemporaryDirectory() as top:
+            for name, text in {**certain, **possible, "unnamed/other.py": ""}.items():
+                path = pathlib.Path(top, name)
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_text(text)
+            for question, expected in ("modules", certain), ("possible", certain | possible):
+                self.assertEqual(
+                    {os.path.relpath(path, top) for path in ask(question, f"{top}/main.py")}, set(expected)
+                )

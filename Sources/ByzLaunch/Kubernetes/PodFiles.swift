@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -25,13 +26,13 @@ struct PodFiles {
       let names = examples.map(\.description).joined(separator: ", ")
       notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
-    var waiting = topology.code(of: nodes).map(\.path) + settings.files
-    var added = Set<String>()
-    while let path = waiting.popLast() {
-      guard added.insert(path).inserted else { continue }
-      let data = try add(path)
-      if path.hasSuffix(".py") { waiting += try Self.modules(importedBy: data, at: path) }
+    let named = Set((topology.code(of: nodes).map(\.path) + settings.files).map { RunDirectory.absolute($0) })
+    var imported: Set<String> = []
+    for path in named.sorted() {
+      try add(path)
+      if path.hasSuffix(".py") { imported.formUnion(try Self.modules(importedBy: path)) }
     }
+    for path in imported.subtracting(named).sorted() { try add(path) }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
     let size = contents.values.joined().reduce(0) {
@@ -45,37 +46,30 @@ struct PodFiles {
     }
   }
 
-  private mutating func add(_ path: String) throws(Failure) -> Data {
+  private mutating func add(_ path: String) throws(Failure) {
     let name = CodeFile.name(of: path)
     guard contents[name] == nil, name.wholeMatch(of: /[\w-][\w.-]*/.asciiOnlyWordCharacters()) != nil else {
       throw Failure(description: "\(path): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
     }
     guard !name.hasSuffix(".secret") else { throw Failure(description: "\(path): keys belong in the Secret") }
     do {
-      let data = try readNamedFile(path, atMost: Self.maxBytes)
-      contents[name] = data
-      return data
+      contents[name] = try readNamedFile(path, atMost: Self.maxBytes)
     } catch {
       throw Failure(description: "\(path) cannot go into the ConfigMap: \(error); \(Self.largeAdvice)")
     }
   }
 
-  /// The files beside `path` that its import statements name.
-  private static func modules(importedBy source: Data, at path: String) throws(Failure) -> [String] {
-    let statement = /(?m)(?:^|[;:])[ \t]*(?:from (\w+)|import ([\w., ]+))/
-    let statements = String(decoding: source, as: UTF8.self).matches(of: statement)
-    let names = statements.flatMap { ($0.1 ?? $0.2 ?? "").split(separator: ",") }
-      .map { $0.drop(while: \.isWhitespace).prefix { $0 != "." && $0 != " " } }
-    let stems: [String] = names.filter { !$0.isEmpty }.map { "\(path.throughLastSlash)\($0)" }
-    func hasModules(_ directory: String) -> Bool {
-      FileManager.default.enumerator(atPath: directory)?.contains { ($0 as? String)?.hasSuffix(".py") == true } ?? false
+  /// The files beside `path` that it imports, directly or not.
+  private static func modules(importedBy path: String) throws(Failure) -> [String] {
+    let modules: [String]
+    do { modules = try PythonNeeds.modules(of: path).filter { $0 != path && $0.hasSuffix(".py") } } catch {
+      throw Failure(description: "cannot find the modules that \(path) imports: \(error)")
     }
-    if let package = stems.first(where: hasModules) {
+    if let package = modules.map(parentDirectory).first(where: { $0 != parentDirectory(of: path) }) {
       throw Failure(
         description: "\(path) imports the directory \(package), and a ConfigMap has none; install that package in the "
           + "image, and move it away from the program")
     }
-    let modules = stems.map { $0 + ".py" }.filter(FileManager.default.fileExists(atPath:))
     // The directory may be a partner's, and a link may lead to a secret.
     if let link = modules.first(where: { (try? FileManager.default.destinationOfSymbolicLink(atPath: $0)) != nil }) {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")

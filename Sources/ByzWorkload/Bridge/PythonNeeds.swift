@@ -2,7 +2,7 @@ import ByzSystem
 import CProcess
 import Foundation
 
-/// What a user's Python files need to run on another host. `Python/byzsgd/_node/needs.py` finds it.
+/// What a user's Python files need, for hosts, pods and sweeps. `Python/byzsgd/_node/needs.py` finds it.
 package struct PythonNeeds: Decodable {
   package struct File: Decodable {
     /// An absolute path.
@@ -46,6 +46,13 @@ package struct PythonNeeds: Decodable {
   package init(_ request: Request) throws {
     let text = String(decoding: try JSONEncoder().encode(request), as: UTF8.self)
     self = try Self.ask(PythonProcess.interpreter, ["files", text])
+  }
+
+  /// The Python file `program`, and the files that it imports from its directory, also through links. None is executed.
+  ///
+  /// - Parameter withPossible: whether to include the modules that it may import by computed names or paths.
+  package static func modules(of program: String, withPossible: Bool = false) throws -> [String] {
+    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program])
   }
 
   /// Makes programs that start from now on list the files that they open in the file at `path`; nil ends that.

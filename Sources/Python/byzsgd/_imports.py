@@ -1,4 +1,4 @@
-"""Finds the files that importing a module reads, without importing it."""
+"""Tells `Imports` where this process finds its modules."""
 
 from __future__ import annotations
 
@@ -8,10 +8,9 @@ import pkgutil
 import site
 import sys
 import sysconfig
-from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
-from ._node.needs import Source
+from ._node.needs import Imports
 
 
 def imported_files(words: set[str]) -> list[str]:
@@ -23,51 +22,37 @@ def imported_files(words: set[str]) -> list[str]:
         os.path.join(os.path.realpath(directory), "")
         for directory in (sysconfig.get_path("stdlib"), site.getusersitepackages(), *site.getsitepackages())
     )
-    pending = set(words)
-    seen = {"__main__"}
-    files = set()
-    while pending:
-        seen.add(name := pending.pop())
-        if not (spec := find(name)):
-            continue
-        found = {name.rpartition(".")[0]}
-        # A function has `from package import module` as two words.
-        modules = pkgutil.iter_modules(spec.submodule_search_locations or [])
-        found.update(f"{name}.{module.name}" for module in modules if module.name in words)
-        if spec.origin and os.path.isfile(spec.origin):
-            files.add(spec.origin)
-            if not os.path.realpath(spec.origin).startswith(installed):
-                found |= imports(name, spec.origin, is_package=spec.submodule_search_locations is not None)
-        pending |= found - seen
-    return sorted(files)
+
+    def is_own(path: str) -> bool:
+        return not os.path.realpath(path).startswith(installed)
+
+    imports = Imports(locate, follows=is_own)
+    names = {word for word in words if word.count(".") <= 20 and all(map(str.isidentifier, word.split(".")))}
+    seen: set[str] = set()
+    while new := names - seen:
+        seen |= new
+        for name in new:
+            imports.add(imports.files_of(name))
+            # A function has `from package import module` as two words.
+            top, *rest = name.split(".")
+            members = pkgutil.iter_modules([os.path.join(base, *rest) for base in locate(top)])
+            names.update(f"{name}.{member.name}" for member in members if member.name in words)
+        names |= held_modules(set(filter(is_own, imports.files)))
+    return sorted(imports.files)
 
 
-def find(name: str) -> ModuleSpec | None:
-    """Where Python has found a module, or would find it."""
-    if spec := getattr(sys.modules.get(name), "__spec__", None):
-        return spec
-    parent, _, last = name.rpartition(".")
-    if not last.isidentifier() or name.count(".") > 20:
-        return None
-    if not parent:
-        return None if name in sys.modules else importlib.util.find_spec(name)
-    directories = getattr(find(parent), "submodule_search_locations", None)
-    # With the whole name, a package without `__init__.py` would need its parent to be imported.
-    return PathFinder.find_spec(last, list(directories)) if directories else None
+def locate(name: str) -> list[str]:
+    """Where Python has found a top-level module, or would find it: its directories, or its file without a suffix."""
+    spec = getattr(sys.modules[name], "__spec__", None) if name in sys.modules else importlib.util.find_spec(name)
+    if spec is None or name == "__main__":
+        return []
+    if spec.submodule_search_locations is not None:
+        return list(spec.submodule_search_locations)
+    return [os.path.join(os.path.dirname(spec.origin), name)] if spec.has_location and spec.origin else []
 
 
-def imports(name: str, path: str, is_package: bool) -> set[str]:
-    """The names that a module imports, and all their prefixes. Not all are modules."""
-    # These include modules from `importlib.import_module`.
-    values = list(vars(sys.modules[name]).values()) if name in sys.modules else []
-    found = {value.__name__ for value in values if type(value) is ModuleType}
-    try:
-        statements = list(Source(path).imports()) if path.endswith(".py") else []
-    except (SyntaxError, ValueError, RecursionError):
-        # A node reports that, if it uses the file.
-        statements = []
-    package = name.split(".")[: None if is_package else -1]
-    for module, dots, _ in statements:
-        parts = (package[: len(package) + 1 - dots] if dots else []) + module.split(".")
-        found.update(".".join(parts[: end + 1]) for end in range(len(parts)))
-    return found
+def held_modules(files: set[str]) -> set[str]:
+    """The modules in the variables of the loaded `files`. These include modules from `importlib.import_module`."""
+    loaded = [vars(module) for module in list(sys.modules.values()) if type(module) is ModuleType]
+    values = [value for variables in loaded if variables.get("__file__") in files for value in list(variables.values())]
+    return {value.__name__ for value in values if type(value) is ModuleType}

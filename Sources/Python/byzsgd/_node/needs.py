@@ -1,10 +1,14 @@
-"""Finds what a user's Python files need on another host.
+"""Finds what a user's Python files need, without executing them: for hosts, pods, sweeps and pickled functions.
 
 Runs as a script, with the standard library alone, and prints its answer as JSON.
 
 python needs.py files REQUEST     the files and modules that some Python files need; PythonNeeds.swift has the fields
+python needs.py modules FILE      a Python file, and those that it imports from its directory
+python needs.py possible FILE     the same, with those that it may import by computed names or paths
 python needs.py missing MODULE... those modules that this Python lacks
 """
+
+from __future__ import annotations
 
 import os
 import sys
@@ -18,8 +22,11 @@ if __name__ == "__main__":
 import ast
 import glob
 import importlib.util
+import itertools
 import json
 import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
 
 MAX_FILES = 20000
 JOINING = {"join", "joinpath", "Path", "PurePath"}
@@ -28,11 +35,11 @@ UNCHANGING = {"str", "fspath", "abspath", "realpath", "normpath", "resolve", "ab
 TAKES_PATH = re.compile(r"load|open|read|from_|folder|dataset|path|dir|root|glob|walk", re.IGNORECASE)
 
 
-def name_of(node):
-    return getattr(node, "id", None) or getattr(node, "attr", "")
+def name_of(node: ast.AST) -> str:
+    return getattr(node, "id", "") or getattr(node, "attr", "")
 
 
-def is_writing(node):
+def is_writing(node: ast.Call | ast.Attribute) -> bool:
     """Whether a call or a method writes the file that it gets."""
     if isinstance(node, ast.Attribute):
         return node.attr.startswith("write")
@@ -49,7 +56,7 @@ def is_writing(node):
 class Source:
     """The imports and paths in a Python file."""
 
-    def __init__(self, path):
+    def __init__(self, path: str) -> None:
         with open(path, "rb") as file:
             self.tree = ast.parse(file.read(), path)
         self.parents = {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
@@ -61,7 +68,7 @@ class Source:
             if isinstance(target, ast.Name)
         }
 
-    def imports(self):
+    def imports(self) -> Iterator[tuple[str, int, str]]:
         """(module, number of leading dots, "at once", "later" or "optional") for each module that may be imported."""
         for node in self.parents:
             if isinstance(node, ast.Import):
@@ -79,11 +86,18 @@ class Source:
                 need = "later" if any(isinstance(outer, ast.FunctionDef) for outer in self.around(node)) else "at once"
             yield from ((*name, need) for name in names)
 
-    def around(self, node):
-        while node := self.parents.get(node):
+    def around(self, node: ast.AST) -> Iterator[ast.AST]:
+        while node in self.parents:
+            node = self.parents[node]
             yield node
 
-    def paths(self):
+    def words(self) -> Iterator[str]:
+        """The words in all strings."""
+        for node in self.parents:
+            if isinstance(node, ast.Constant) and isinstance(node.value, str):
+                yield from re.findall(r"[\w-]+", node.value)
+
+    def paths(self) -> Iterator[tuple[str, bool]]:
         """(pattern, whether it may be a directory) for each expression that may be a path to read.
 
         `*` stands for unknown text.
@@ -107,7 +121,7 @@ class Source:
             pattern = self.pattern(node)
             yield pattern, "/" in pattern or bool(TAKES_PATH.search(user))
 
-    def parts(self, node):
+    def parts(self, node: ast.AST) -> Sequence[ast.AST | str] | None:
         """The texts and expressions of which a path consists; None if `node` does not make one."""
         if isinstance(node, ast.Constant) and isinstance(node.value, str):
             return [glob.escape(node.value.replace("\0", ""))]
@@ -126,7 +140,7 @@ class Source:
             return node.args[:1] or [getattr(node.func, "value", "*")]
         return None
 
-    def pattern(self, node, depth=0):
+    def pattern(self, node: ast.AST | str, depth: int = 0) -> str:
         if isinstance(node, str):
             return node
         parts = [self.values[node.id]] if isinstance(node, ast.Name) and node.id in self.values else self.parts(node)
@@ -135,7 +149,7 @@ class Source:
             return "." if self.is_known_directory(node) else "*"
         return "".join(self.pattern(part, depth + 1) for part in parts)
 
-    def is_known_directory(self, node, depth=0):
+    def is_known_directory(self, node: ast.AST, depth: int = 0) -> bool:
         """Whether an expression follows from the path of the file or from the working directory."""
         return depth <= 8 and any(
             name_of(part) in ("__file__", "getcwd", "cwd")
@@ -146,19 +160,81 @@ class Source:
         )
 
 
-class Needs:
-    """The files in a program's directory that it needs, and the installed modules."""
+class Imports:
+    """Files, with all that the Python files among them import.
 
-    def __init__(self, program, excluded):
+    Args:
+        locate: for the name of a top-level module, the paths at which it may be, without a suffix.
+        admits: whether an imported file may be added.
+        follows: whether to look for the imports of a file.
+    """
+
+    def __init__(
+        self,
+        locate: Callable[[str], Iterable[str]],
+        admits: Callable[[str], bool] = lambda path: True,
+        follows: Callable[[str], bool] = lambda path: True,
+    ) -> None:
+        self.locate = locate
+        self.admits = admits
+        self.follows = follows
+        self.files: set[str] = set()
+        # The top-level modules without such a file, by when they are needed.
+        self.others: dict[str, set[str]] = {"at once": set(), "later": set(), "optional": set()}
+        self.sources: list[Source] = []
+
+    def add(self, paths: Iterable[str]) -> None:
+        pending = list(paths)
+        while pending:
+            path = pending.pop()
+            if path not in self.files:
+                self.files.add(path)
+                pending += self.read(path)
+
+    def read(self, path: str) -> Iterator[str]:
+        """Parses a file, notes its other modules, and yields the files that it imports."""
+        if not (path.endswith(".py") and os.path.isfile(path) and self.follows(path)):
+            return
+        try:
+            source = Source(path)
+        except (OSError, SyntaxError, ValueError, RecursionError):
+            # A node reports that, if it uses the file.
+            return
+        self.sources.append(source)
+        for name, dots, need in source.imports():
+            package = os.path.normpath(os.path.join(path, *[".."] * dots)) if dots else None
+            found = self.files_of(name, package)
+            if not found and not dots:
+                self.others[need].add(name.partition(".")[0])
+            yield from found
+
+    def files_of(self, module: str, package: str | None = None) -> list[str]:
+        """The files of a module and of its packages. A relative import has the directory of a `package`."""
+        top, *rest = module.split(".")
+        paths = []
+        for base in [os.path.join(package, top)] if package else self.locate(top):
+            for stem in itertools.accumulate([base, *rest], os.path.join):
+                paths += [f"{stem}.py", f"{stem}/__init__.py", *glob.glob(glob.escape(stem) + ".*so")]
+        return [path for path in paths if os.path.isfile(path) and self.admits(path)]
+
+
+class Needs:
+    """The files in a program's directory that it needs on another host, and the installed modules."""
+
+    def __init__(self, program: str, excluded: list[str]) -> None:
         self.directory = os.path.dirname(program)
         self.excluded = [path for path in excluded if path.startswith(self.directory + "/")]
-        # Whether each file is data.
-        self.files = {}
-        self.modules = {"at once": set(), "later": set(), "optional": set()}
-        self.patterns = set()
-        self.add(program)
+        self.imports = Imports(lambda name: [os.path.join(self.directory, name)], admits=self.may_leave)
+        self.imports.add([program])
+        # The files that the program may read from a node's data directory.
+        self.data: set[str] = set()
 
-    def may_leave(self, named):
+    @property
+    def files(self) -> dict[str, bool]:
+        """Whether each file is only data."""
+        return dict.fromkeys(self.data, True) | dict.fromkeys(self.imports.files, False)
+
+    def may_leave(self, named: str) -> bool:
         """Whether a file or directory may be sent.
 
         Hidden files, keys, runs and installed packages never are, nor links to them or out of the directory.
@@ -179,7 +255,7 @@ class Needs:
                 path = os.path.dirname(path)
         return True
 
-    def take(self, path, is_data=False):
+    def take(self, path: str, is_data: bool = False) -> bool:
         """Adds a file, or all in a directory, if they may be sent. Returns whether there was any."""
         path = os.path.normpath(path)
         if path != self.directory and not self.may_leave(path):
@@ -197,43 +273,28 @@ class Needs:
             self.add(path, is_data)
         return os.path.isfile(path)
 
-    def add(self, path, is_data=False):
-        is_new = path not in self.files
-        self.files[path] = is_data and self.files.get(path, True)
-        if len(self.files) > MAX_FILES:
+    def add(self, path: str, is_data: bool) -> None:
+        if not is_data:
+            self.imports.add([path])
+        elif path not in self.data:
+            self.data.add(path)
+            self.imports.add(self.imports.read(path))
+        if len(self.data) + len(self.imports.files) > MAX_FILES:
             raise OSError(
                 f"the program names more than {MAX_FILES} files, such as {path}: list those to send in launch.files, "
                 "and name data in data.path"
             )
-        if not is_new or not path.endswith(".py"):
-            return
-        try:
-            source = Source(path)
-        except (SyntaxError, ValueError, RecursionError):
-            # The trial on the hosts reports it, if the file is used.
-            return
-        self.patterns.update(source.paths())
-        for name, dots, need in source.imports():
-            base = os.path.normpath(os.path.join(path, *[".."] * dots)) if dots else self.directory
-            if not self.take_module(base, name.split(".")) and not dots:
-                self.modules[need].add(name.partition(".")[0])
 
-    def take_module(self, base, names):
-        """Adds the files of a module and of its packages. Returns whether there are any."""
-        found = False
-        for name in names:
-            base = os.path.join(base, name)
-            for path in [f"{base}.py", f"{base}/__init__.py", *glob.glob(glob.escape(base) + ".*so")]:
-                found |= self.take(path)
-        return found
-
-    def take_named(self, with_data):
+    def take_named(self, with_data: bool) -> None:
         """Adds the files that the Python files name.
 
         A path in an unknown directory counts as data, since that may be a node's.
         """
-        done = set()
-        while new := self.patterns - done:
+        done: set[tuple[str, bool]] = set()
+        read = 0
+        while unread := self.imports.sources[read:]:
+            read += len(unread)
+            new = {path for source in unread for path in source.paths()} - done
             done |= new
             for pattern, may_be_directory in new:
                 rest = re.sub(r"^([*.]/+)+", "", pattern)
@@ -242,9 +303,7 @@ class Needs:
                 is_vague = "*" in rest and not re.search(r"\w/|\w.*\.\w+$", rest)
                 if is_vague or is_data and not with_data or not re.search(r"\w", rest) or len(rest) > 1000:
                     continue
-                is_part = any(
-                    other.startswith(pattern.rstrip("/") + "/") and other != pattern for other, _ in self.patterns
-                )
+                is_part = any(other.startswith(pattern.rstrip("/") + "/") and other != pattern for other, _ in done)
                 for base in {self.directory, os.getcwd()}:
                     for path in glob.glob(os.path.join(glob.escape(base), rest)):
                         if (
@@ -256,7 +315,7 @@ class Needs:
                             self.take(path, is_data)
 
 
-def opened_files(listing):
+def opened_files(listing: str | None) -> list[str]:
     """The files in a list from `record_opened`, with sources in place of compiled modules."""
     if not listing or not os.path.exists(listing):
         return []
@@ -265,21 +324,27 @@ def opened_files(listing):
     return [re.sub(r"__pycache__/([^/.]+)\.[^/]*\.pyc$", r"\1.py", path) for path in paths]
 
 
-def record_opened(listing):
+def record_opened(listing: str) -> None:
     """Lists each file that this process reads from now on in the file `listing`."""
     descriptor = os.open(listing, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
 
-    def note(event, arguments):
+    def note(event: str, arguments: tuple[Any, ...]) -> None:
         if event == "open" and isinstance(arguments[0], (str, bytes)) and not arguments[2] & os.O_WRONLY:
             os.write(descriptor, os.fsencode(os.path.abspath(arguments[0])) + b"\0")
 
     sys.addaudithook(note)
 
 
-def files(sources, excluded, withData, patterns=None, opened=None):
-    found = {}
+def files(
+    sources: list[str],
+    excluded: list[str],
+    withData: bool,
+    patterns: list[str] | None = None,
+    opened: str | None = None,
+) -> dict[str, object]:
+    found: dict[str, bool] = {}
     modules = {"numpy"}
-    later = set()
+    later: set[str] = set()
     matched = set()
     for source in sources:
         needs = Needs(source, excluded)
@@ -293,8 +358,8 @@ def files(sources, excluded, withData, patterns=None, opened=None):
             if any([needs.take(path) for path in glob.glob(os.path.join(glob.escape(needs.directory), pattern))]):
                 matched.add(pattern)
         found.update({path: is_data and found.get(path, True) for path, is_data in needs.files.items()})
-        modules |= needs.modules["at once"]
-        later |= needs.modules["later"]
+        modules |= needs.imports.others["at once"]
+        later |= needs.imports.others["later"]
     # A program may add directories to `sys.path`.
     own = {part.partition(".")[0] for path in found if path.endswith(".py") for part in path.split("/")[-2:]}
     not_installed = {"byzsgd", "__future__", "__main__", *missing((modules | later) & own)}
@@ -307,15 +372,44 @@ def files(sources, excluded, withData, patterns=None, opened=None):
     }
 
 
-def missing(modules):
+def modules_of(program: str, with_possible: bool) -> list[str]:
+    """A Python file, and those that it imports from its directory.
+
+    Possible modules are all beside the program, and all in the directories below it that a string names, as in
+    `sys.path.append("lib")` or `import_module(f"nets.{name}")`.
+    """
+    directories = {os.path.dirname(program)}
+    while True:
+        imports = Imports(lambda name: [os.path.join(directory, name) for directory in directories])
+        imports.add([program])
+        if not with_possible:
+            return sorted(imports.files)
+        imports.add(path for directory in directories for path in glob.glob(f"{glob.escape(directory)}/*.py"))
+        words = {word for source in imports.sources for word in source.words()}
+        named = (os.path.join(directory, word) for directory in directories for word in words)
+        # Links may form cycles.
+        found = {os.path.realpath(path) for path in named if os.path.isdir(path)}
+        if found <= directories:
+            return sorted(imports.files)
+        directories |= found
+
+
+def missing(modules: Iterable[str]) -> list[str]:
     return [module for module in modules if not importlib.util.find_spec(module)]
 
 
-if __name__ == "__main__":
+def answer(question: str, *arguments: str) -> object:
+    if sys.version_info < (3, 9):  # noqa: UP036 (a host can have any Python)
+        return {"error": "it is older than Python 3.9"}
     try:
-        if sys.version_info < (3, 9):  # noqa: UP036 (a host can have any Python)
-            raise OSError("it is older than Python 3.9")
-        answer = files(**json.loads(sys.argv[2])) if sys.argv[1] == "files" else missing(sys.argv[2:])
+        if question == "files":
+            return files(**json.loads(arguments[0]))
+        if question == "missing":
+            return missing(arguments)
+        return modules_of(arguments[0], with_possible=question == "possible")
     except OSError as error:
-        answer = {"error": str(error)}
-    print("\n" + json.dumps(answer))
+        return {"error": str(error)}
+
+
+if __name__ == "__main__":
+    print("\n" + json.dumps(answer(*sys.argv[1:])))
