@@ -78,7 +78,7 @@ import Testing
 
   @Test func changingSizesCauseOneAllocationASecond() {
     var assembly = Assembly(of: [6, 11], pieceLength: 4)
-    var start = ContinuousClock.now
+    let start = ContinuousClock.now
     let accepted = [(6, 0), (11, 0), (6, 0), (11, 0), (6, 1)].map { total, seconds in
       let position = Pieces.Position(offset: 0, total: total, sequence: 0)
       let outcome = [UInt8](1...4).withUnsafeBytes {
