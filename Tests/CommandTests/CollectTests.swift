@@ -71,18 +71,21 @@ import Testing
   @Test func wrongUsage() throws {
     _ = try run()
     for (hosts, message) in [
-      ([], "Missing expected argument '<directories> ...'"),
+      ([], "pass either the run directories"),
       ([host(0), host(0)], "server-0 is in \(host(0)) and in \(host(0))"),
       (["/nowhere"], "/nowhere is no run directory: its directory nodes cannot be read: No such file"),
       (["\(host(0))/nodes"], "is no run directory"),
       ([quadratic], "is no run directory"),
     ] {
       let result = try collect(hosts)
-      #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
+      #expect(result.status == 64, "\(result.errors)")
+      #expect(result.output.isEmpty)
+      #expect(result.errors.contains(message))
       #expect(!FileManager.default.fileExists(atPath: "\(directory.path)/whole"))
     }
     let other = try Running(["collect", "/nowhere/t.yaml", host(0)]).wait()
-    #expect(other.status == 64 && other.errors.contains("cannot read /nowhere/t.yaml"))
+    #expect(other.status == 64)
+    #expect(other.errors.contains("cannot read /nowhere/t.yaml"))
   }
 
   /// Nodes that ran another topology were not in this run, however they fared.
