@@ -7,7 +7,7 @@ package struct ClassRecall: Equatable {
   package let label: Int
   package let value: Double
 
-  /// The same as in `Python/byzsgd/_torch/evaluation.py`.
+  /// The same as in `Python/byzsgd/_model/classes.py`.
   private static let prefix = "recall_of_class_"
 
   /// The name of the metric for the class `label`.

@@ -136,7 +136,7 @@ import Testing
     let result = try python(
       """
       import io, json, random, torch
-      from byzsgd._torch import safetensors as _safetensors
+      from byzsgd._model import safetensors as _safetensors
 
       path = "\(temporary.path)/state"
       state = {0: {"a": torch.tensor(3.0), "b": torch.arange(6).reshape(2, 3).t().bfloat16(), "c": [None, (1, "x")],

@@ -8,7 +8,7 @@ import unittest
 import torch
 
 import byzsgd
-from byzsgd._torch.network import Network
+from byzsgd._model.network import Network
 
 
 class KerasTests(unittest.TestCase):

@@ -21,9 +21,9 @@ from torch import nn
 
 import byzsgd
 from byzsgd._errors import BudgetError
-from byzsgd._node import accounting
-from byzsgd._node.ledger import Account, Ledger
-from byzsgd._torch import privacy
+from byzsgd._privacy import accounting
+from byzsgd._privacy import mechanism as privacy
+from byzsgd._privacy.ledger import Account, Ledger
 
 sys.path.append(str(Path(__file__).parents[1] / "Python"))
 from node import Failed, Node  # noqa: E402

@@ -13,7 +13,7 @@ from modules import CASES, Case
 from torch import nn
 
 import byzsgd
-from byzsgd._torch.layout import plain
+from byzsgd._model.layout import plain
 
 STEPS = 20
 # Without the module that changes its parameters, which needs its own optimizer, and without the compiled one, which

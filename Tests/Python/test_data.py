@@ -14,7 +14,7 @@ from torch.nn import functional
 from torch.utils.data import DataLoader, Dataset, IterableDataset, Subset, TensorDataset, WeightedRandomSampler
 
 import byzsgd
-from byzsgd._torch.examples import Examples
+from byzsgd._model.examples import Examples
 
 COUNT = 60
 

@@ -10,7 +10,7 @@ from torch import nn
 from torch.nn import functional
 
 import byzsgd
-from byzsgd._torch import evaluation
+from byzsgd._model import evaluation
 
 COUNT = 251
 

@@ -19,7 +19,7 @@ from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 import byzsgd
 from byzsgd._node import bridge
-from byzsgd._torch import state
+from byzsgd._worker import parts
 
 COMMON = np.arange(5, dtype=np.float32)
 
@@ -46,7 +46,7 @@ def script(count=40, epochs=4, accumulate=1, rate=0.1, optimizer=torch.optim.SGD
     """
 
     def program():
-        state.SAVING_SHARE = math.inf
+        parts.SAVING_SHARE = math.inf
         torch.manual_seed(3)
         model = nn.Sequential(nn.Dropout(0.2), nn.Linear(4, 1))
         run = byzsgd.join(model, test=lambda: (model(torch.ones(4)), 0.5), epochs=epochs)
@@ -78,7 +78,7 @@ def counting(body, **options):
     """A script whose `step` adds 1 to the first weight. `body(run, step, model)` is its loop."""
 
     def program():
-        state.SAVING_SHARE = math.inf
+        parts.SAVING_SHARE = math.inf
         model = nn.Linear(4, 1)
         run = byzsgd.join(model, **options)
 
@@ -380,7 +380,7 @@ class TestRestarts:
 
     def test_local_and_unfrozen_layers(self, tmp_path):
         def program():
-            state.SAVING_SHARE = math.inf
+            parts.SAVING_SHARE = math.inf
             model = nn.ModuleList(nn.Linear(1, 1, bias=False) for _ in range(3))
             nn.init.zeros_(model[2].weight)
             model[0].requires_grad_(False)

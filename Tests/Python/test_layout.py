@@ -13,9 +13,9 @@ from torch.nn import functional
 
 import byzsgd
 from byzsgd import ProgramError
+from byzsgd._model import frozen, safetensors
+from byzsgd._model.network import Network
 from byzsgd._node.bridge import Vector
-from byzsgd._torch import frozen, safetensors
-from byzsgd._torch.network import Network
 
 
 class Model(nn.Module):

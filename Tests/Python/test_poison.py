@@ -9,7 +9,7 @@ from torch import nn
 from torch.nn import functional
 
 import byzsgd
-from byzsgd._torch import poison
+from byzsgd._model import poison
 
 FLIP = {"kind": "label-flip"}
 BACKDOOR = {"kind": "backdoor", "target": 0}

@@ -11,7 +11,7 @@ from test_join import COMMON, counting, said, say
 from torch import nn
 
 import byzsgd
-from byzsgd._torch import generators
+from byzsgd._model import generators
 
 
 def draws():

@@ -17,9 +17,9 @@ from ._client.figures import figures
 from ._client.launch import example, launch, resume, simulate, sweep, worst_case
 from ._client.rules import aggregate, attack, attacks, pre_aggregations, rules
 from ._client.run import Run, Sweep, WorstCases
+from ._data.shares import Worker
 from ._errors import ProgramError
 from ._node.bridge import Poison, Server, Task, tasks
-from ._node.data import Worker
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     import torch
 
-    from ._torch.join import JoinedRun
+    from ._join.joined_run import JoinedRun
 
     _Module = TypeVar("_Module", bound=torch.nn.Module)
 
@@ -112,7 +112,7 @@ def train(
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
         SystemExit: No node has started this program.
     """
-    from ._torch.training import Program, Training
+    from ._train.training import Program, Training
 
     program = Program(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local)
     Training(program).run()
@@ -160,7 +160,7 @@ def join(
     Raises:
         ProgramError: An argument cannot be used, or the program has joined with another model before.
     """
-    from ._torch.join import join as joined
+    from ._join.joined_run import join as joined
 
     return joined(model, test, epochs, local, trained_later, validate)
 
@@ -182,7 +182,7 @@ def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) 
         ProgramError: The file is invalid, lacks tensors of the module, or has tensors that do not fit it.
         OSError: The file cannot be read.
     """
-    from ._torch.loading import load as read
+    from ._model.exported import load as read
 
     return read(module, path)
 
@@ -203,6 +203,6 @@ def roles(model: torch.nn.Module, local: Any = (), trained_later: Any = ()) -> d
     Raises:
         ProgramError: A part of `local` or `trained_later` selects nothing, or the model has lazy layers.
     """
-    from ._torch.layout import Layout
+    from ._model.layout import Layout
 
     return Layout(model, local, trained_later).roles()

@@ -87,7 +87,7 @@ def print_ledgers(directories):
     """Ends this process with the status of `byzsgd ledger`."""
     try:
         from byzsgd._errors import ProgramError
-        from byzsgd._node.ledger import Ledger
+        from byzsgd._privacy.ledger import Ledger
     except ModuleNotFoundError as error:
         sys.exit(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
     try:

@@ -28,8 +28,8 @@ def open_within(directory, *names, limit):
         raise
     finally:
         os.close(parent)
-    file = open(descriptor, "rb")
-    status = os.fstat(descriptor)  # noqa: SIM115 (the caller closes it)
+    file = open(descriptor, "rb")  # noqa: SIM115 (the caller closes it)
+    status = os.fstat(descriptor)
     if stat.S_ISREG(status.st_mode) and status.st_size <= limit:
         return file
     file.close()

@@ -1,6 +1,6 @@
 """The roles of a model's tensors, which decide whether they travel and how they are combined.
 
-`_torch/layout.py` finds them in a PyTorch module. Without a module, they follow from names and types.
+`_model/layout.py` finds them in a PyTorch module. Without a module, they follow from names and types.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def listed(roles: Roles | None) -> dict[str, str] | list[str] | None:
         return None
     if hasattr(roles, "named_modules"):
         # FLARE copies every file that an import statement leads to into a job, which would be much of PyTorch.
-        layout = importlib.import_module("._torch.layout", __package__)
+        layout = importlib.import_module("._model.layout", __package__)
         return layout.Layout(roles).roles()
     if isinstance(roles, str) or not isinstance(roles, (Mapping, Sequence)):
         raise ValueError(f"roles must be a PyTorch module, or a dictionary or list of roles, not {roles!r}")

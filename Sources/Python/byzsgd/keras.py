@@ -9,12 +9,12 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 from ._errors import ProgramError, warn
-from ._torch.adapters import Attributes, Fit, StepCount
+from ._join.adapters import Attributes, Fit, StepCount
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from ._torch.join import JoinedRun
+    from ._join.joined_run import JoinedRun
 
 _UNSUPPORTED = "validation_split", "class_weight", "sample_weight", "steps_per_epoch"
 

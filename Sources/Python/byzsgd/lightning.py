@@ -6,7 +6,7 @@ from typing import Any
 
 import lightning.pytorch
 
-from ._torch.lightning import Joining
+from ._join.lightning_hooks import Joining
 
 
 class JoinCallback(Joining, lightning.pytorch.Callback):

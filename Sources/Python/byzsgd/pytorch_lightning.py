@@ -6,7 +6,7 @@ from typing import Any
 
 import pytorch_lightning
 
-from ._torch.lightning import Joining
+from ._join.lightning_hooks import Joining
 
 
 class JoinCallback(Joining, pytorch_lightning.Callback):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import transformers
 
 from . import join
-from ._torch.adapters import Attributes, Fit, StepCount
+from ._join.adapters import Attributes, Fit, StepCount
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Literal, SupportsFloat
 
 import numpy as np
 
+from .._data.shares import Worker
 from .._errors import ProgramError, warnings
 from .arrays import Gradient, read_only
-from .data import Worker
 from .initial import InitialModel
 from .metrics import measurement
 from .secret import fill_generators, site_secret
-from .states import save_state, saved_states
+from .state_files import save_state, saved_states
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray

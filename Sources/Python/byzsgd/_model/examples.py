@@ -10,9 +10,9 @@ import numpy as np
 import torch
 from torch.utils.data import DataLoader, IterableDataset, Subset, TensorDataset, default_collate
 
+from .._data.shares import Share, columns, each, listing
+from .._data.shares import rows as count_rows
 from .._errors import ProgramError
-from .._node.data import Share, columns, each, listing
-from .._node.data import rows as count_rows
 from .generators import seeded
 
 # The number of skipped examples that are all listed in the log.

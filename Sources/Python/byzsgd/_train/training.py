@@ -10,17 +10,17 @@ from typing import Any
 import torch
 
 from .._errors import ProgramError
+from .._model.classes import ClassMetrics
+from .._model.examples import Examples, describe
+from .._model.generators import seeded
+from .._model.network import Network
+from .._model.poison import attacked_class
 from .._node.bridge import Bridge
 from .._node.turns import in_turn
+from .._worker.runtime import Runtime, save_pretrained, use_threads
 from .balance import RowsByClass, check_sampler
-from .classes import ClassMetrics
 from .descent import Descent
-from .examples import Examples, describe
-from .generators import seeded
-from .network import Network
 from .optimizer import Optimizer, is_finite
-from .poison import attacked_class
-from .runtime import Runtime, save_pretrained, use_threads
 
 # The number of recent local steps of which at most half may be skipped.
 WINDOW = 100
@@ -173,7 +173,7 @@ class Training:
             raise ProgramError("training.privacy: the results of validate= would have no noise; leave it out")
         if runtime not in self.mechanisms:
             # Opacus takes long to import.
-            from .privacy import Mechanism
+            from .._privacy.mechanism import Mechanism
 
             mechanism = Mechanism(runtime, examples, task, self.bridge.secret(task.directory))
             # At a model of their choice, servers could ask about the examples by whether the checks fail.

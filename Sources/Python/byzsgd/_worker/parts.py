@@ -10,9 +10,9 @@ import torch
 
 from .._errors import ProgramError, warn
 from .._files import open_within
-from .._node.states import save_state, saved_states
-from . import safetensors
-from .examples import describe, log
+from .._model import safetensors
+from .._model.examples import describe, log
+from .._node.state_files import save_state, saved_states
 from .schedule import counters
 
 # The share of the time that a worker may spend on saving its state between checkpoints.

@@ -4,8 +4,8 @@ import inspect
 import math
 
 from .._errors import ProgramError
-from .examples import all_finite
-from .schedule import Schedule
+from .._model.examples import all_finite
+from .._worker.schedule import Schedule
 
 
 class Optimizer:

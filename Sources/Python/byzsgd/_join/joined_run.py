@@ -9,14 +9,14 @@ from typing import Any, TypeVar
 
 import torch
 
+from .._data.shares import Worker
 from .._errors import ProgramError
+from .._model.examples import describe
+from .._model.layout import as_module
+from .._model.network import Network
 from .._node.bridge import Bridge
-from .._node.data import Worker
-from .examples import describe
-from .layout import as_module
+from .._worker.runtime import save_pretrained, use_threads
 from .loop import Loop, measure
-from .network import Network
-from .runtime import save_pretrained, use_threads
 
 Path = TypeVar("Path", str, "os.PathLike[str]")
 Batches = TypeVar("Batches", bound=Iterable[Any])

@@ -30,7 +30,7 @@ def stream_share(data: Any, index: int, count: int) -> Any:
         return data if count == 1 else split_dataset_by_node(data, index, count)
     if "torch" not in sys.modules:
         return Stream(data, index, count)
-    from .._torch.streams import IterableShare
+    from .iterable_share import IterableShare
 
     is_whole = count == 1 and is_instance(data, "torch.utils.data", "IterableDataset")
     return data if is_whole else IterableShare(data, index, count)

@@ -8,7 +8,7 @@ from typing import Any
 
 from torch.utils.data import IterableDataset, get_worker_info
 
-from .._node.streams import Stream
+from .streams import Stream
 
 
 class IterableShare(Stream, IterableDataset):

@@ -11,14 +11,14 @@ from typing import Any
 import torch
 
 from .._errors import ProgramError, warn
+from .._model import generators
+from .._model.examples import log
+from .._model.network import Network
 from .._node.bridge import Task
 from .._node.metrics import by_name
-from . import generators
+from .._worker.runtime import Runtime
 from .clock import Clock
-from .examples import log
 from .loader import Loader
-from .network import Network
-from .runtime import Runtime
 
 
 class Stage(enum.Enum):

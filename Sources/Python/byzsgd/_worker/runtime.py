@@ -9,11 +9,11 @@ from typing import Any
 import torch
 
 from .._errors import ProgramError, warn
+from .._model.generators import Generators
+from .._model.network import Network
 from .._node.bridge import Task, Vector
-from .generators import Generators
-from .network import Network
+from .parts import Part, StateFiles
 from .schedule import Schedule
-from .state import Part, StateFiles
 
 # How often a process may reset the optimizer before it ends.
 MAX_RESETS = 20

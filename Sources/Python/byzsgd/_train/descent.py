@@ -8,7 +8,7 @@ import math
 
 import torch
 
-from .network import views
+from .._model.network import views
 
 
 class Descent:

@@ -13,7 +13,7 @@ import torch
 from .. import join
 from .._errors import ProgramError
 from .adapters import Fit, StepCount
-from .join import JoinedRun
+from .joined_run import JoinedRun
 
 # The callbacks that servers do without: these would replace the common model, stop, or write files.
 NOT_ON_SERVERS = {"Checkpoint", "EarlyStopping", "ProgressBar", "StochasticWeightAveraging", "WeightAveraging"}

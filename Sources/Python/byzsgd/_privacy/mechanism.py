@@ -11,10 +11,10 @@ from opacus import GradSampleModule
 from torch import nn
 
 from .._errors import ProgramError
-from .._node.ledger import Account
-from .evaluation import CLASSES
-from .examples import each_tensor
-from .generators import seeded
+from .._model.evaluation import CLASSES
+from .._model.examples import each_tensor
+from .._model.generators import seeded
+from .ledger import Account
 
 GROUP_NORM = "torch.nn.GroupNorm"
 REPLACEMENTS = {

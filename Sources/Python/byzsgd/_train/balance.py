@@ -10,7 +10,7 @@ import torch
 from torch.utils.data import BatchSampler, RandomSampler, SequentialSampler
 
 from .._errors import ProgramError
-from .examples import Examples, describe
+from .._model.examples import Examples, describe
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from .._errors import ProgramError
-from . import generators
+from .._model import generators
 
 if TYPE_CHECKING:
     from .loop import Loop

@@ -1,0 +1,1 @@
+"""`byzsgd.join`: a script or a framework has the training loop. Begin with `machine.py`."""

@@ -1,0 +1,1 @@
+"""A PyTorch module as nodes see it: its tensors in a vector, its batches, its gradients and its metrics."""

@@ -1,0 +1,1 @@
+"""Differentially private gradients, and the ledger of what a site has spent on them."""

@@ -1,1 +1,0 @@
-"""Trains PyTorch modules with the tasks of a node. Only this package imports PyTorch."""

@@ -1,0 +1,1 @@
+"""`byzsgd.train`: the package draws the batches, and computes the gradients."""
