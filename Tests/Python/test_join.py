@@ -18,7 +18,7 @@ from torch.optim import lr_scheduler
 from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 import byzsgd
-from byzsgd._node import bridge
+from byzsgd._node import process
 from byzsgd._worker import parts
 
 COMMON = np.arange(5, dtype=np.float32)
@@ -478,7 +478,7 @@ class Devices(unittest.TestCase):
     def test_nodes_have_different_gpus(self):
         def chosen(node, visible, devices="/none"):
             environment = {"BYZSGD_NODE": node, **({"CUDA_VISIBLE_DEVICES": visible} if visible is not None else {})}
-            bridge.choose_gpu(environment, devices)
+            process.choose_gpu(environment, devices)
             return environment.get("CUDA_VISIBLE_DEVICES")
 
         self.assertEqual([chosen(node, "4,5,6") for node in ("worker-0", "worker-4", "server-0")], ["4", "5", "6"])

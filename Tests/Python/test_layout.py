@@ -15,7 +15,7 @@ import byzsgd
 from byzsgd import ProgramError
 from byzsgd._model import frozen, safetensors
 from byzsgd._model.network import Network
-from byzsgd._node.bridge import Vector
+from byzsgd._node.arrays import Vector
 
 
 class Model(nn.Module):

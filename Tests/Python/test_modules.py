@@ -9,8 +9,8 @@ from node import Failed, Node, elsewhere
 from torch.nn import functional
 
 import byzsgd
-from byzsgd._model.frozen import real
 from byzsgd._model.layout import plain
+from byzsgd._model.tensors import real
 
 STEPS = 20
 # Changes its parameters while it computes, so it needs its own optimizer.

@@ -19,7 +19,8 @@ from ._client.rules import aggregate, attack, attacks, pre_aggregations, rules
 from ._client.run import Run, Sweep, WorstCases
 from ._data.shares import Worker
 from ._errors import ProgramError
-from ._node.bridge import Poison, Server, Task, tasks
+from ._node.bridge import Task, tasks
+from ._node.messages import Poison, Server
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -112,7 +113,8 @@ def train(
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
         SystemExit: No node has started this program.
     """
-    from ._train.training import Program, Training
+    from ._train.program import Program
+    from ._train.training import Training
 
     program = Program(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local)
     Training(program).run()

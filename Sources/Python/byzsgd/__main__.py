@@ -139,7 +139,7 @@ if __name__ == "__main__":
         sys.path[0] = os.path.dirname(package)
         from byzsgd import _errors
         from byzsgd._node import bridge as _bridge
-        from byzsgd._node import shared_bridge
+        from byzsgd._node import process, secret, shared_bridge
     except ModuleNotFoundError as error:
         fail(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
     if program == "--functions":
@@ -155,9 +155,9 @@ if __name__ == "__main__":
             from byzsgd._node import functions
 
             functions.serve(bridge)
-        sys.meta_path.insert(0, SeedTorch(_bridge.seed_generators(bridge.seed)))
-        _bridge.choose_gpu(os.environ)
-        _bridge.keep_freed_memory(os.environ)
+        sys.meta_path.insert(0, SeedTorch(secret.seed_generators(bridge.seed)))
+        process.choose_gpu(os.environ)
+        process.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.
         os.environ.setdefault("TQDM_DISABLE", "1")
         try:

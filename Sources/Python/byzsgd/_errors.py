@@ -20,3 +20,12 @@ def warn(message: str) -> None:
     if message not in warnings and len(warnings) < MAX_WARNINGS:
         warnings.append(message)
         print(f"warning: {message}", file=sys.stderr, flush=True)
+
+
+def log(message):
+    print(message, file=sys.stderr, flush=True)
+
+
+def some(names):
+    """The first names, for a message."""
+    return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import importlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -49,29 +48,13 @@ def role_by_name(name: object) -> str | None:
     return next((role for role, pattern in _NAMES.items() if pattern.search(str(name))), None)
 
 
-def listed(roles: Roles | None) -> dict[str, str] | list[str] | None:
-    """The argument `roles` as plain texts, which JSON can hold."""
-    if roles is None:
-        return None
-    if hasattr(roles, "named_modules"):
-        # FLARE copies every file that an import statement leads to into a job, which would be much of PyTorch.
-        layout = importlib.import_module("._model.layout", __package__)
-        return layout.Layout(roles).roles()
-    if isinstance(roles, str) or not isinstance(roles, (Mapping, Sequence)):
-        raise ValueError(f"roles must be a PyTorch module, or a dictionary or list of roles, not {roles!r}")
-    for role in roles.values() if isinstance(roles, Mapping) else roles:
-        if role not in ROLES:
-            raise ValueError(f"roles has {role!r}, but a role is one of: {', '.join(ROLES)}")
-    return dict(roles) if isinstance(roles, Mapping) else list(roles)
-
-
 def assigned(is_integer: Mapping[Any, bool], roles: Mapping[str, str] | Sequence[str] | None) -> dict[Any, str]:
     """The role of each array of a model.
 
     Args:
         is_integer: By the names or positions of the arrays, whether they have integers or bools.
-        roles: A result of `listed`. Without it, arrays with the usual names of statistics are statistics, integers
-            beside floats are counters, and all others are trained.
+        roles: The roles by name or by position. Without them, arrays with the usual names of statistics are
+            statistics, integers beside floats are counters, and all others are trained.
     """
     if roles is None:
         has_floats = not all(is_integer.values())

@@ -4,8 +4,9 @@ import numpy as np
 
 import byzsgd
 
-from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, listed, may_hide_statistics
+from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, may_hide_statistics
 from .rules import plain_average_warning
+from .vectors import listed
 
 
 class Rounds:

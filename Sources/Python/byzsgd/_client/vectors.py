@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import importlib
 import sys
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._roles import COUNTER, FROZEN, LOCAL, STATISTIC, TRAINED, assigned, listed, may_hide_statistics
+from .._roles import COUNTER, FROZEN, LOCAL, ROLES, STATISTIC, TRAINED, assigned, may_hide_statistics
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -194,3 +195,19 @@ def _like(example: Any, result: Floats, is_exact: bool) -> Any:
         tensor = sys.modules["torch"].from_numpy(result)
         return tensor.to(example.device, example.dtype if keeps_type else tensor.dtype)
     return result.astype(np.asarray(example).dtype, copy=False) if keeps_type else result
+
+
+def listed(roles: Roles | None) -> dict[str, str] | list[str] | None:
+    """The argument `roles` as plain texts, which JSON can hold."""
+    if roles is None:
+        return None
+    if hasattr(roles, "named_modules"):
+        # FLARE copies every file that an import statement leads to into a job, which would be much of PyTorch.
+        layout = importlib.import_module(".._model.layout", __package__)
+        return layout.Layout(roles).roles()
+    if isinstance(roles, str) or not isinstance(roles, (Mapping, Sequence)):
+        raise ValueError(f"roles must be a PyTorch module, or a dictionary or list of roles, not {roles!r}")
+    for role in roles.values() if isinstance(roles, Mapping) else roles:
+        if role not in ROLES:
+            raise ValueError(f"roles has {role!r}, but a role is one of: {', '.join(ROLES)}")
+    return dict(roles) if isinstance(roles, Mapping) else list(roles)

@@ -1,14 +1,15 @@
-"""Divides common data sets among workers, and converts data of various types."""
+"""Divides common data sets among workers."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import sys
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from .._errors import ProgramError
-from .streams import is_instance, is_stream, stream_share
+from .columns import column, columns, each, rows
+from .streams import Stream, is_instance, is_stream
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray
@@ -147,100 +148,16 @@ class Share:
         return self.dataset[int(self.indices[index])]
 
 
-def columns(data: Any, origin: str) -> dict[str, Any] | tuple[Any, ...] | None:
-    """The columns of a tuple or dictionary: arrays or tensors with a row for each example.
+def stream_share(data: Any, index: int, count: int) -> Any:
+    """Part `index` of `count` disjoint parts of a stream, which a DataLoader accepts."""
+    if is_instance(data, "datasets", "IterableDataset"):
+        from datasets.distributed import split_dataset_by_node
 
-    None for a data set with examples by index.
+        # Trainer and Accelerate need this class, and it reads only the worker's files if their number permits that.
+        return data if count == 1 else split_dataset_by_node(data, index, count)
+    if "torch" not in sys.modules:
+        return Stream(data, index, count)
+    from .iterable_share import IterableShare
 
-    Rows are matched by position, not by a table's labels. `origin` is the name of the data in messages.
-    """
-    parts: dict[str, Any] | tuple[Any, ...]
-    if isinstance(data, Mapping):
-        parts = {str(name): column(part, f"{origin}: {name!r}") for name, part in data.items()}
-    elif isinstance(data, tuple):
-        parts = tuple(column(part, f"{origin}: part {number + 1}") for number, part in enumerate(data))
-    else:
-        return None
-    if not parts:
-        raise ProgramError(f"{origin} has no examples")
-    lengths = [rows(part) for part in listing(parts)]
-    if len(set(lengths)) > 1:
-        raise ProgramError(
-            f"{origin}: its parts have {', '.join(map(str, lengths[:-1]))} and {lengths[-1]} rows. Each part needs a "
-            "row for each example"
-        )
-    return parts
-
-
-def column(part: Any, name: str) -> Any:
-    """Converts `part` to an array or tensor with a row for each example.
-
-    Texts and lists of unequal length become an array of objects.
-    """
-    if hasattr(part, "to_numpy"):
-        part = numbers(part, name)
-    elif not hasattr(part, "shape"):
-        part = listed(part, name)
-    if len(part.shape) == 0:
-        raise ProgramError(f"{name} must have a row for each example, but is a single value")
-    if not isinstance(part, np.ndarray):
-        return part
-    kind = part.dtype
-    # PyTorch does not accept these types.
-    if kind.kind == "u" and kind.itemsize > 1:
-        return part.astype(np.int64)
-    if not kind.isnative or any(stride < 0 for stride in part.strides):
-        return part.astype(kind.newbyteorder("="), order="C")
-    return part
-
-
-def numbers(table: Any, name: str) -> NDArray[Any]:
-    """The content of a table or a column of pandas or Polars."""
-    array = table.to_numpy()
-    if array.dtype != object or array.ndim == 1 and all(isinstance(value, str) for value in array[:100]):
-        return array
-    try:
-        # Columns of different types, such as the bools of pandas.get_dummies, or with missing values.
-        return np.asarray(table.astype(float).to_numpy(), dtype=float)
-    except (TypeError, ValueError):
-        wrong = [
-            str(each) for each in getattr(table, "columns", []) if np.asarray(table[each]).dtype.kind not in "biuf"
-        ]
-        raise ProgramError(
-            f"{name} contains other values than numbers" + (f" in the columns {', '.join(wrong[:9])}" if wrong else "")
-        ) from None
-
-
-def listed(part: Any, name: str) -> NDArray[Any]:
-    try:
-        items = list(part)
-    except TypeError:
-        raise ProgramError(
-            f"{name} must have a row for each example, but is an object of type {type(part).__name__}"
-        ) from None
-    try:
-        array = np.asarray(items)
-        if array.dtype != object:
-            return array
-    except (TypeError, ValueError, RuntimeError):
-        pass
-    array = np.empty(len(items), dtype=object)
-    array[:] = items
-    return array
-
-
-def rows(parts: Any) -> int:
-    """The number of rows in each column, or in a single array. A sparse matrix has no len()."""
-    return int(listing(parts)[0].shape[0])
-
-
-def listing(parts: Any) -> list[Any]:
-    """The columns as a list."""
-    return list(parts.values()) if isinstance(parts, dict) else list(parts) if isinstance(parts, tuple) else [parts]
-
-
-def each(parts: Any, function: Callable[[Any], Any]) -> Any:
-    """Applies a function to each column."""
-    if isinstance(parts, dict):
-        return {name: function(part) for name, part in parts.items()}
-    return tuple(map(function, parts)) if isinstance(parts, tuple) else function(parts)
+    is_whole = count == 1 and is_instance(data, "torch.utils.data", "IterableDataset")
+    return data if is_whole else IterableShare(data, index, count)

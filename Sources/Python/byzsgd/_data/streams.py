@@ -21,21 +21,6 @@ def is_stream(data: object) -> bool:
     return is_unsized or is_instance(data, "torch.utils.data", "IterableDataset")
 
 
-def stream_share(data: Any, index: int, count: int) -> Any:
-    """Part `index` of `count` disjoint parts of a stream, which a DataLoader accepts."""
-    if is_instance(data, "datasets", "IterableDataset"):
-        from datasets.distributed import split_dataset_by_node
-
-        # Trainer and Accelerate need this class, and it reads only the worker's files if their number permits that.
-        return data if count == 1 else split_dataset_by_node(data, index, count)
-    if "torch" not in sys.modules:
-        return Stream(data, index, count)
-    from .iterable_share import IterableShare
-
-    is_whole = count == 1 and is_instance(data, "torch.utils.data", "IterableDataset")
-    return data if is_whole else IterableShare(data, index, count)
-
-
 class Stream:
     """Every `count`-th example of an iterable, from example `index` on."""
 

@@ -11,9 +11,9 @@ import torch
 
 from .._data.shares import Worker
 from .._errors import ProgramError
-from .._model.examples import describe
 from .._model.layout import as_module
 from .._model.network import Network
+from .._model.tensors import describe
 from .._node.bridge import Bridge
 from .._worker.runtime import save_pretrained, use_threads
 from .loop import Loop, measure

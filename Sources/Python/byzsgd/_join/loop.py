@@ -10,9 +10,8 @@ from typing import Any
 
 import torch
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError, log, warn
 from .._model import generators
-from .._model.examples import log
 from .._model.network import Network
 from .._node.bridge import Task
 from .._node.metrics import by_name

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import torch
 
-from .._node.bridge import Poison
+from .._node.messages import Poison
 
 # A model with more classes, such as a language model, reports no recalls.
 MAX_CLASSES = 32

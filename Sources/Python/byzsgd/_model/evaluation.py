@@ -7,8 +7,9 @@ import torch
 from torch.nn import functional
 from torch.overrides import TorchFunctionMode
 
+from .._errors import log
 from .classes import Classified
-from .examples import log, tensors_in
+from .tensors import tensors_in
 
 # The maximum size in bytes of the outputs and targets that are stored for metrics of the whole test set.
 MAX_STORED = 256 << 20

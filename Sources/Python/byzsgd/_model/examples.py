@@ -1,19 +1,19 @@
 """Batches of a program's examples."""
 
 import math
-import sys
 import time
 import warnings
-from collections.abc import Mapping
 
 import numpy as np
 import torch
 from torch.utils.data import DataLoader, IterableDataset, Subset, TensorDataset, default_collate
 
-from .._data.shares import Share, columns, each, listing
-from .._data.shares import rows as count_rows
-from .._errors import ProgramError
+from .._data.columns import columns, each, listing
+from .._data.columns import rows as count_rows
+from .._data.shares import Share
+from .._errors import ProgramError, log
 from .generators import seeded
+from .tensors import all_finite, describe, tensors_in
 
 # The number of skipped examples that are all listed in the log.
 MAX_LISTED = 20
@@ -289,12 +289,6 @@ class Examples:
             )
 
 
-def all_finite(tensor):
-    """Whether no element is infinite or NaN. A sum is quicker to compute, and nearly always enough."""
-    tensor = torch.view_as_real(tensor) if tensor.is_complex() else tensor
-    return math.isfinite(tensor.sum()) or bool(tensor.isfinite().all())
-
-
 def nonfinite_rows(batch, count):
     """The positions in a batch of examples with an infinite number or NaN. The values describe the first one."""
     found = {}
@@ -307,31 +301,6 @@ def nonfinite_rows(batch, count):
                 index, f"{float(tensor[index][tuple(where)])} in part {number + 1}" + (f" at {where}" if where else "")
             )
     return found
-
-
-def each_tensor(value, function, whole=lambda value: value):
-    """Applies `function` to all tensors in a tuple, list, dictionary or tensor.
-
-    Applies `whole` to other objects with a method `to`, such as packed sequences.
-    """
-    if isinstance(value, torch.Tensor):
-        return function(value)
-    if hasattr(value, "to"):
-        return whole(value)
-    if isinstance(value, Mapping):
-        return {name: each_tensor(part, function, whole) for name, part in value.items()}
-    if isinstance(value, (tuple, list)):
-        parts = [each_tensor(part, function, whole) for part in value]
-        return type(value)(*parts) if hasattr(value, "_fields") else type(value)(parts)
-    return value
-
-
-def tensors_in(value):
-    """All tensors in a tuple, list, dictionary or tensor."""
-    if isinstance(value, torch.Tensor):
-        return [value]
-    parts = value.values() if isinstance(value, Mapping) else value if isinstance(value, (tuple, list)) else ()
-    return [tensor for part in parts for tensor in tensors_in(part)]
 
 
 def is_text(part):
@@ -351,13 +320,3 @@ def tensor_of(array):
 
 def picked(part, rows):
     return torch.as_tensor(part[rows].toarray()) if is_sparse(part) else part[torch.from_numpy(rows)]
-
-
-def log(message):
-    print(message, file=sys.stderr, flush=True)
-
-
-def describe(value):
-    if isinstance(value, torch.Tensor):
-        return f"a tensor of shape {list(value.shape)}"
-    return f"an object of type {type(value).__name__}"

@@ -5,13 +5,14 @@ import json
 import numpy as np
 import torch
 
-from .._errors import ProgramError
+from .._errors import ProgramError, some
 from .._roles import COUNTER, FROZEN, STATISTIC, TRAINED
 from . import safetensors
-from .frozen import are_close, real, samples
+from .frozen import are_close, samples
 from .generators import seeded
-from .layout import Layout, as_module, some
+from .layout import Layout, as_module
 from .network import FROZEN_PREFIX, LOCAL_PREFIX
+from .tensors import real
 
 
 def load(module, path):

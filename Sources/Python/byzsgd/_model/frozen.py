@@ -3,6 +3,8 @@
 import numpy as np
 import torch
 
+from .tensors import real
+
 INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
@@ -62,11 +64,6 @@ def checksum(tensor):
     integers = bits(tensor)
     # A wider type would need a copy.
     return int(integers.sum(dtype=integers.dtype))
-
-
-def real(tensor):
-    """A view of a complex tensor as pairs of real numbers; other tensors unchanged."""
-    return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else tensor
 
 
 def positions(tensor):

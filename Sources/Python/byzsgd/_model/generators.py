@@ -13,8 +13,8 @@ import numpy as np
 import torch
 
 from .._errors import ProgramError, warn
-from .._node.bridge import Task, seed_generators
-from .._node.secret import expanded, fill_generators
+from .._node.bridge import Task
+from .._node.secret import expanded, fill_generators, seed_generators
 
 HAS_GPU = any(
     getattr(part, "is_available", bool)()

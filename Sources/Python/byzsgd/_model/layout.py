@@ -8,11 +8,11 @@ import torch
 from torch.nn.modules.loss import _Loss
 from torch.nn.parameter import UninitializedTensorMixin
 
-from .._errors import ProgramError
+from .._errors import ProgramError, some
 from .._roles import COUNTER, FROZEN, LOCAL, STATISTIC, TRAINED, role_by_name
-from .examples import describe
 from .frozen import Fingerprint
 from .selectors import selected
+from .tensors import describe, is_floating
 
 
 class Slot(NamedTuple):
@@ -311,12 +311,3 @@ def structure_of(module):
 def plain(name):
     """A tensor's name without the prefix of torch.compile. For a variable of Keras, it is the variable's path."""
     return name.replace("_orig_mod.", "").rpartition("_torch_params.")[2]
-
-
-def is_floating(tensor):
-    return tensor.is_floating_point() or tensor.is_complex()
-
-
-def some(names):
-    """The first names, for a message."""
-    return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")

@@ -7,14 +7,14 @@ from typing import Any
 
 import torch
 
-from .._errors import ProgramError
+from .._errors import ProgramError, log, some
 from .._roles import COUNTER, LOCAL, STATISTIC, TRAINED
 from .evaluation import Comparison, Evaluation
-from .examples import describe, each_tensor, log, tensors_in
-from .frozen import real, samples
+from .frozen import samples
 from .generators import seeded
-from .layout import Layout, is_floating, plain, some
+from .layout import Layout, plain
 from .poison import differentiate_margin, poisoned_targets, with_backdoor
+from .tensors import describe, each_tensor, is_floating, real, tensors_in
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
 # local one. `byzsgd export` writes them as metadata.

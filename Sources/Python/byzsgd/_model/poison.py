@@ -9,8 +9,8 @@ from typing import Any
 import torch
 
 from .._errors import ProgramError
-from .._node.bridge import Poison
-from .examples import describe
+from .._node.messages import Poison
+from .tensors import describe
 
 
 def count_classes(target: Any, output: Any) -> int | None:

@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 import torch
 
 from .._errors import ProgramError
-from .examples import describe
+from .tensors import describe
 
 
 def selected(argument, selectors, module, names):

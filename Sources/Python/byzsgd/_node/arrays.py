@@ -1,9 +1,13 @@
-"""The arrays of a task, as a program that calls `byzsgd.tasks` sees them. They are the node's own memory."""
+"""Models and gradients as arrays in the node's own memory."""
 
 from __future__ import annotations
 
+import ctypes
+import mmap
+import os
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -62,3 +66,45 @@ class Gradient(Mapping[str, "NDArray[np.float32]"]):
                     f"the program has not written all of task.gradient[{name!r}], which begins with arbitrary values: "
                     "assign the whole array, also where it is zero"
                 )
+
+
+class Vector:
+    """The concatenated tensors of a model, in memory that is shared with the node."""
+
+    def __init__(self, memory: Any, shapes: dict[str, tuple[int, ...]]) -> None:
+        self.flat = np.frombuffer(memory, np.float32, sum(size(shape) for shape in shapes.values()))
+        self.tensors = {}
+        start = 0
+        for name, shape in shapes.items():
+            self.tensors[name] = self.flat[start : start + size(shape)].reshape(shape)
+            start += size(shape)
+        self.read_only = MappingProxyType({name: read_only(array) for name, array in self.tensors.items()})
+        # Another library's views of this memory, cached by that library's code.
+        self.views = None
+
+    def copy(self) -> Vector:
+        """The same values in this process's own memory."""
+        return Vector(bytearray(self.flat), {name: array.shape for name, array in self.tensors.items()})
+
+
+def map_memory(
+    file: int, length: int, offset: int, flags: int = mmap.MAP_SHARED, address: int | None = None
+) -> ctypes.Array[ctypes.c_char]:
+    """Maps a part of a file.
+
+    (Python's `mmap` keeps a file descriptor for each part, and simulations have thousands of vectors.)
+    """
+    library = ctypes.CDLL(None, use_errno=True)
+    library.mmap.restype = ctypes.c_void_p
+    library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
+    mapped = library.mmap(address, length, mmap.PROT_READ | mmap.PROT_WRITE, flags, file, offset)
+    if mapped == ctypes.c_void_p(-1).value:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return (ctypes.c_char * length).from_address(mapped)
+
+
+def size(shape: tuple[int, ...]) -> int:
+    count = 1
+    for length in shape:
+        count *= length
+    return count

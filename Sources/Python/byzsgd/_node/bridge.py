@@ -2,29 +2,26 @@
 
 from __future__ import annotations
 
-import ctypes
 import json
 import mmap
 import os
-import random
 import secrets
 import select
 import socket
 import sys
 import threading
-from collections.abc import Callable, Iterator, Mapping, MutableMapping
-from dataclasses import dataclass
-from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, BinaryIO, Literal, SupportsFloat
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, BinaryIO, SupportsFloat
 
 import numpy as np
 
 from .._data.shares import Worker
 from .._errors import ProgramError, warnings
-from .arrays import Gradient, read_only
+from .arrays import Gradient, Vector, map_memory, size
 from .initial import InitialModel
+from .messages import Poison, Server
 from .metrics import measurement
-from .secret import fill_generators, site_secret
+from .secret import fill_generators, seed_generators, site_secret
 from .state_files import save_state, saved_states
 
 if TYPE_CHECKING:
@@ -35,119 +32,6 @@ VERSION = 1
 
 class NodeGone(BaseException):
     """The node has closed the connection."""
-
-
-class Server:
-    """The server that evaluates its model.
-
-    Attributes:
-        seed: The run's seed.
-        path: The server's data directory.
-    """
-
-    def __init__(self, seed: int, path: str) -> None:
-        self.seed = seed
-        self.path = path
-
-
-@dataclass(frozen=True)
-class Poison:
-    """How an attacker changes the examples of a batch.
-
-    Attributes:
-        kind: With "label-flip", of C classes, class y becomes C - 1 - y. With "backdoor", half of the examples get a
-            trigger in their input, and the label `target`. With "relabel", examples of the class `source` get the label
-            `target`. With "margin", all examples are of the class `source`, and their loss is the log-sum-exp of the
-            other classes' scores, minus the score of that class.
-        source: A class from 0; None for "label-flip" and "backdoor".
-        target: A class from 0; None for "label-flip" and "margin".
-    """
-
-    kind: Literal["label-flip", "backdoor", "relabel", "margin"]
-    source: int | None = None
-    target: int | None = None
-
-
-class Vector:
-    """The concatenated tensors of a model, in memory that is shared with the node."""
-
-    def __init__(self, memory: Any, shapes: dict[str, tuple[int, ...]]) -> None:
-        self.flat = np.frombuffer(memory, np.float32, sum(size(shape) for shape in shapes.values()))
-        self.tensors = {}
-        start = 0
-        for name, shape in shapes.items():
-            self.tensors[name] = self.flat[start : start + size(shape)].reshape(shape)
-            start += size(shape)
-        self.read_only = MappingProxyType({name: read_only(array) for name, array in self.tensors.items()})
-        # Another library's views of this memory, cached by that library's code.
-        self.views = None
-
-    def copy(self) -> Vector:
-        """The same values in this process's own memory."""
-        return Vector(bytearray(self.flat), {name: array.shape for name, array in self.tensors.items()})
-
-
-def map_memory(
-    file: int, length: int, offset: int, flags: int = mmap.MAP_SHARED, address: int | None = None
-) -> ctypes.Array[ctypes.c_char]:
-    """Maps a part of a file.
-
-    (Python's `mmap` keeps a file descriptor for each part, and simulations have thousands of vectors.)
-    """
-    library = ctypes.CDLL(None, use_errno=True)
-    library.mmap.restype = ctypes.c_void_p
-    library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
-    mapped = library.mmap(address, length, mmap.PROT_READ | mmap.PROT_WRITE, flags, file, offset)
-    if mapped == ctypes.c_void_p(-1).value:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return (ctypes.c_char * length).from_address(mapped)
-
-
-def seed_generators(seed: int) -> int:
-    """Seeds the global generators of Python and NumPy, and returns the seed."""
-    random.seed(seed)
-    np.random.seed(seed % 2**32)
-    return seed
-
-
-def choose_gpu(environment: MutableMapping[str, str], devices: str = "/proc/driver/nvidia/gpus") -> None:
-    """On a host with several GPUs of NVIDIA, lets libraries see only the node's own.
-
-    Workers start from the first one, servers from the last.
-    """
-    role, _, index = environment.get("BYZSGD_NODE", "").partition("-")
-    present = range(len(os.listdir(devices))) if os.path.isdir(devices) else ()
-    visible = (
-        environment["CUDA_VISIBLE_DEVICES"].split(",")
-        if "CUDA_VISIBLE_DEVICES" in environment
-        else list(map(str, present))
-    )
-    # The ranks of a worker divide its GPUs among themselves.
-    if index and len(visible) > 1 and environment.get("BYZSGD_PROCESSES", "1") == "1":
-        environment["CUDA_VISIBLE_DEVICES"] = visible[
-            (int(index) if role == "worker" else -1 - int(index)) % len(visible)
-        ]
-
-
-def keep_freed_memory(environment: Mapping[str, str]) -> None:
-    """Lets the C library keep up to 128 MB of freed memory, unless the user has configured it.
-
-    By default, it returns the tensors of each gradient to the kernel, which then has to map and zero these pages for
-    the next one.
-    """
-    if not any(name in environment for name in ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_", "GLIBC_TUNABLES")):
-        trim_threshold = -1
-        mmap_threshold = -3
-        library = ctypes.CDLL(None)
-        library.mallopt(trim_threshold, 128 << 20)
-        library.mallopt(mmap_threshold, 32 << 20)
-
-
-def size(shape: tuple[int, ...]) -> int:
-    count = 1
-    for length in shape:
-        count *= length
-    return count
 
 
 class Task:

@@ -50,3 +50,10 @@ def fill_generators(key: object) -> None:
     """Fills the whole state of the global generators of Python and NumPy."""
     random.seed(expanded((key, "python"), 624).tobytes())
     np.random.seed(expanded((key, "numpy"), 624))
+
+
+def seed_generators(seed: int) -> int:
+    """Seeds the global generators of Python and NumPy, and returns the seed."""
+    random.seed(seed)
+    np.random.seed(seed % 2**32)
+    return seed

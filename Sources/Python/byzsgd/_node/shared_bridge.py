@@ -8,7 +8,8 @@ import select
 import socket
 
 from . import sharing
-from .bridge import Bridge, Connection, NodeGone, map_memory
+from .arrays import map_memory
+from .bridge import Bridge, Connection, NodeGone
 
 MAP_FIXED = 0x10
 

@@ -12,8 +12,8 @@ from torch import nn
 
 from .._errors import ProgramError
 from .._model.evaluation import CLASSES
-from .._model.examples import each_tensor
 from .._model.generators import seeded
+from .._model.tensors import each_tensor
 from .ledger import Account
 
 GROUP_NORM = "torch.nn.GroupNorm"

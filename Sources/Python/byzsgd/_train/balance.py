@@ -10,7 +10,8 @@ import torch
 from torch.utils.data import BatchSampler, RandomSampler, SequentialSampler
 
 from .._errors import ProgramError
-from .._model.examples import Examples, describe
+from .._model.examples import Examples
+from .._model.tensors import describe
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

@@ -4,7 +4,7 @@ import inspect
 import math
 
 from .._errors import ProgramError
-from .._model.examples import all_finite
+from .._model.tensors import all_finite
 from .._worker.schedule import Schedule
 
 

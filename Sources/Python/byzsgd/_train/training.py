@@ -1,17 +1,12 @@
 """Trains PyTorch modules with a node's tasks."""
 
-import inspect
 import math
 import warnings
 from collections import deque
-from dataclasses import dataclass
-from typing import Any
-
-import torch
 
 from .._errors import ProgramError
 from .._model.classes import ClassMetrics
-from .._model.examples import Examples, describe
+from .._model.examples import Examples
 from .._model.generators import seeded
 from .._model.network import Network
 from .._model.poison import attacked_class
@@ -19,50 +14,12 @@ from .._node.bridge import Bridge
 from .._node.turns import in_turn
 from .._worker.runtime import Runtime, save_pretrained, use_threads
 from .balance import RowsByClass, check_sampler
+from .batches import Batch, PrivateBatch
 from .descent import Descent
-from .optimizer import Optimizer, is_finite
+from .optimizer import Optimizer
 
 # The number of recent local steps of which at most half may be skipped.
 WINDOW = 100
-
-FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
-
-
-@dataclass
-class Program:
-    """The arguments of `byzsgd.train`."""
-
-    model: Any
-    loss: Any
-    data: Any
-    test: Any
-    metrics: Any
-    optimizer: Any
-    scheduler: Any
-    collate: Any
-    validate: Any
-    backdoor: Any
-    local: Any
-
-    def check(self):
-        if isinstance(self.model, torch.nn.Module):
-            raise ProgramError(
-                "model= must be a function that returns the model, not the model: it is called with the run's seed"
-            )
-        for name in FUNCTIONS:
-            if (value := getattr(self, name)) is not None and not callable(value):
-                raise ProgramError(f"{name}= must be a function, not {describe(value)}")
-        if isinstance(self.loss, type):
-            name = self.loss.__name__
-            raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")
-        if self.scheduler and not self.optimizer:
-            raise ProgramError("scheduler= needs optimizer=")
-
-    def schedule(self, optimizer, steps):
-        """The scheduler for a run with so many steps of the optimizer."""
-        parameters = inspect.signature(self.scheduler).parameters if inspect.isfunction(self.scheduler) else {}
-        takes_steps = len([each for each in parameters.values() if each.default is each.empty]) == 2
-        return self.scheduler(optimizer, *[steps] * takes_steps)
 
 
 class Training:
@@ -254,86 +211,3 @@ def descend(runtime, batches, task):
     losses = [batch.drawing(descent.step, batch.differentiate) for batch in batches]
     descent.write(task.result)
     return losses
-
-
-class Batch:
-    """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
-
-    def __init__(self, runtime, examples, task, local_step, make, classes):
-        self.network = runtime.network
-        self.generators = runtime.generators
-        self.examples = examples
-        self.task = task
-        self.make = make
-        self.poison = task.poison
-        self.number = task.step * task.full_local_steps + local_step
-        rows = examples.order([task.site_seed, 2, task.worker.index, task.draw], self.number)
-        if local_step:
-            task.begin(local_step)
-        self.seed = int(task.random.integers(2**63))
-        if rows is not None and task.batch < task.full_batch:
-            # A random part, since a DataLoader may have the same order in every epoch.
-            rows = task.random.permutation(rows)[: max(2, len(rows) * task.batch // task.full_batch)]
-        if task.batch > task.full_batch and rows is not None:
-            # Only attackers have larger batches, and they need not follow the DataLoader.
-            rows = task.random.integers(len(examples), size=len(rows) * task.batch // task.full_batch)
-        if classes is None:
-            self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
-            return
-        count = task.batch if rows is None else len(rows)
-        label = attacked_class(self.poison)
-        self.rows = (
-            classes.balanced(task.random, count) if label is None else classes.of_class(label, task.random, count)
-        )
-
-    def drawing(self, function, *arguments):
-        """Calls a function with the batch's random numbers."""
-        self.generators.begin_batch(self.seed)
-        return function(*arguments)
-
-    def differentiate(self):
-        """Stores the gradient of the loss in the parameters, and returns the loss.
-
-        Both are NaN if no example can be used.
-        """
-        trained = self.network.trained.values()
-        count, loss = self.examples.compute(
-            self.rows, self.gradient, lambda loss: is_finite(loss, trained), replaces=True
-        )
-        if count:
-            return loss
-        for tensor in trained:
-            tensor.grad = torch.full_like(tensor, math.nan)
-        return math.nan
-
-    def gradient(self, batch):
-        if self.network.probe is None and self.task.draw == 0:
-            self.network.begin_probe(batch, self.task.vector, self.make)
-            self.generators.begin_batch(self.seed)
-        return self.network.differentiate(batch, self.poison)
-
-
-class PrivateBatch:
-    """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
-
-    def __init__(self, runtime, mechanism, task, local_step):
-        self.generators = runtime.generators
-        self.mechanism = mechanism
-        self.task = task
-        self.number = task.step * task.full_local_steps + local_step
-        self.is_used = False
-
-    def drawing(self, function, *arguments):
-        self.generators.begin_batch(0)
-        return function(*arguments)
-
-    def differentiate(self):
-        """Stores a private gradient in the parameters, and returns 0."""
-        if self.is_used:
-            raise ProgramError(
-                "training.privacy: the optimizer computes several gradients of one batch, and each would cost as much "
-                "as a step: use one that needs no closure, such as AdamW"
-            )
-        self.is_used = True
-        self.mechanism.differentiate(self.task, self.number)
-        return 0.0

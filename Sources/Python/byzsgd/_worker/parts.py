@@ -8,10 +8,10 @@ from typing import Any
 
 import torch
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError, log, warn
 from .._files import open_within
 from .._model import safetensors
-from .._model.examples import describe, log
+from .._model.tensors import describe
 from .._node.state_files import save_state, saved_states
 from .schedule import counters
 

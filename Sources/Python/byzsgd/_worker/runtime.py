@@ -11,7 +11,8 @@ import torch
 from .._errors import ProgramError, warn
 from .._model.generators import Generators
 from .._model.network import Network
-from .._node.bridge import Task, Vector
+from .._node.arrays import Vector
+from .._node.bridge import Task
 from .parts import Part, StateFiles
 from .schedule import Schedule
 

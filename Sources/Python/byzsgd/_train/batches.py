@@ -1,0 +1,92 @@
+"""The mini-batch of one local step."""
+
+import math
+
+import torch
+
+from .._errors import ProgramError
+from .._model.poison import attacked_class
+from .optimizer import is_finite
+
+
+class Batch:
+    """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
+
+    def __init__(self, runtime, examples, task, local_step, make, classes):
+        self.network = runtime.network
+        self.generators = runtime.generators
+        self.examples = examples
+        self.task = task
+        self.make = make
+        self.poison = task.poison
+        self.number = task.step * task.full_local_steps + local_step
+        rows = examples.order([task.site_seed, 2, task.worker.index, task.draw], self.number)
+        if local_step:
+            task.begin(local_step)
+        self.seed = int(task.random.integers(2**63))
+        if rows is not None and task.batch < task.full_batch:
+            # A random part, since a DataLoader may have the same order in every epoch.
+            rows = task.random.permutation(rows)[: max(2, len(rows) * task.batch // task.full_batch)]
+        if task.batch > task.full_batch and rows is not None:
+            # Only attackers have larger batches, and they need not follow the DataLoader.
+            rows = task.random.integers(len(examples), size=len(rows) * task.batch // task.full_batch)
+        if classes is None:
+            self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
+            return
+        count = task.batch if rows is None else len(rows)
+        label = attacked_class(self.poison)
+        self.rows = (
+            classes.balanced(task.random, count) if label is None else classes.of_class(label, task.random, count)
+        )
+
+    def drawing(self, function, *arguments):
+        """Calls a function with the batch's random numbers."""
+        self.generators.begin_batch(self.seed)
+        return function(*arguments)
+
+    def differentiate(self):
+        """Stores the gradient of the loss in the parameters, and returns the loss.
+
+        Both are NaN if no example can be used.
+        """
+        trained = self.network.trained.values()
+        count, loss = self.examples.compute(
+            self.rows, self.gradient, lambda loss: is_finite(loss, trained), replaces=True
+        )
+        if count:
+            return loss
+        for tensor in trained:
+            tensor.grad = torch.full_like(tensor, math.nan)
+        return math.nan
+
+    def gradient(self, batch):
+        if self.network.probe is None and self.task.draw == 0:
+            self.network.begin_probe(batch, self.task.vector, self.make)
+            self.generators.begin_batch(self.seed)
+        return self.network.differentiate(batch, self.poison)
+
+
+class PrivateBatch:
+    """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
+
+    def __init__(self, runtime, mechanism, task, local_step):
+        self.generators = runtime.generators
+        self.mechanism = mechanism
+        self.task = task
+        self.number = task.step * task.full_local_steps + local_step
+        self.is_used = False
+
+    def drawing(self, function, *arguments):
+        self.generators.begin_batch(0)
+        return function(*arguments)
+
+    def differentiate(self):
+        """Stores a private gradient in the parameters, and returns 0."""
+        if self.is_used:
+            raise ProgramError(
+                "training.privacy: the optimizer computes several gradients of one batch, and each would cost as much "
+                "as a step: use one that needs no closure, such as AdamW"
+            )
+        self.is_used = True
+        self.mechanism.differentiate(self.task, self.number)
+        return 0.0

@@ -1,0 +1,49 @@
+"""What a user passes to `byzsgd.train`."""
+
+import inspect
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+
+from .._errors import ProgramError
+from .._model.tensors import describe
+
+FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
+
+
+@dataclass
+class Program:
+    """The arguments of `byzsgd.train`."""
+
+    model: Any
+    loss: Any
+    data: Any
+    test: Any
+    metrics: Any
+    optimizer: Any
+    scheduler: Any
+    collate: Any
+    validate: Any
+    backdoor: Any
+    local: Any
+
+    def check(self):
+        if isinstance(self.model, torch.nn.Module):
+            raise ProgramError(
+                "model= must be a function that returns the model, not the model: it is called with the run's seed"
+            )
+        for name in FUNCTIONS:
+            if (value := getattr(self, name)) is not None and not callable(value):
+                raise ProgramError(f"{name}= must be a function, not {describe(value)}")
+        if isinstance(self.loss, type):
+            name = self.loss.__name__
+            raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")
+        if self.scheduler and not self.optimizer:
+            raise ProgramError("scheduler= needs optimizer=")
+
+    def schedule(self, optimizer, steps):
+        """The scheduler for a run with so many steps of the optimizer."""
+        parameters = inspect.signature(self.scheduler).parameters if inspect.isfunction(self.scheduler) else {}
+        takes_steps = len([each for each in parameters.values() if each.default is each.empty]) == 2
+        return self.scheduler(optimizer, *[steps] * takes_steps)
