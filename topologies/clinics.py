@@ -48,7 +48,8 @@ def measure(model, images, labels):
 
 
 shares = {}
-for task in byzsgd.tasks({"weight": np.zeros((784, 10)), "bias": np.zeros(10)}, loss="cross_entropy"):
+initial = {"weight": np.zeros((784, 10)), "bias": np.zeros(10)}
+for task in byzsgd.tasks(initial, loss="cross_entropy", reduces_work=True, poisons=["label-flip"]):
     model = task.parameters
     worker = task.worker
     if task.server:
@@ -65,7 +66,7 @@ for task in byzsgd.tasks({"weight": np.zeros((784, 10)), "bias": np.zeros(10)}, 
     if task.validates:
         task.validated(**measure(model, images[held_out], labels[held_out]))
     batch = task.random.choice(rows, task.batch)
-    targets = np.eye(10)[9 - labels[batch] if task.flips_labels else labels[batch]]
+    targets = np.eye(10)[9 - labels[batch] if task.poison else labels[batch]]
     logs = log_probabilities(model, images[batch])
     errors = (np.exp(logs) - targets) / task.batch
     task.gradient["weight"][...] = images[batch].T @ errors / 255

@@ -266,7 +266,7 @@ public struct GradientSample: Sendable {
   public var epsilon: Double?
 
   package static let ignoredWorkText =
-    "the program does not read task.batch and task.local_steps in each task, so its work cannot be reduced"
+    "the program does the full work: follow task.batch and task.local_steps, and pass reduces_work=True to byzsgd.tasks"
 
   /// A gradient with its loss.
   public init(

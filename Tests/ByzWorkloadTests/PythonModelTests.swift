@@ -36,10 +36,10 @@ import Testing
   private static let reporting = """
     import byzsgd, numpy as np
     start = lambda random: {"w": random.normal(size=(2, 3)), "b": np.zeros(())}
-    for task in byzsgd.tasks(start, {"seen": np.ones(2)}, loss="reported"):
+    for task in byzsgd.tasks(start, {"seen": np.ones(2)}, loss="reported", poisons=["label-flip"]):
         if task.gradient:
             task.gradient["w"][...] = 2 * task.parameters["w"]
-            task.gradient["b"][...] = task.worker.index + 10 * task.step + 100 * task.draw + 1000 * task.flips_labels
+            task.gradient["b"][...] = task.worker.index + 10 * task.step + 100 * task.draw + 1000 * bool(task.poison)
             task.gradient["seen"][...] = [task.batch, task.worker.count]
         task.answer(loss=task.random.random() if task.gradient else 0.5, accuracy=0.25, path=len(task.server.path) if \
     task.server else 0)

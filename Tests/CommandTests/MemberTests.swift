@@ -101,9 +101,9 @@ import Testing
       """, to: "fixed.yaml")
     try succeed("launch", topology, "--run-directory", files.path)
     #expect(try files.summary().loss == 40 && files.summary().workers[0].work ?? 1 > 0.9)
-    #expect(files.log(of: "worker-0").ranges(of: "does not read task.batch and task.local_steps").count == 1)
+    #expect(files.log(of: "worker-0").ranges(of: "reduces_work=True").count == 1)
     let simulated = try succeed("simulate", topology, "--run-directory", "\(directory.path)/simulated")
-    #expect(simulated.errors.contains("worker-0: the program does not read task.batch"), "\(simulated)")
+    #expect(simulated.errors.contains("worker-0: the program does the full work"), "\(simulated)")
   }
 
   /// The worker that has started the process ends first, as after Ctrl-C, while the other one waits for a gradient.
@@ -190,7 +190,7 @@ import Testing
     let program = try directory.write(
       """
       import byzsgd, numpy as np, os
-      for task in byzsgd.tasks({"x": np.zeros(1)}, moves=True):
+      for task in byzsgd.tasks({"x": np.zeros(1)}, moves=True, reduces_work=True):
           x = task.parameters["x"][0]
           if task.worker:
               if task.step == 3 and not os.path.exists(__file__ + ".killed"):
@@ -199,7 +199,7 @@ import Testing
               if task.step == 7 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not \
       os.path.exists(__file__ + ".pid"):
                   open(__file__ + ".pid", "w").write(str(os.getpid()))
-                  log = open(os.path.dirname(task.directory) + "/log.txt").read()
+                  log = open(f"\(files.path)/nodes/worker-{task.worker.index}/log.txt").read()
                   os.kill(int(log.partition(" as process ")[2].split()[0]), 9)
               if task.validates and task.worker.index < 2:
                   task.validated(loss=x, accuracy=task.worker.index, process=os.getpid())

@@ -105,7 +105,8 @@ def test_the_gradient_is_the_clipped_sum_with_noise(tmp_path):
         answer = node.answer()
         found = node.vectors[1].copy()
         assert "example" not in node.printed()
-    assert answer.keys() == {"loss", "accuracy", "metrics", "epsilon"} and answer["loss"] is None
+    assert answer.keys() == {"loss", "epsilon"}
+    assert answer["loss"] is None
     module = nn.Sequential(nn.Linear(4, 4), nn.ReLU(), nn.Linear(4, 3))
     total = 0
     nn.utils.vector_to_parameters(torch.from_numpy(start), module.parameters())

@@ -36,16 +36,16 @@ def task_of(network):
     arrays = {name: array for part in network.start() for name, array in part.items()}
     shapes = {name: array.shape for name, array in arrays.items()}
     size = sum(array.nbytes for array in arrays.values())
-    task = types.SimpleNamespace(vector=Vector(bytearray(size), shapes), result=Vector(bytearray(size), shapes))
+    task = types.SimpleNamespace(parameters=Vector(bytearray(size), shapes), result=Vector(bytearray(size), shapes))
     for name, array in arrays.items():
-        task.vector.tensors[name][...] = array
+        task.parameters.tensors[name][...] = array
     return task
 
 
 def exchange(network, task):
-    network.write(task.result, moved_from=task.vector)
+    network.write(task.result, moved_from=task.parameters)
     network.check(task)
-    network.load(task.vector)
+    network.load(task.parameters)
 
 
 class Selectors(unittest.TestCase):
@@ -133,8 +133,8 @@ class Exchanges(unittest.TestCase):
         ):
             with self.subTest(number):
                 model, network, task = self.after(change)
-                task.vector.tensors["norm.running_var"][...] = 7
-                network.load(task.vector)
+                task.parameters.tensors["norm.running_var"][...] = 7
+                network.load(task.parameters)
                 self.assertEqual(getattr(model.norm, "module", model.norm).running_var[0], 7)
 
     def test_layers_that_are_trained_later_or_local(self):
@@ -164,7 +164,7 @@ class Exchanges(unittest.TestCase):
         network = Network(Model(), functional.mse_loss, local="norm")
         batch = (torch.randn(9, 4), torch.ones(9, 1))
         task = task_of(network)
-        network.begin_probe(batch, task.vector, None)
+        network.begin_probe(batch, task.parameters, None)
         network.differentiate(batch, None)
         exchange(network, task)
         return int(network.module.norm.num_batches_tracked)

@@ -79,20 +79,19 @@ class Batches(unittest.TestCase):
                 node.gradient(IDENTITY, poison=fault)
 
     def test_a_program_cannot_ignore_it(self):
-        def reading(name):
+        def applying(*kinds):
             def program():
-                for task in byzsgd.tasks({"weight": np.zeros(9)}):
+                for task in byzsgd.tasks({"weight": np.zeros(9)}, poisons=kinds):
                     task.gradient["weight"] = 0
-                    task.answer(loss=bool(getattr(task, name)))
+                    task.answer(loss=bool(task.poison))
 
             return Node(program)
 
-        for name, fault in ("poison", RELABEL), ("flips_labels", FLIP):
-            with reading(name) as node:
-                self.assertEqual(node.gradient(IDENTITY, poison=fault)[1], 1)
-                self.assertEqual(node.gradient(IDENTITY)[1], 0)
-        for name, fault in ("step", FLIP), ("flips_labels", BACKDOOR):
-            with reading(name) as node, self.assertRaisesRegex(Failed, "does not read task.poison"):
+        with applying("relabel") as node:
+            self.assertEqual(node.gradient(IDENTITY, poison=RELABEL)[1], 1)
+            self.assertEqual(node.gradient(IDENTITY)[1], 0)
+        for kinds, fault in ([], FLIP), (["label-flip"], BACKDOOR):
+            with applying(*kinds) as node, self.assertRaisesRegex(Failed, f"pass poisons=..{fault['kind']}"):
                 node.gradient(IDENTITY, poison=fault)
 
 

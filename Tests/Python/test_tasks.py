@@ -7,9 +7,9 @@ from node import Failed, Node
 import byzsgd
 
 
-def program(work):
+def program(work, **options):
     def loop():
-        for task in byzsgd.tasks({"w": np.zeros(3), "b": np.zeros(())}):
+        for task in byzsgd.tasks({"w": np.zeros(3), "b": np.zeros(())}, **options):
             task.gradient["b"] = 0
             work(task)
             task.answer(loss=0)
@@ -60,6 +60,21 @@ def test_an_assignment_is_sent():
 def test_stale_memory_is_never_sent(work, message):
     with Node(program(work)) as node, pytest.raises(Failed, match=message):
         node.gradient(np.arange(4))
+
+
+@pytest.mark.parametrize(
+    "reduces_work, work, unread", [(True, [2, 3], None), (False, [8, 4], ["batch", "local_steps"])]
+)
+def test_only_a_program_that_says_so_gets_less_work(reduces_work, work, unread):
+    def report(task):
+        task.gradient["w"] = [task.batch, task.local_steps, 0]
+
+    with Node(program(report, moves=True, reduces_work=reduces_work), batch=8, local_steps=4) as node:
+        node.facts["batch"] = 2
+        node.gradient_facts["local_steps"] = 3
+        node.begin_gradient(np.zeros(4))
+        assert node.answer().get("unread") == unread
+        assert node.vectors[1][:2].tolist() == work
 
 
 def test_a_state_belongs_to_its_step(tmp_path):

@@ -19,8 +19,8 @@ from ._client.rules import aggregate, attack, attacks, pre_aggregations, rules
 from ._client.run import Run, Sweep, WorstCases
 from ._data.shares import Worker
 from ._errors import ProgramError
-from ._node.bridge import Task, tasks
 from ._node.messages import Poison, Server
+from ._node.tasks import EvaluationTask, GradientTask, Task, tasks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     _Module = TypeVar("_Module", bound=torch.nn.Module)
 
 __all__ = [
+    "EvaluationTask",
+    "GradientTask",
     "Poison",
     "ProgramError",
     "Run",

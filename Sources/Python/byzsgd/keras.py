@@ -125,7 +125,7 @@ class _Joining(keras.callbacks.Callback):
     def on_train_batch_end(self, batch: int, logs: Any = None) -> None:
         if (batch + 1) % self._fit.loader.accumulate == 0:
             self._fit.loop.step((logs or {}).get("loss"))
-            self.model.stop_training |= self._fit.loop.has_ended
+            self.model.stop_training |= self._fit.loop.machine.has_ended
 
     def on_train_end(self, logs: Any = None) -> None:
         self._fit.end()

@@ -63,7 +63,7 @@ class JoinCallback(transformers.TrainerCallback):
         self._fit.loader.batches = batches
         if count is None:
             loop.steps_alone = arguments.max_steps
-        elif count == loop.clock.epochs:
+        elif count == loop.machine.clock.epochs:
             loop.steps_alone = math.ceil(arguments.num_train_epochs * (self._fit.loader.steps_alone or 0))
         self._own_max_steps = arguments.max_steps
         arguments.max_steps = max(1, self._fit.steps)
@@ -114,8 +114,8 @@ class JoinCallback(transformers.TrainerCallback):
             return
         loop = self._fit.loop
         self.run.step(self._loss)
-        state.epoch = self._fit.epoch + max(0, 1 - loop.remaining_steps / loop.clock.epoch_steps)
-        control.should_epoch_stop |= not loop.remaining_steps
+        state.epoch = self._fit.epoch + max(0, 1 - loop.machine.remaining_steps / loop.machine.clock.epoch_steps)
+        control.should_epoch_stop |= not loop.machine.remaining_steps
         control.should_training_stop |= self.run.ended or state.global_step >= state.max_steps
 
     def on_train_end(self, args: TrainingArguments, *_: Any, **__: Any) -> None:

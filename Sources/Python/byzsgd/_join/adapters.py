@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from .loop import Loop
+from .loader import Loader
+from .loop import Loop
 
 
 class StepCount:
@@ -64,10 +64,11 @@ class Fit:
     """
 
     def __init__(self, loop: Loop, count: int | None, accumulate: int) -> None:
-        epochs, self.steps = loop.plan(count)
+        epochs = loop.machine.plan_phase(count)
+        self.steps = loop.machine.clock.start(epochs.stop) - loop.machine.clock.start(epochs.start)
         self.loop = loop
         self.epochs = len(epochs)
-        self.loader = loop.loader((), accumulate)
+        self.loader = Loader(loop, (), accumulate)
         self.loader.ends_with_pass = True
         self.epoch: int | None = None
 
@@ -76,14 +77,12 @@ class Fit:
 
         Both `parts` and `watchers` are kept. The latter count the epochs in which a metric has not improved.
         """
-        self.loop.watchers = watchers
-        parts = [*parts, *watchers]
-        self._indices = self.loop.epochs(self.epochs, [part for part in parts if part is not None])
+        self._indices = self.loop.epochs(self.epochs, [part for part in parts if part is not None], watchers)
         self.epoch = next(self._indices, None)
 
     def next_epoch(self) -> None:
         """Begins the next epoch if the current one is complete."""
-        if not self.loop.remaining_steps:
+        if not self.loop.machine.remaining_steps:
             self.epoch = next(self._indices, None)
 
     def end(self) -> None:

@@ -15,7 +15,9 @@ from .._model.layout import as_module
 from .._model.network import Network
 from .._model.tensors import describe
 from .._node.bridge import Bridge
+from .._node.messages import Description, EvaluationRequest
 from .._worker.runtime import save_pretrained, use_threads
+from .loader import Loader
 from .loop import Loop, measure
 
 Path = TypeVar("Path", str, "os.PathLike[str]")
@@ -43,17 +45,17 @@ class JoinedRun:
     @property
     def ended(self) -> bool:
         """Whether the run has ended, or this worker has left it."""
-        return self.loop is not None and self.loop.has_ended
+        return self.loop is not None and self.loop.machine.has_ended
 
     @property
     def is_catching_up(self) -> bool:
         """Whether the worker has missed the current epoch. Its model is then unchanged, so do not stop early."""
-        return self.loop is not None and self.loop.is_catching_up
+        return self.loop is not None and self.loop.machine.is_in_missed_epoch
 
     @property
     def steps(self) -> int | None:
         """The steps of the optimizer in the run, `training.steps` x `training.local_steps`; None outside of a run."""
-        return self.loop.clock.steps if self.loop else None
+        return self.loop.machine.clock.steps if self.loop else None
 
     def loader(self, batches: Batches, accumulate: int = 1) -> Batches:
         """Gives a loader the length of the run's epochs, which is the same at every site.
@@ -74,7 +76,7 @@ class JoinedRun:
         if not hasattr(batches, "__iter__") and not hasattr(batches, "__getitem__"):
             raise ProgramError(f"run.loader needs batches, such as a DataLoader, not {describe(batches)}")
         require_count(accumulate, "accumulate= of run.loader")
-        return self.loop.loader(batches, accumulate) if self.loop else batches  # type: ignore[return-value]
+        return Loader(self.loop, batches, accumulate) if self.loop else batches  # type: ignore[return-value]
 
     def epochs(self, count: int | range, *parts: Any) -> Iterator[int]:
         """Replaces `range(count)`, as in `for epoch in run.epochs(5, optimizer, scheduler)`.
@@ -97,7 +99,7 @@ class JoinedRun:
             self.keep(*parts)
             yield from numbers
             return
-        indices = self.loop.epochs(len(numbers), parts)
+        indices = self.loop.epochs(len(numbers), without_loaders(parts))
         try:
             yield from (numbers[index] for index in indices)
         finally:
@@ -134,7 +136,7 @@ class JoinedRun:
             ProgramError: In a run, a part lacks these functions.
         """
         if self.loop:
-            self.loop.keep(parts)
+            self.loop.keep(without_loaders(parts))
 
     def leave(self) -> None:
         """Leaves a run that has not ended, and does not change the model. The end of the script does this by itself.
@@ -183,15 +185,23 @@ def join(
             "byzsgd.join([generator, discriminator])"
         )
     network = Network(module, None, local=local, trained_later=trained_later)
-    tasks = bridge.tasks(*network.start(), "own loop", True, partial(save_pretrained, network), joins=True)
-    task = next(tasks)
-    while task.worker is None:
-        use_threads(task)
-        network.load(task.vector)
-        task.answer(**measure(network, test, task.seed))
-        task = next(tasks)
-    bridge.joined = JoinedRun(task.worker, Loop(network, task, tasks, epochs, validate))
+    requests = bridge.requests(
+        Description(*network.start(), loss="own loop", has_own_optimizer=True, has_own_loop=True),
+        save=partial(save_pretrained, network),
+    )
+    request = next(requests)
+    while isinstance(request, EvaluationRequest):
+        use_threads(request.threads)
+        network.load(request.parameters)
+        bridge.answer_evaluation(measure(network, test, bridge.seed))
+        request = next(requests)
+    bridge.joined = JoinedRun(request.worker, Loop(network, request, requests, epochs, validate))
     return bridge.joined
+
+
+def without_loaders(parts: Iterable[Any]) -> list[Any]:
+    """The parts to keep. The results of `run.loader` save their positions by themselves."""
+    return [part for part in parts if not isinstance(part, Loader)]
 
 
 def require_count(value: Any, name: str) -> None:

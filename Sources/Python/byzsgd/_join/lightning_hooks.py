@@ -115,7 +115,7 @@ class Joining:
 
     def on_train_batch_start(self, trainer: Any, pl_module: Any, batch: Any, batch_idx: int) -> None:
         """Tells the trainer if this is the epoch's last batch, which comes early after missed steps."""
-        if not self._fit or self._fit.loop.remaining_steps > 1:
+        if not self._fit or self._fit.loop.machine.remaining_steps > 1:
             return
         if (batch_idx + 1) % trainer.accumulate_grad_batches == 0 or self._fit.loader.is_at_end_of_pass:
             if trainer.val_check_batch == trainer.fit_loop.max_batches and trainer.check_val_every_n_epoch:
@@ -135,7 +135,7 @@ class Joining:
     def on_train_epoch_end(self, trainer: Any, pl_module: Any) -> None:
         """Lets the next epoch have its full length."""
         if self._fit:
-            trainer.fit_loop.epoch_loop.batch_progress.is_last_batch |= not self._fit.loop.remaining_steps
+            trainer.fit_loop.epoch_loop.batch_progress.is_last_batch |= not self._fit.loop.machine.remaining_steps
             trainer.fit_loop.max_batches, trainer.val_check_batch = self._lengths
 
     def on_fit_end(self, trainer: Any, pl_module: Any) -> None:

@@ -5,13 +5,11 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import ProgramError
 from .._model import generators
-
-if TYPE_CHECKING:
-    from .loop import Loop
+from .loop import Loop
 
 
 class Loader:
@@ -23,16 +21,19 @@ class Loader:
 
     batches     the script's loader
     accumulate  the number of batches for each step of the optimizer
-    number      which of the script's loaders it is; None if its position is not kept
     """
 
-    def __init__(self, loop: Loop, batches: Iterable[Any], accumulate: int, number: int | None) -> None:
+    def __init__(self, loop: Loop, batches: Iterable[Any], accumulate: int) -> None:
         self.batches = batches
         self.accumulate = accumulate
         # Whether the script takes a step with the last batches of an epoch, also if they are fewer than `accumulate`.
         self.ends_with_pass = False
         self._loop = loop
-        self._number = number
+        # A loader that is made in an epoch is not made again after a restart, so its position is not saved.
+        self._number: int | None = None
+        if loop.machine.epoch is None:
+            self._number = len(loop.loaders)
+            loop.loaders.append(self)
         self._is_measured = False
         # The current pass: its number, its remaining batches, how many were taken, and what has decided its order.
         self._pass = 0
@@ -42,7 +43,7 @@ class Loader:
 
     def __len__(self) -> int:
         self._is_measured = True
-        return self._loop.clock.epoch_steps * self.accumulate
+        return self._loop.machine.clock.epoch_steps * self.accumulate
 
     def __getattr__(self, name: str) -> Any:
         # Frameworks would keep the position in the script's loader, beside this one.
@@ -56,20 +57,20 @@ class Loader:
             yield from self.batches
             return
         loop.begin_batches(self.steps_alone)
-        first = loop.steps_taken
+        first = loop.machine.steps_taken
         count = 0
         idle = 0
         # A script that takes no steps only looks at its examples.
-        max_idle = max(2, self.steps_alone or loop.clock.epoch_steps) * self.accumulate
-        while loop.remaining_steps and idle < max_idle:
-            steps = loop.steps_taken
+        max_idle = max(2, self.steps_alone or loop.machine.clock.epoch_steps) * self.accumulate
+        while loop.machine.remaining_steps and idle < max_idle:
+            steps = loop.machine.steps_taken
             loop.begin_batch()
             yield self._next()
             count += 1
-            idle = idle + 1 if loop.steps_taken == steps else 0
-            if self.ends_with_pass and idle and loop.remaining_steps == 1 and self.is_at_end_of_pass:
+            idle = idle + 1 if loop.machine.steps_taken == steps else 0
+            if self.ends_with_pass and idle and loop.machine.remaining_steps == 1 and self.is_at_end_of_pass:
                 break
-        steps = loop.steps_taken - first
+        steps = loop.machine.steps_taken - first
         if self._is_measured and steps > 3 and count >= 2 * steps * self.accumulate:
             raise ProgramError(
                 f"the script took {steps} steps with {count} batches, so len(loader) is wrong: write "
@@ -79,7 +80,7 @@ class Loader:
     @property
     def is_in_epoch(self) -> bool:
         """Whether an epoch has steps left."""
-        return self._loop.remaining_steps > 0
+        return self._loop.machine.remaining_steps > 0
 
     @property
     def is_at_end_of_pass(self) -> bool:

@@ -13,7 +13,7 @@ import numpy as np
 import torch
 
 from .._errors import ProgramError, warn
-from .._node.bridge import Task
+from .._node.messages import GradientRequest
 from .._node.secret import expanded, fill_generators, seed_generators
 
 HAS_GPU = any(
@@ -90,10 +90,9 @@ class Generators:
     models would cancel out.
     """
 
-    def __init__(self, task: Task) -> None:
-        assert task.worker
-        self.is_reproducible = task.is_reproducible
-        self.key = task.site_seed, task.worker.index, task.draw
+    def __init__(self, request: GradientRequest) -> None:
+        self.is_reproducible = request.reproducible
+        self.key = request.site_seed(), request.worker.index, request.draw
         self._is_training = False
         # The seed that PyTorch reports unless the program has set its own; None before the first fill.
         self._seed: int | None = None

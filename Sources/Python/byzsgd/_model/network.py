@@ -55,7 +55,7 @@ class Network:
             **{LOCAL_PREFIX + name: torch.zeros(1) for name in self.layout.chosen_local},
         }
         self.has_doubles = any(tensor.dtype in SINGLE for tensor in module.parameters())
-        # The number of tasks, for `is_checked`.
+        # The number of requests, for `is_checked`.
         self.checks = 0
         # A batch with the module's output and state before the training; () after the first check.
         self.probe = None
@@ -292,7 +292,7 @@ class Network:
 
     @property
     def is_checked(self):
-        """Whether the current task is one for `check_parameters`: the first, second, fourth, eighth..."""
+        """Whether the current request is one for `check_parameters`: the first, second, fourth, eighth..."""
         return not self.checks & (self.checks + 1)
 
     def check_parameters(self, vector):
@@ -305,16 +305,16 @@ class Network:
                     "optimizer=lambda parameters: torch.optim.SGD(parameters, lr=0.1) in byzsgd.train"
                 )
 
-    def check(self, task):
+    def check(self, request):
         """Raises an error if the module no longer has its tensors, or has changed state that is not sent.
 
-        Call it at the end of every task.
+        Call it at the end of every request.
         """
         self.checks += 1
         self.layout.check()
-        self.end_probe(task, task.vector)
+        self.end_probe(request, request.parameters)
 
-    def end_probe(self, task, vector):
+    def end_probe(self, request, vector):
         """Raises an error if the module's output with the parameters in `vector` has changed since `begin_probe`."""
         if self.probe:
             batch, previous, values, local = self.probe
@@ -326,7 +326,7 @@ class Network:
             if previous and outputs and any(differ(*pair) for pair in zip(previous, outputs)):
                 self.reject(changed or ["something"])
             numbers = [name for name in changed if not now[name].startswith("[")]
-            if numbers and task.directory:
+            if numbers and request.state:
                 log(
                     f"training changes {', '.join(numbers[:5])} in the model, which is lost when this process "
                     "restarts: use a buffer with a single integer"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import math
 import mmap
 import os
 from collections.abc import Iterator, Mapping
@@ -72,15 +73,15 @@ class Vector:
     """The concatenated tensors of a model, in memory that is shared with the node."""
 
     def __init__(self, memory: Any, shapes: dict[str, tuple[int, ...]]) -> None:
-        self.flat = np.frombuffer(memory, np.float32, sum(size(shape) for shape in shapes.values()))
+        self.flat = np.frombuffer(memory, np.float32, sum(map(math.prod, shapes.values())))
         self.tensors = {}
         start = 0
         for name, shape in shapes.items():
-            self.tensors[name] = self.flat[start : start + size(shape)].reshape(shape)
-            start += size(shape)
+            self.tensors[name] = self.flat[start : start + math.prod(shape)].reshape(shape)
+            start += math.prod(shape)
         self.read_only = MappingProxyType({name: read_only(array) for name, array in self.tensors.items()})
         # Another library's views of this memory, cached by that library's code.
-        self.views = None
+        self.views: list[Any] | None = None
 
     def copy(self) -> Vector:
         """The same values in this process's own memory."""
@@ -101,10 +102,3 @@ def map_memory(
     if mapped == ctypes.c_void_p(-1).value:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return (ctypes.c_char * length).from_address(mapped)
-
-
-def size(shape: tuple[int, ...]) -> int:
-    count = 1
-    for length in shape:
-        count *= length
-    return count

@@ -1,11 +1,26 @@
-"""What a node and its program say to each other. Documentation/reference/python-models.md has the protocol."""
+"""What a node and its program say to each other. Documentation/reference/python-models.md has the protocol.
+
+A field of a request gets its value from the JSON key of the same name, so a new field needs only its line here.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import Literal
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass, fields
+from typing import TYPE_CHECKING, Any, Literal
+
+import numpy as np
+
+from .._data.shares import Worker
+from .arrays import Vector
+from .secret import site_secret
+
+if TYPE_CHECKING:
+    from numpy.typing import ArrayLike
 
 
+@dataclass(frozen=True)
 class Server:
     """The server that evaluates its model.
 
@@ -14,9 +29,8 @@ class Server:
         path: The server's data directory.
     """
 
-    def __init__(self, seed: int, path: str) -> None:
-        self.seed = seed
-        self.path = path
+    seed: int
+    path: str
 
 
 @dataclass(frozen=True)
@@ -35,3 +49,103 @@ class Poison:
     kind: Literal["label-flip", "backdoor", "relabel", "margin"]
     source: int | None = None
     target: int | None = None
+
+
+@dataclass(frozen=True)
+class Description:
+    """What a program trains, and which requests it understands."""
+
+    parameters: Mapping[str, ArrayLike]
+    statistics: Mapping[str, ArrayLike]
+    loss: str
+    has_own_optimizer: bool = False
+    has_own_loop: bool = False
+    obeys_descent: bool = False
+    obeys_privacy: bool = False
+
+
+@dataclass(frozen=True)
+class EvaluationRequest:
+    """Asks how good a server's model is."""
+
+    server: Server
+    parameters: Vector
+    threads: int
+    # The number of examples for which training needs memory.
+    batch: int
+    # The attack whose success is to be measured.
+    poison: Poison | None = None
+
+
+@dataclass(frozen=True)
+class GradientRequest:
+    """Asks for a worker's gradient at `parameters`, in `result`. Both vectors are valid until the answer."""
+
+    worker: Worker
+    parameters: Vector
+    result: Vector
+    threads: int
+    # The run's step, from 0.
+    step: int
+    # 0, except for the extra batches of an attack.
+    draw: int
+    # The number of local steps in the whole run.
+    steps: int
+    # A slow worker does less than the run's full work.
+    batch: int
+    local_steps: int
+    full_batch: int
+    full_local_steps: int
+    # Whether the request only delivers the final model.
+    is_final: bool
+    # Whether random numbers follow from the run's seed, and not from a secret of the site.
+    reproducible: bool
+    validates: bool = False
+    balances_classes: bool = False
+    poison: Poison | None = None
+    descent: dict[str, float] | None = None
+    privacy: dict[str, Any] | None = None
+    # The directory of the worker's state, and whether the run takes a checkpoint after this gradient.
+    state: str | None = None
+    saves_state: bool = False
+    # Whether another rank of the worker writes the result and the state.
+    follows: bool = False
+
+    @property
+    def position(self) -> int:
+        """The number of the first local step, counted in the whole run."""
+        return self.step * self.full_local_steps
+
+    def site_seed(self) -> int:
+        """A seed that stays the same after a restart. Other nodes know it only in a reproducible run."""
+        return self.worker.seed if self.reproducible else site_secret(self.state)
+
+    def generator(self, local_step: int) -> np.random.Generator:
+        """A new generator for a local step of this request. The first one is 0."""
+        seed = self.worker.seed if self.reproducible else secrets.randbits(128)
+        # The shares use 0 in place of 1.
+        return np.random.default_rng([seed, 1, self.worker.index, self.position + local_step, self.draw])
+
+
+@dataclass(frozen=True)
+class GradientAnswer:
+    """What a worker reports beside its gradient. Fields with their default are not sent."""
+
+    loss: float | None
+    # A result of `metrics.measurement` on the worker's own validation data.
+    validation: dict[str, Any] | None = None
+    # Those of "batch" and "local_steps" that were reduced, and for which the program has used the full value.
+    unread: tuple[str, ...] = ()
+    # The number of the worker's examples that cannot be used.
+    left_out: int = 0
+    # How often this process has reset its optimizer.
+    resets: int = 0
+    # How many steps the script takes without a run.
+    steps_alone: int | None = None
+    # What a private worker has spent on the run, if that has changed.
+    epsilon: float | None = None
+
+
+def fields_of(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:
+    """Those of `values` for which the dataclass `kind` has a field."""
+    return {field.name: values[field.name] for field in fields(kind) if field.name in values}

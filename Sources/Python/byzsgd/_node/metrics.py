@@ -21,7 +21,12 @@ def finite(value: Any, name: str = "loss") -> float | None:
     return number if math.isfinite(number) else None
 
 
-def measurement(loss: Any, accuracy: Any, metrics: Mapping[str, Any]) -> dict[str, Any]:
+def mean_loss(losses: list[float]) -> float | None:
+    """The mean over the local steps of a gradient; None if there is none, or if it is not finite."""
+    return finite(sum(losses) / len(losses)) if losses else None
+
+
+def measurement(loss: Any, accuracy: Any = None, **metrics: Any) -> dict[str, Any]:
     """The result of a measurement, for JSON."""
     share = finite(accuracy, "accuracy")
     named: dict[str, float] = {}

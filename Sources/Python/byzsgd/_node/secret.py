@@ -6,6 +6,7 @@ All nodes know the run's seed. A server that can repeat a worker's noise subtrac
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import os
 import random
@@ -19,8 +20,9 @@ from .._files import open_within
 SECRET_BYTES = 32
 
 
+@functools.cache
 def site_secret(directory: str | None) -> int:
-    """The secret in a worker's state directory, which the first call makes. Without a directory, it is a new one."""
+    """The secret in a worker's state directory, which the first call makes; without one, that of this process."""
     if directory is None:
         return secrets.randbits(8 * SECRET_BYTES)
     path = os.path.join(directory, "secret")

@@ -59,7 +59,7 @@ class SharedBridge(Bridge):
                     **request,
                     "threads": min(request.get("threads", 1) * len(self._queue), len(os.sched_getaffinity(0))),
                 }
-            self.answer(self.description)
+            self.answer(self._description)
 
     def answer(self, answer):
         # `receive` notices that the node has ended.

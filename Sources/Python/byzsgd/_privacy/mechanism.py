@@ -61,34 +61,36 @@ class Mechanism:
 
     One example more or less changes their sum by at most the norm `clip`, and changes nothing else that leaves.
 
-    runtime   the worker, whose network has the task's model
+    runtime   the worker, whose network has the request's model
     secret    a number that is the same after a restart, and different in each run
     """
 
-    def __init__(self, runtime, examples, task, secret):
+    def __init__(self, runtime, examples, request, secret):
         self.network = runtime.network
         self.examples = examples
-        self.batch = task.full_batch
-        self.clip = task.privacy["settings"]["clip"]
+        self.batch = request.full_batch
+        self.clip = request.privacy["settings"]["clip"]
         self.rate = min(1, self.batch / len(examples))
         # Local layers decide later gradients, so they are private, too.
         own = [tensor for tensor in self.network.local.values() if tensor.requires_grad]
         self.parameters = [*self.network.trained.values(), *own]
-        self.reject_unfit(task)
+        self.reject_unfit(request)
         examples.are_private = True
-        key = hashlib.sha256(repr(("ledger", secret, task.worker.index, task.draw)).encode()).hexdigest()[:16]
-        name = f"worker-{task.worker.index}" + (f", batch {task.draw} of its attack" if task.draw else "")
+        key = hashlib.sha256(repr(("ledger", secret, request.worker.index, request.draw)).encode()).hexdigest()[:16]
+        name = f"worker-{request.worker.index}" + (f", batch {request.draw} of its attack" if request.draw else "")
         # A trial does not know how much of a resumed run is paid.
-        position = task.steps if task.privacy["is_trial"] else task.step * task.full_local_steps
-        self.account = Account(task.privacy, key, name, self.rate, task.steps, position)
+        position = request.steps if request.privacy["is_trial"] else request.position
+        self.account = Account(request.privacy, key, name, self.rate, request.steps, position)
         elements = sum(tensor.numel() for tensor in self.parameters)
         self.size = max(1, ELEMENTS["cpu" if self.parameters[0].device.type == "cpu" else "other"] // elements)
         warnings.filterwarnings("ignore", message="Full backward hook is firing")
         # Whether the last loss has ignored targets. Its mean then divides by a number that all examples affect.
         self.ignores_targets = False
+        # What the worker has spent on the run, if its node does not know yet.
+        self.new_epsilon: float | None = None
 
-    def reject_unfit(self, task):
-        if task.is_reproducible:
+    def reject_unfit(self, request):
+        if request.reproducible:
             raise ProgramError("training.privacy: servers could repeat what a worker draws; unset BYZSGD_REPRODUCIBLE")
         if self.examples.loader:
             raise ProgramError(
@@ -156,7 +158,7 @@ class Mechanism:
         named = *self.network.module.named_parameters(), *self.network.module.named_buffers()
         return next((name for name, each in named if each is tensor), "a buffer")
 
-    def check(self, task, vector, make):
+    def check(self, request, vector, make):
         """Raises an error if Opacus misses a part of the gradient, or examples affect each other or the module.
 
         It uses the parameters in `vector`. `make` returns another network of the same program.
@@ -169,7 +171,7 @@ class Mechanism:
                 self.network.begin_probe(batch, vector, make)
             self.hook()
             try:
-                if self.probe(batch, count, task.poison if task.privacy["is_trial"] else None):
+                if self.probe(batch, count, request.poison if request.privacy["is_trial"] else None):
                     break
             except ProgramError:
                 raise
@@ -179,7 +181,7 @@ class Mechanism:
                     raise
         else:
             raise ProgramError("training.privacy: most gradients are infinite or NaN: check the data and the model")
-        self.network.end_probe(task, vector)
+        self.network.end_probe(request, vector)
         # Padding to the longest example, or mixing them, would let one example change the gradients of others.
         if self.examples.collate or self.ignores_targets:
             self.size = 1
@@ -230,16 +232,16 @@ class Mechanism:
                     f"noise: use layers that change nothing, such as {GROUP_NORM}"
                 )
 
-    def differentiate(self, task, position):
+    def differentiate(self, request, position):
         """Pays for the gradient with this number in the run, and stores it in the parameters."""
-        if task.poison and task.poison.kind == "backdoor" and self.account.ledger.limit:
+        if request.poison and request.poison.kind == "backdoor" and self.account.ledger.limit:
             raise ProgramError("this site has a limit, and the fault backdoor lets examples affect each other")
-        task.epsilon = self.account.pay(position) or task.epsilon
+        self.new_epsilon = self.account.pay(position) or self.new_epsilon
         state = self.state()
         rows = drawn(len(self.examples), self.rate)
         sums = [torch.zeros(tensor.numel(), device=tensor.device) for tensor in self.parameters]
         for start in range(0, len(rows), self.size):
-            self.add(rows[start : start + self.size], sums, task.poison)
+            self.add(rows[start : start + self.size], sums, request.poison)
         self.check_state(state)
         for tensor, total in zip(self.parameters, sums):
             noisy = gaussian(len(total)).mul_(self.account.noise * self.clip).add_(total.cpu())

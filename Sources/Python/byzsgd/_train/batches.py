@@ -12,32 +12,29 @@ from .optimizer import is_finite
 class Batch:
     """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
 
-    def __init__(self, runtime, examples, task, local_step, make, classes):
+    def __init__(self, runtime, examples, request, local_step, make, classes):
         self.network = runtime.network
         self.generators = runtime.generators
         self.examples = examples
-        self.task = task
+        self.request = request
         self.make = make
-        self.poison = task.poison
-        self.number = task.step * task.full_local_steps + local_step
-        rows = examples.order([task.site_seed, 2, task.worker.index, task.draw], self.number)
-        if local_step:
-            task.begin(local_step)
-        self.seed = int(task.random.integers(2**63))
-        if rows is not None and task.batch < task.full_batch:
+        self.poison = request.poison
+        self.number = request.position + local_step
+        rows = examples.order([request.site_seed(), 2, request.worker.index, request.draw], self.number)
+        random = request.generator(local_step)
+        self.seed = int(random.integers(2**63))
+        if rows is not None and request.batch < request.full_batch:
             # A random part, since a DataLoader may have the same order in every epoch.
-            rows = task.random.permutation(rows)[: max(2, len(rows) * task.batch // task.full_batch)]
-        if task.batch > task.full_batch and rows is not None:
+            rows = random.permutation(rows)[: max(2, len(rows) * request.batch // request.full_batch)]
+        if request.batch > request.full_batch and rows is not None:
             # Only attackers have larger batches, and they need not follow the DataLoader.
-            rows = task.random.integers(len(examples), size=len(rows) * task.batch // task.full_batch)
+            rows = random.integers(len(examples), size=len(rows) * request.batch // request.full_batch)
         if classes is None:
-            self.rows = task.random.integers(len(examples), size=task.batch) if rows is None else rows
+            self.rows = random.integers(len(examples), size=request.batch) if rows is None else rows
             return
-        count = task.batch if rows is None else len(rows)
+        count = request.batch if rows is None else len(rows)
         label = attacked_class(self.poison)
-        self.rows = (
-            classes.balanced(task.random, count) if label is None else classes.of_class(label, task.random, count)
-        )
+        self.rows = classes.balanced(random, count) if label is None else classes.of_class(label, random, count)
 
     def drawing(self, function, *arguments):
         """Calls a function with the batch's random numbers."""
@@ -60,8 +57,8 @@ class Batch:
         return math.nan
 
     def gradient(self, batch):
-        if self.network.probe is None and self.task.draw == 0:
-            self.network.begin_probe(batch, self.task.vector, self.make)
+        if self.network.probe is None and self.request.draw == 0:
+            self.network.begin_probe(batch, self.request.parameters, self.make)
             self.generators.begin_batch(self.seed)
         return self.network.differentiate(batch, self.poison)
 
@@ -69,11 +66,11 @@ class Batch:
 class PrivateBatch:
     """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
 
-    def __init__(self, runtime, mechanism, task, local_step):
+    def __init__(self, runtime, mechanism, request, local_step):
         self.generators = runtime.generators
         self.mechanism = mechanism
-        self.task = task
-        self.number = task.step * task.full_local_steps + local_step
+        self.request = request
+        self.number = request.position + local_step
         self.is_used = False
 
     def drawing(self, function, *arguments):
@@ -88,5 +85,5 @@ class PrivateBatch:
                 "as a step: use one that needs no closure, such as AdamW"
             )
         self.is_used = True
-        self.mechanism.differentiate(self.task, self.number)
+        self.mechanism.differentiate(self.request, self.number)
         return 0.0

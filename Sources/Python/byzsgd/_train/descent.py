@@ -12,12 +12,12 @@ from .._model.network import views
 
 
 class Descent:
-    """Takes the local steps of a task with the network's own parameters, and sums their gradients."""
+    """Takes the local steps of a request with the network's own parameters, and sums their gradients."""
 
-    def __init__(self, network, task):
+    def __init__(self, network, request):
         self.network = network
-        self.task = task
-        self.steps = task.local_steps
+        self.request = request
+        self.steps = request.local_steps
         self.used = 0
         self.parameters = list(network.trained.values())
         self.sums = [torch.zeros_like(tensor) for tensor in self.parameters]
@@ -39,11 +39,11 @@ class Descent:
         previous = [tensor.clone() for tensor in network.running]
         if network.is_checked:
             # The result's memory is free until the last step.
-            for view, tensor in zip(views(self.task.result), self.parameters):
+            for view, tensor in zip(views(self.request.result), self.parameters):
                 view.copy_(tensor.detach())
         loss = differentiate()
         if network.is_checked:
-            network.check_parameters(self.task.result)
+            network.check_parameters(self.request.result)
         with torch.no_grad():
             is_used = all(tensor.isfinite().all() for tensor in network.statistics.values()) and self.move()
         if not is_used:
@@ -53,7 +53,7 @@ class Descent:
 
     def move(self):
         """Decays, clips and uses the stored gradient. Returns whether it is finite."""
-        settings = self.task.descent
+        settings = self.request.descent
         gradients = [
             torch.zeros_like(tensor) if tensor.grad is None else tensor.grad.to_dense() for tensor in self.parameters
         ]

@@ -1,8 +1,9 @@
-"""Trains PyTorch modules with a node's tasks."""
+"""Trains PyTorch modules with a node's requests."""
 
 import math
 import warnings
 from collections import deque
+from typing import Any
 
 from .._errors import ProgramError
 from .._model.classes import ClassMetrics
@@ -11,6 +12,9 @@ from .._model.generators import seeded
 from .._model.network import Network
 from .._model.poison import attacked_class
 from .._node.bridge import Bridge
+from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest
+from .._node.metrics import mean_loss, measurement
+from .._node.secret import site_secret
 from .._node.turns import in_turn
 from .._worker.runtime import Runtime, save_pretrained, use_threads
 from .balance import RowsByClass, check_sampler
@@ -53,78 +57,87 @@ class Training:
     def run(self):
         loss = self.program.loss
         moves = self.program.optimizer is not None
-        tasks = self.bridge.tasks(
-            *self.networks[""].start(),
-            getattr(loss, "__name__", type(loss).__name__),
-            moves,
-            lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
-            descends=not moves and Descent.suits(self.networks[""]),
-            protects=True,
+        requests = self.bridge.requests(
+            Description(
+                *self.networks[""].start(),
+                loss=getattr(loss, "__name__", type(loss).__name__),
+                has_own_optimizer=moves,
+                obeys_descent=not moves and Descent.suits(self.networks[""]),
+                obeys_privacy=True,
+            ),
+            save=lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
         )
-        for task in tasks:
-            (self.work if task.worker else self.evaluate)(task)
+        for request in requests:
+            if isinstance(request, GradientRequest):
+                self.bridge.answer_gradient(request, self.work(request))
+            else:
+                self.bridge.answer_evaluation(self.evaluate(request))
             # Its vectors may be files, which the node has released.
-            del task
+            del request
 
-    def evaluate(self, task):
+    def evaluate(self, request: EvaluationRequest) -> dict[str, Any]:
         if self.program.test is None:
-            return task.answer(loss=math.nan)
-        use_threads(task)
-        tested = self.examples_of(task.server, "test", "test(server)")
+            return measurement(loss=None)
+        use_threads(request.threads)
+        tested = self.examples_of(request.server, "test", "test(server)")
         network = self.network_of("servers")
-        network.load(task.vector)
-        task.answer(**network.measure(tested, self.program.metrics, task.batch, task.seed, ClassMetrics(task.poison)))
+        network.load(request.parameters)
+        classes = ClassMetrics(request.poison)
+        return measurement(**network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes))
 
-    def work(self, task):
-        index = task.worker.index
-        key = (task.worker.index, task.draw)
-        own = self.examples_of(task.worker, "data", f"data(worker) for worker-{index}")
+    def work(self, request):
+        index = request.worker.index
+        key = (request.worker.index, request.draw)
+        own = self.examples_of(request.worker, "data", f"data(worker) for worker-{index}")
         if key not in self.runtimes:
-            self.runtimes[key] = Runtime(self.network_of(index), task)
+            self.runtimes[key] = Runtime(self.network_of(index), request)
         runtime = self.runtimes[key]
-        runtime.begin(task)
-        mechanism = self.mechanism_of(runtime, own, task) if task.privacy else None
-        if mechanism and task.privacy["is_trial"]:
-            task.result.flat[:] = 0
-            return task.answer(loss=None)
-        if self.program.validate:
-            self.validate(runtime.network, task)
+        runtime.begin(request)
+        mechanism = self.mechanism_of(runtime, own, request) if request.privacy else None
+        if mechanism and request.privacy["is_trial"]:
+            request.result.flat[:] = 0
+            return GradientAnswer(loss=None)
+        validation = self.validate(runtime.network, request) if self.program.validate else None
         # Reduced work omits the batches that the node would omit.
-        first = task.full_local_steps - task.local_steps if task.descent else 0
+        first = request.full_local_steps - request.local_steps if request.descent else 0
         # All at once, since that is much quicker than between the gradients, which fill the caches.
         batches = [
-            PrivateBatch(runtime, mechanism, task, number)
+            PrivateBatch(runtime, mechanism, request, number)
             if mechanism
-            else Batch(runtime, own, task, number, self.make_network, self.classes_of(own, task))
-            for number in range(first, first + task.local_steps)
+            else Batch(runtime, own, request, number, self.make_network, self.classes_of(own, request))
+            for number in range(first, first + request.local_steps)
         ]
-        compute = self.optimize if self.program.optimizer else descend if task.descent else differentiate
-        losses = compute(runtime, batches, task)
+        compute = self.optimize if self.program.optimizer else descend if request.descent else differentiate
+        losses = compute(runtime, batches, request)
         runtime.network.forget_gradients()
         runtime.end_restart(restores_again=False)
         self.check_skipped(runtime, losses)
-        if (self.program.optimizer or runtime.network.local) and runtime.wants_save(task.saves_state):
-            runtime.save(task.step + 1, task.saves_state, {})
-        task.left_out = len(own.skipped)
-        runtime.answer(task, [] if mechanism else losses)
+        if (self.program.optimizer or runtime.network.local) and runtime.wants_save(request.saves_state):
+            runtime.save(request.step + 1, request.saves_state, {})
+        runtime.network.check(request)
+        if mechanism:
+            epsilon = mechanism.new_epsilon
+            mechanism.new_epsilon = None
+            return GradientAnswer(loss=None, resets=runtime.resets, epsilon=epsilon)
+        return GradientAnswer(mean_loss(losses), validation, left_out=len(own.skipped), resets=runtime.resets)
 
-    def classes_of(self, examples, task):
-        """The worker's rows by class; None unless the task draws by class."""
-        if not task.balances_classes and attacked_class(task.poison) is None:
+    def classes_of(self, examples, request):
+        """The worker's rows by class; None unless the request draws by class."""
+        if not request.balances_classes and attacked_class(request.poison) is None:
             return None
-        if task.worker.index not in self.classes:
-            if task.balances_classes:
+        if request.worker.index not in self.classes:
+            if request.balances_classes:
                 check_sampler(examples)
-            purpose = "training.balance" if task.balances_classes else "the label of lock-out"
+            purpose = "training.balance" if request.balances_classes else "the label of lock-out"
             classes = RowsByClass(examples, purpose)
             batch, rows = examples.at(classes.rows[[0, -1]], replaces=True)
-            network = self.network_of(task.worker.index)
+            network = self.network_of(request.worker.index)
             classes.check_outputs(network.predict(batch) or [], len(rows))
-            network.load(task.vector)
-            self.classes[task.worker.index] = classes
-        return self.classes[task.worker.index]
+            network.load(request.parameters)
+            self.classes[request.worker.index] = classes
+        return self.classes[request.worker.index]
 
-    def mechanism_of(self, runtime, examples, task):
+    def mechanism_of(self, runtime, examples, request):
         """What makes the gradients of a worker private."""
         if self.program.validate:
             raise ProgramError("training.privacy: the results of validate= would have no noise; leave it out")
@@ -132,11 +145,11 @@ class Training:
             # Opacus takes long to import.
             from .._privacy.mechanism import Mechanism
 
-            mechanism = Mechanism(runtime, examples, task, self.bridge.secret(task.directory))
+            mechanism = Mechanism(runtime, examples, request, site_secret(request.state))
             # At a model of their choice, servers could ask about the examples by whether the checks fail.
-            self.bridge.initial.write(task.result.flat)
-            mechanism.check(task, task.result, self.make_network)
-            runtime.network.load(task.vector)
+            self.bridge.initial.write(request.result.flat)
+            mechanism.check(request, request.result, self.make_network)
+            runtime.network.load(request.parameters)
             self.mechanisms[runtime] = mechanism
         return self.mechanisms[runtime]
 
@@ -151,22 +164,24 @@ class Training:
                 "check the data and the learning rate"
             )
 
-    def validate(self, network, task):
+    def validate(self, network, request):
         # Loaded with the first gradient, so that errors appear at once.
-        held_out = self.examples_of(task.worker, "validate", f"validate(worker) for worker-{task.worker.index}")
-        if task.validates and held_out is not None:
-            task.validated(**network.measure(held_out, self.program.metrics, task.full_batch, task.seed))
-            network.load(task.vector)
+        held_out = self.examples_of(request.worker, "validate", f"validate(worker) for worker-{request.worker.index}")
+        if not request.validates or held_out is None:
+            return None
+        measured = network.measure(held_out, self.program.metrics, request.full_batch, self.bridge.seed)
+        network.load(request.parameters)
+        return measurement(**measured)
 
-    def optimize(self, runtime, batches, task):
+    def optimize(self, runtime, batches, request):
         """Like `differentiate`, but writes how far the user's optimizer moves the parameters."""
         if runtime not in self.optimizers:
-            schedule = self.program.scheduler and (lambda optimizer: self.program.schedule(optimizer, task.steps))
+            schedule = self.program.scheduler and (lambda optimizer: self.program.schedule(optimizer, request.steps))
             self.optimizers[runtime] = Optimizer(self.program.optimizer, schedule, runtime)
         losses = [batch.drawing(self.optimizers[runtime].step, batch.differentiate, batch.number) for batch in batches]
-        runtime.write_change(task)
+        runtime.write_change(request)
         if not any(map(math.isfinite, losses)):
-            task.result.flat[:] = math.nan
+            request.result.flat[:] = math.nan
         return losses
 
     def make_network(self):
@@ -194,20 +209,20 @@ class Training:
         return self.examples[origin]
 
 
-def differentiate(runtime, batches, task):
-    """Writes the gradient of a task's only batch, and returns the losses."""
+def differentiate(runtime, batches, request):
+    """Writes the gradient of a request's only batch, and returns the losses."""
     (batch,) = batches
     network = runtime.network
     loss = batch.drawing(batch.differentiate)
-    network.write(task.result)
+    network.write(request.result)
     if network.is_checked:
-        network.check_parameters(task.vector)
+        network.check_parameters(request.parameters)
     return [loss]
 
 
-def descend(runtime, batches, task):
+def descend(runtime, batches, request):
     """Like `differentiate`, but writes the mean gradient of local steps."""
-    descent = Descent(runtime.network, task)
+    descent = Descent(runtime.network, request)
     losses = [batch.drawing(descent.step, batch.differentiate) for batch in batches]
-    descent.write(task.result)
+    descent.write(request.result)
     return losses

@@ -12,7 +12,7 @@ from .._errors import ProgramError, warn
 from .._model.generators import Generators
 from .._model.network import Network
 from .._node.arrays import Vector
-from .._node.bridge import Task
+from .._node.messages import GradientRequest
 from .parts import Part, StateFiles
 from .schedule import Schedule
 
@@ -27,22 +27,23 @@ class Runtime:
         generators: The worker's random numbers.
         schedules: The schedulers among the kept parts.
         progress: What the loop has passed to `save` before the restart; None if there is no state that fits.
+        resets: How often this process has reset the optimizer.
         is_rescheduled: Whether the program or the run has changed since, so that schedules are made anew.
     """
 
-    def __init__(self, network: Network, task: Task) -> None:
+    def __init__(self, network: Network, request: GradientRequest) -> None:
         self.network = network
-        self.generators = Generators(task)
+        self.generators = Generators(request)
         self.schedules: list[Schedule] = []
         # The parts of each call of `keep`.
         self._groups: list[list[Part]] = []
-        self._length = [task.steps, task.full_local_steps]
+        self._length = [request.steps, request.full_local_steps]
         elements = sum(tensor.numel() for tensor in (*network.trained.values(), *network.local.values()))
         # The further batches of an attack have no state that matters.
-        self._files = StateFiles(None if task.draw else task.directory, elements)
-        self._saves = not task.follows
-        self._saved, is_damaged = self._files.read(task.step)
-        self._resets = int(is_damaged and not self._saved)
+        self._files = StateFiles(None if request.draw else request.state, elements)
+        self._saves = not request.follows
+        self._saved, is_damaged = self._files.read(request.step)
+        self.resets = int(is_damaged and not self._saved)
         self.progress = self._saved and self._saved["progress"]
         self.is_rescheduled = False
         # The parts that have got their whole saved state, with that state.
@@ -52,10 +53,10 @@ class Runtime:
             if self._saved.get("length") != self._length:
                 self.reschedule("the run has another length than before")
 
-    def begin(self, task: Task) -> None:
-        """Gives the module the task's model."""
-        use_threads(task)
-        self.network.load(task.vector)
+    def begin(self, request: GradientRequest) -> None:
+        """Gives the module the request's model."""
+        use_threads(request.threads)
+        self.network.load(request.parameters)
 
     def keep(self, values: Iterable[Any], position: int) -> None:
         """Saves the states of these objects from now on, and loads them after a restart.
@@ -80,11 +81,11 @@ class Runtime:
         warn(f"{reason}, so the program's present schedules are advanced to the run's step")
         self.is_rescheduled = True
 
-    def write_change(self, task: Task) -> None:
+    def write_change(self, request: GradientRequest) -> None:
         """Writes how far the optimizer has moved the model. If that is not finite, the optimizer is reset."""
-        self.network.write(task.result, moved_from=task.vector)
+        self.network.write(request.result, moved_from=request.parameters)
         # Unlike np.isfinite, this needs no array of the model's size.
-        if math.isfinite(task.result.flat.min()) and math.isfinite(task.result.flat.max()):
+        if math.isfinite(request.result.flat.min()) and math.isfinite(request.result.flat.max()):
             return
         for part in self._parts:
             part.reset()
@@ -93,12 +94,6 @@ class Runtime:
             "the parameters became infinite or NaN, and are not used: check the data and the learning rate"
             + ("" if is_kept else ", and pass the optimizer to run.epochs, so that it can be reset")
         )
-
-    def answer(self, task: Task, losses: list[float]) -> None:
-        """Checks the module, and completes a task whose result is written."""
-        self.network.check(task)
-        task.resets = self._resets
-        task.answer(loss=sum(losses) / len(losses) if losses else math.nan)
 
     def wants_save(self, is_checkpoint: bool) -> bool:
         """Whether it is time to call `save`."""
@@ -169,16 +164,16 @@ class Runtime:
             self._note_reset(f"the saved state does not fit the program ({error})")
 
     def _note_reset(self, reason: str) -> None:
-        self._resets += 1
-        if self._resets > MAX_RESETS:
+        self.resets += 1
+        if self.resets > MAX_RESETS:
             raise ProgramError(f"the optimizer was reset {MAX_RESETS} times; the last time, {reason}")
         warn(f"the optimizer is reset, because {reason}")
 
 
-def use_threads(task: Task) -> None:
+def use_threads(count: int) -> None:
     """Lets PyTorch compute on the node's share of the cores."""
-    if torch.get_num_threads() != task.threads:
-        torch.set_num_threads(task.threads)
+    if torch.get_num_threads() != count:
+        torch.set_num_threads(count)
 
 
 def save_pretrained(network: Network, vector: Vector, path: str) -> None:

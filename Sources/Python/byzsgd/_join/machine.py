@@ -1,0 +1,374 @@
+"""A script's training loop as a state machine: events go in, actions come out.
+
+It has no tensors, and does no input or output. `loop.py` calls a method for each event, and performs the returned
+actions in their order. Tests/Python/transcripts has commented examples.
+
+A *position* is the number of a step of the script's optimizer, counted in the whole run. A step of the run covers
+`training.local_steps` positions. The run is the script's only clock: a late worker skips steps of the run, and a slow
+one shortens them. The script then passes through each epoch that it has missed with one step, whose change is
+discarded, so that schedules by epoch and the script's own code see every epoch.
+
+                     local steps done                  final model
+    --> TRAINING ------------------------> WAITING --------------------> ENDED
+         ^  ^  ^                            |  |
+         |  |  +--- a step in this epoch ---+  | a step after this epoch
+         |  |                                  v
+         |  +------- the run's epoch ----- CATCHING_UP
+         |                                     ^
+    --> RESTARTING ----------------------------+                     --> MISSED_END
+
+A script can leave (LEFT) whenever it could take a step.
+"""
+
+from __future__ import annotations
+
+import enum
+from dataclasses import dataclass
+
+from .._errors import ProgramError
+from .actions import (
+    Action,
+    AdvanceSchedules,
+    CountLoss,
+    DropSavedState,
+    Finish,
+    Leave,
+    LoadCommonModel,
+    Moment,
+    Progress,
+    RestoreSavedState,
+    SaveState,
+    SeekSavedEpoch,
+    SendChange,
+    Warn,
+)
+from .clock import Clock
+
+
+class Stage(enum.Enum):
+    """What a script is doing."""
+
+    # The process has begun in the middle of the run. The script repeats its setup, and has taken no step.
+    RESTARTING = enum.auto()
+    # The script's steps count for the current step of the run.
+    TRAINING = enum.auto()
+    # The change is sent, and the only possible event is `receive`.
+    WAITING = enum.auto()
+    # The position is before the current step of the run, so the script's steps are discarded.
+    CATCHING_UP = enum.auto()
+    # The module has got the final model.
+    ENDED = enum.auto()
+    # The process has begun after the last step. The script's loops are empty, and end with the final model.
+    MISSED_END = enum.auto()
+    # The script has ended early.
+    LEFT = enum.auto()
+
+
+class DueSave(enum.IntEnum):
+    """Which state to save at the next `Moment`. A higher one includes a lower one."""
+
+    NONE = 0
+    RECENT = 1
+    CHECKPOINT = 2
+
+
+@dataclass
+class RunStep:
+    """A step of the run that the node requests."""
+
+    # Its first position.
+    start: int
+    # The steps of the optimizer that it still needs. A slow worker begins with fewer than `training.local_steps`.
+    missing: int
+    is_checkpoint: bool = False
+    # Whether it only delivers the final model.
+    is_final: bool = False
+
+
+@dataclass
+class Phase:
+    """One loop over `run.epochs`. Epochs are numbered through all loops of the script."""
+
+    epochs: range
+    # Its first position.
+    start: int
+    # The first epoch that the script has not entered.
+    upcoming: int
+    # True until its last epoch has ended, or its remaining steps have gone to later phases.
+    has_steps: bool
+
+
+@dataclass
+class Epoch:
+    """The epoch whose body the script is in."""
+
+    number: int
+    # The position after its last step. The machine's position never exceeds it.
+    end: int
+    # Whether the run was beyond `end` when the script entered it.
+    is_missed: bool
+    # The script's steps since it has entered the body. It does so again if it has left steps over.
+    steps: int = 0
+
+
+class LoopMachine:
+    """Decides what each call of a script means for the run. A call that is not permitted raises `ProgramError`.
+
+    Args:
+        clock: The run's length, and its division into epochs.
+        first: The node's first request.
+        saved: Where the script was when it saved its state before a restart; None without such a state.
+    """
+
+    def __init__(self, clock: Clock, first: RunStep, saved: Progress | None) -> None:
+        self.clock = clock
+        self.stage = Stage.RESTARTING if first.start > 0 else Stage.TRAINING
+        # The script's next step. It only grows, and is below the start of the run's step only while the script
+        # restarts or catches up.
+        self.position = 0
+        # How often this process has called `step`. At most `position`.
+        self.steps_taken = 0
+        # The current or the last loop over `run.epochs`.
+        self.phase = Phase(range(0), start=0, upcoming=0, has_steps=False)
+        # None outside of such a loop.
+        self.epoch: Epoch | None = None
+        # Whether the current or the last epoch has iterated `run.loader`. Otherwise, an epoch has one step.
+        self.has_loader = False
+        self._run_step = first
+        self._saved = saved
+        self._due_save = DueSave.NONE
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the run has ended, or this worker has left it."""
+        return self.stage in (Stage.ENDED, Stage.MISSED_END, Stage.LEFT)
+
+    @property
+    def is_in_missed_epoch(self) -> bool:
+        """Whether the script passes through an epoch that it has missed altogether."""
+        return self.epoch is not None and self.epoch.is_missed
+
+    @property
+    def remaining_steps(self) -> int:
+        """The number of steps until the current epoch ends; 0 outside of one."""
+        return self.epoch.end - self.position if self.epoch and not self.has_ended else 0
+
+    @property
+    def schedule_start(self) -> int:
+        """The position at which a scheduler begins that the script makes now."""
+        is_between_phases = self.epoch is None and self.clock.epochs
+        return self.clock.start(self.phase.epochs.stop) if is_between_phases else self.position
+
+    # Events of the node
+
+    def start(self) -> list[Action]:
+        """The script has joined."""
+        if not self._run_step.is_final:
+            return []
+        self.stage = Stage.MISSED_END
+        return [Finish(keeps_model=True)]
+
+    def receive(self, step: RunStep) -> list[Action]:
+        """The node's next request has arrived after `SendChange`, and the module has its model."""
+        assert self.stage is Stage.WAITING
+        self._run_step = step
+        if step.is_final:
+            self.stage = Stage.ENDED
+            return [Finish(keeps_model=False), AdvanceSchedules(self.position)]
+        self._catch_up()
+        return self._end_step()
+
+    def reject_saved_state(self) -> None:
+        """The saved state has turned out not to fit the script."""
+        self._saved = None
+
+    # Events of the script
+
+    def plan_phase(self, count: int | None) -> range:
+        """Divides the run for a loop over `count` epochs, or over all that remain. Returns the epochs' numbers."""
+        if self.stage is Stage.LEFT:
+            raise ProgramError("run.epochs cannot be called after run.leave()")
+        if self.epoch:
+            raise ProgramError("run.epochs cannot be called inside of another loop over run.epochs")
+        if self.clock.epochs is None:
+            self.clock.epochs = count or 1
+        first = self.phase.epochs.stop
+        last = self.clock.epochs if count is None else first + count
+        if last > self.clock.epochs or first == self.clock.epochs:
+            raise ProgramError(
+                f"the script has at least {max(last, first + 1)} epochs, but the run was divided into "
+                f"{self.clock.epochs}: pass the sum of all loops, as in byzsgd.join(model, epochs=...) or "
+                "JoinCallback(epochs=...)"
+            )
+        if self.phase.has_steps:
+            self.clock.origin = (first, self.position)
+            self.phase.has_steps = False
+        return range(first, last)
+
+    def begin_phase(self, epochs: range, is_rescheduled: bool) -> list[Action]:
+        """The script begins a planned loop, and enters the first epoch that it has not completed before a restart.
+
+        `is_rescheduled` says whether the script or the run's length has changed since the state was saved.
+        """
+        self.phase = Phase(epochs, self.clock.start(epochs.start), upcoming=epochs.start, has_steps=True)
+        return [*self._skip_saved_epochs(is_rescheduled), *self._enter_next_epoch()]
+
+    def end_epoch(self) -> list[Action]:
+        """The script has come to the end of an epoch's body. It enters `epoch` next, unless that is None."""
+        assert self.epoch
+        if not self.epoch.steps:
+            raise ProgramError(
+                "the script has not called run.step() in a whole epoch: call it after each step of the optimizer, "
+                "and pass accumulate= to run.loader if a step takes several batches"
+            )
+        if self.remaining_steps <= 0:
+            return self._enter_next_epoch()
+        warning = "the script leaves its loader before the epoch's last step, so it repeats the epoch for the rest"
+        actions: list[Action] = [Warn(warning)] if self.has_loader else []
+        return actions + self._enter_body(self.epoch)
+
+    def end_phase(self) -> None:
+        """The script has left its loop, perhaps early."""
+        self.epoch = None
+
+    def begin_batch(self) -> list[Action]:
+        """The result of `run.loader` is about to yield a batch."""
+        self.has_loader = True
+        return self._between_steps("batch")
+
+    def step(self) -> list[Action]:
+        """The script's optimizer has taken a step."""
+        self._check_step()
+        actions: list[Action] = [DropSavedState()] if self.stage is Stage.RESTARTING else []
+        self._catch_up()
+        self.position += 1
+        self.steps_taken += 1
+        if self.epoch:
+            self.epoch.steps += 1
+        if self.stage is Stage.CATCHING_UP:
+            return [*actions, LoadCommonModel(), *self._end_step()]
+        self._run_step.missing -= 1
+        if self._run_step.missing > 0:
+            return [*actions, CountLoss(), *self._end_step()]
+        self.stage = Stage.WAITING
+        self._due_save = max(self._due_save, DueSave.CHECKPOINT if self._run_step.is_checkpoint else DueSave.RECENT)
+        return [*actions, CountLoss(), SendChange()]
+
+    def leave(self) -> list[Action]:
+        """The script has ended, or takes no more steps."""
+        if self.has_ended:
+            return []
+        if not self.steps_taken and self._saved is None:
+            raise ProgramError("the script has ended without a call of run.step(), or of its trainer's fit or train")
+        self.stage = Stage.LEFT
+        if self.phase.has_steps or not self.clock.epochs:
+            return [Leave()]
+        done = self.phase.epochs.stop
+        warning = f"the script has ended after {done} epochs, but byzsgd.join got epochs={self.clock.epochs}"
+        return [Warn(warning), Leave()]
+
+    # Epochs
+
+    def _skip_saved_epochs(self, is_rescheduled: bool) -> list[Action]:
+        saved = self._saved
+        if saved is None or saved.epoch is None:
+            return []
+        epochs = self.phase.epochs
+        epoch = saved.epoch
+        position = min(saved.position, self._run_step.start)
+        while is_rescheduled and epoch > 0 and self.clock.start(epoch) > position:
+            epoch -= 1
+        self.phase.upcoming = max(epoch, epochs.start)
+        if epoch not in epochs or self.stage not in (Stage.RESTARTING, Stage.MISSED_END):
+            return []
+        if not is_rescheduled:
+            self.clock.origin = saved.origin
+        share = (epoch - epochs.start) / max(1, saved.epoch - epochs.start)
+        return [SeekSavedEpoch(min(position, self.clock.start(epoch + 1) - 1), share)]
+
+    def _enter_next_epoch(self) -> list[Action]:
+        actions: list[Action] = []
+        clock = self.clock
+        for number in range(self.phase.upcoming, self.phase.epochs.stop):
+            end = clock.start(number + 1)
+            if end == clock.start(number):
+                warning = f"the run has {clock.steps} steps for {clock.epochs} epochs, so some epochs are omitted"
+                actions = [Warn(warning)]
+                continue
+            is_missed = end <= self._run_step.start
+            # Epochs of one step are steps. Passing through those that it has missed, a worker would never catch up.
+            is_one_step = self.steps_taken > 0 and not self.has_loader
+            if self.has_ended or end <= self.position or (is_missed and is_one_step):
+                continue
+            self.phase.upcoming = number + 1
+            return actions + self._enter_body(Epoch(number, end, is_missed))
+        self.epoch = None
+        self.phase.has_steps = False
+        # Such a script has taken no step, but may have loaded another model before this loop.
+        return [*actions, LoadCommonModel()] if self.stage is Stage.MISSED_END else actions
+
+    def _enter_body(self, epoch: Epoch) -> list[Action]:
+        self.epoch = epoch
+        epoch.steps = 0
+        self.has_loader = False
+        if self.stage is Stage.RESTARTING:
+            self._advance()
+        else:
+            self._catch_up()
+        return self._between_steps("epoch")
+
+    # Steps
+
+    def _check_step(self) -> None:
+        if self.stage is Stage.LEFT:
+            raise ProgramError("run.step() was called after run.leave()")
+        if self.has_ended:
+            raise ProgramError(
+                f"run.step() was called after the run's {self.clock.steps} steps: loop over run.epochs(...) and "
+                "run.loader(...), or stop when run.step() returns False"
+            )
+        if self.epoch is None:
+            if self.clock.epochs:
+                raise ProgramError("run.step() was called outside of the loop over run.epochs(...)")
+        elif self.epoch.steps and not self.has_loader:
+            raise ProgramError(
+                "an epoch of several steps must have the same length at every site: write loader = "
+                "run.loader(loader), and loop over the result"
+            )
+        elif not self.remaining_steps:
+            raise ProgramError(
+                "run.step() was called after the epoch's last batch: take all steps in one loop over run.loader(...)"
+            )
+
+    def _advance(self) -> None:
+        """Advances to the run's step, but at most to the epoch's last step."""
+        end = self.epoch.end if self.epoch else self.clock.steps
+        self.position = max(self.position, min(self._run_step.start, end - 1))
+
+    def _catch_up(self) -> None:
+        """Advances, and decides whether the script's next step counts."""
+        self._advance()
+        self.stage = Stage.CATCHING_UP if self.position < self._run_step.start else Stage.TRAINING
+
+    def _end_step(self) -> list[Action]:
+        return [AdvanceSchedules(self.position), *([] if self.epoch else self._between_steps("step"))]
+
+    # The saved state
+
+    def _between_steps(self, moment: Moment) -> list[Action]:
+        if self.stage is Stage.RESTARTING:
+            return self._undo_setup(moment)
+        if self._due_save is DueSave.NONE:
+            return []
+        is_checkpoint = self._due_save is DueSave.CHECKPOINT
+        self._due_save = DueSave.NONE
+        epoch = self.epoch.number if self.epoch else None
+        return [SaveState(Progress(moment, self.position, epoch, self.clock.epochs, self.clock.origin), is_checkpoint)]
+
+    def _undo_setup(self, moment: Moment) -> list[Action]:
+        """Undoes what a restarted script has done a second time, such as loading a model or lowering the rate."""
+        actions: list[Action] = [LoadCommonModel()] if self._run_step.start > self.phase.start else []
+        if self._saved is None or self._saved.moment != moment:
+            return actions
+        self._catch_up()
+        return [*actions, RestoreSavedState()]
