@@ -6,6 +6,8 @@ protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
 `python -m byzsgd` is the same as the command `byzsgd`.
 """
 
+from __future__ import annotations
+
 import contextlib
 import faulthandler
 import gc
@@ -15,9 +17,17 @@ import os
 import sys
 import traceback
 import types
+from collections.abc import Iterator
+from importlib.machinery import ModuleSpec
+from typing import Any, NoReturn
 
 
-def install(module):
+def missing(error: ModuleNotFoundError) -> str:
+    """The message for a module that is not installed."""
+    return f"{sys.executable} lacks the module {error.name}: {install(error.name or '')}"
+
+
+def install(module: str) -> str:
     """How to install a module."""
     module = module.partition(".")[0]
     if module == "opacus":
@@ -31,7 +41,7 @@ def install(module):
 
 
 @contextlib.contextmanager
-def collector_paused():
+def collector_paused() -> Iterator[None]:
     """Pauses the garbage collector, which would search the objects of a large import again and again, in vain."""
     was_enabled = gc.isenabled()
     gc.disable()
@@ -48,11 +58,11 @@ class SeedTorch:
     Other programs need no PyTorch.
     """
 
-    def __init__(self, seed):
+    def __init__(self, seed: int) -> None:
         self.seed = seed
         self.is_searching = False
 
-    def find_spec(self, name, path, target=None):
+    def find_spec(self, name: str, path: Any, target: Any = None) -> ModuleSpec | None:
         """Called for each import, and by programs that only look whether a module exists."""
         if name != "torch" or self.is_searching:
             return None
@@ -64,16 +74,16 @@ class SeedTorch:
         if spec and spec.loader:
             execute = spec.loader.exec_module
 
-            def execute_and_seed(module):
+            def execute_and_seed(module: Any) -> None:
                 with collector_paused():
                     execute(module)
                 module.manual_seed(self.seed)
 
-            spec.loader.exec_module = execute_and_seed
+            spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
         return spec
 
 
-def run(path):
+def run(path: str) -> None:
     """Runs the Python source at `path` as the main module, but no other content, such as an archive."""
     with open(path, "rb") as file:
         source = compile(file.read(), path, "exec")
@@ -83,13 +93,13 @@ def run(path):
     exec(source, module.__dict__)
 
 
-def print_ledgers(directories):
+def print_ledgers(directories: list[str]) -> NoReturn:
     """Ends this process with the status of `byzsgd ledger`."""
     try:
         from byzsgd._errors import ProgramError
         from byzsgd._privacy.ledger import Ledger
     except ModuleNotFoundError as error:
-        sys.exit(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
+        sys.exit(missing(error))
     try:
         print("\n\n".join(Ledger(directory).statement() for directory in directories))
     except ProgramError as error:
@@ -97,7 +107,7 @@ def print_ledgers(directories):
     sys.exit()
 
 
-def fail(message, is_final=False):
+def fail(message: str, is_final: bool = False) -> NoReturn:
     """Reports an error to the node, and ends this process."""
     # Importing the module fails without NumPy, for example.
     _bridge = sys.modules.get("byzsgd._node.bridge")
@@ -141,7 +151,7 @@ if __name__ == "__main__":
         from byzsgd._node import bridge as _bridge
         from byzsgd._node import process, secret, shared_bridge
     except ModuleNotFoundError as error:
-        fail(f"{sys.executable} lacks the module {error.name}: {install(error.name)}")
+        fail(missing(error))
     if program == "--functions":
         # Nothing in the current directory may be imported.
         del sys.path[0]
@@ -173,10 +183,7 @@ if __name__ == "__main__":
     except _errors.ProgramError as error:
         fail(str(error), is_final=isinstance(error, _errors.BudgetError))
     except ModuleNotFoundError as error:
-        fail(
-            f"{sys.executable} lacks the module {error.name}: {install(error.name)}, "
-            "or set BYZSGD_PYTHON to another Python"
-        )
+        fail(f"{missing(error)}, or set BYZSGD_PYTHON to another Python")
     except BaseException as error:
         # Without the frames of this package.
         frames = [

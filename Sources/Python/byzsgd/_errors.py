@@ -1,5 +1,7 @@
 """The errors that the package raises, and its warnings."""
 
+from __future__ import annotations
+
 import sys
 
 # The warnings of this process, in order. The bridge passes them to the node.
@@ -22,10 +24,10 @@ def warn(message: str) -> None:
         print(f"warning: {message}", file=sys.stderr, flush=True)
 
 
-def log(message):
+def log(message: str) -> None:
     print(message, file=sys.stderr, flush=True)
 
 
-def some(names):
+def some(names: list[str]) -> str:
     """The first names, for a message."""
     return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")

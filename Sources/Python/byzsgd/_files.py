@@ -1,11 +1,14 @@
 """Reads files of other people: only regular files up to a limit, and never through links."""
 
+from __future__ import annotations
+
 import errno
 import os
 import stat
+from io import BufferedReader
 
 
-def open_within(directory, *names, limit):
+def open_within(directory: str | os.PathLike[str], *names: str, limit: int) -> BufferedReader:
     """Opens a file for reading bytes. `names` is its path in `directory`, one component at a time.
 
     `directory` itself may be reached through links, since the user has named it. The file must be a regular one of at

@@ -3,6 +3,8 @@
 These files import this module by name, and stay for `resume`. So the module must keep its name.
 """
 
+from __future__ import annotations
+
 import base64
 import contextlib
 import hashlib
@@ -12,6 +14,8 @@ import pickletools
 import secrets
 import shutil
 import sys
+from collections.abc import Callable
+from typing import Any
 
 from ._errors import ProgramError
 from ._imports import imported_files
@@ -31,14 +35,14 @@ if __name__ == "__main__":
 """
 
 
-def version():
+def version() -> str:
     """The versions on which pickled functions depend."""
     import cloudpickle
 
     return "Python {}.{} with cloudpickle {}".format(*sys.version_info[:2], cloudpickle.__version__)
 
 
-def write(function):
+def write(function: Callable[..., Any]) -> tuple[str, str]:
     """Writes a function to a file. Returns the file's path, and the function's name in it.
 
     The file stays, so that the run can be resumed. An equal function gets the same file, so that a sweep can reuse its
@@ -76,8 +80,8 @@ def write(function):
     prepare_directory(path)
     # Other processes may write or read the same file.
     new = f"{path}.{secrets.token_hex(8)}"
-    with open(new, "x", encoding="utf-8") as file:
-        file.write(
+    with open(new, "x", encoding="utf-8") as output:
+        output.write(
             FILE.format(
                 version=version(),
                 name=name,
@@ -89,7 +93,7 @@ def write(function):
     return path, name
 
 
-def prepare_directory(path):
+def prepare_directory(path: str) -> None:
     """Makes the directory of `path`, with nothing else in it. `runs` may come from another person."""
     directory = os.path.dirname(path)
     for each in os.path.dirname(directory), directory:
@@ -104,7 +108,7 @@ def prepare_directory(path):
             os.unlink(other.path)
 
 
-def load(module, written_by, path, text):
+def load(module: str, written_by: str, path: list[str], text: str) -> Callable[..., Any]:
     """The function in a file from `write`. `path` has the directories from which the function may import modules."""
     if written_by != version():
         raise ProgramError(

@@ -1,12 +1,21 @@
 """The common part of `byzsgd.flower` and `byzsgd.flare`: a server that aggregates the models of clients."""
 
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
 import numpy as np
+from numpy.typing import NDArray
 
 import byzsgd
 
 from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, may_hide_statistics
 from .rules import plain_average_warning
 from .vectors import listed
+
+if TYPE_CHECKING:
+    from .._roles import Roles
 
 
 class Rounds:
@@ -17,16 +26,24 @@ class Rounds:
     warn                    warn(text): logs a warning
     """
 
-    def __init__(self, rule, f, before, read, warn, roles=None):
+    def __init__(
+        self,
+        rule: Any,
+        f: int,
+        before: Any,
+        read: Callable[[Any], NDArray[Any]],
+        warn: Callable[[str], Any],
+        roles: Roles | None = None,
+    ) -> None:
         self._options = {"rule": rule, "f": f, "before": before}
         self._read = read
         self._warn = warn
         self.roles = listed(roles)
         # The role of each array of the global model, by name.
-        self._assigned = {}
-        self._previous = None
+        self._assigned: dict[Any, str] = {}
+        self._previous: Any = None
         # The lasting deviations of the clients of the last round, by name. Others start again from zero.
-        self._deviations = {}
+        self._deviations: dict[Any, NDArray[Any]] = {}
         self._has_warned = False
         # The fewest models that the rule permits.
         self.needed = 1
@@ -35,7 +52,7 @@ class Rounds:
         while self.needed > 1 and self._permits(self.needed - 1):
             self.needed -= 1
 
-    def _permits(self, n):
+    def _permits(self, n: int) -> bool:
         """Whether the rule permits n models. If it will not permit more either, this raises the rule's error."""
         try:
             byzsgd.aggregate(np.zeros((n, 1), np.float32), **self._options)
@@ -45,7 +62,7 @@ class Rounds:
                 raise
             return False
 
-    def begin(self, last):
+    def begin(self, last: Mapping[Any, Any]) -> None:
         """Gives the arrays of the global model their roles. The server's own model decides them, never a client's."""
         if not last:
             raise ValueError(
@@ -61,7 +78,9 @@ class Rounds:
             raise ValueError("no array of the model has the role 'trained'")
         self._assigned = roles
 
-    def combine(self, last, models, seed):
+    def combine(
+        self, last: Mapping[Any, Any], models: Mapping[Any, tuple[Any, bool]], seed: int
+    ) -> dict[Any, NDArray[Any]]:
         """The next global model, as NumPy arrays by name. With fewer models than the rule needs, this is the last one.
 
         last    the last global model, a dictionary of arrays
@@ -77,7 +96,7 @@ class Rounds:
             for role in (TRAINED, STATISTIC, COUNTER)
         )
         vectors, others = (np.empty((len(models), size(part)), np.float32) for part in (trained, statistics))
-        clients = []
+        clients: list[Any] = []
         counts = []
         # In the order of the clients' names, so that the result does not depend on who answers first.
         for client, (model, is_difference) in sorted(models.items()):
@@ -103,7 +122,7 @@ class Rounds:
             for name, array in last.items()
         }
 
-    def _aggregate(self, vectors, clients, seed):
+    def _aggregate(self, vectors: NDArray[Any], clients: list[Any], seed: int) -> NDArray[Any]:
         """The rule's result for the changes of the trained arrays, with its memory of earlier rounds."""
         if self._previous is not None and len(self._previous) != vectors.shape[1]:
             self._previous = None
@@ -118,7 +137,7 @@ class Rounds:
         self._deviations = {client: row for client, row in zip(clients, deviations) if row.any()}
         return self._previous
 
-    def _warn_of_average(self, n):
+    def _warn_of_average(self, n: int) -> None:
         """Warns once if the rule has merely averaged n models."""
         if self._options["f"] > 0 or self._has_warned:
             return
@@ -126,7 +145,9 @@ class Rounds:
             self._has_warned = True
             self._warn(warning)
 
-    def _changes(self, model, last, is_difference):
+    def _changes(
+        self, model: Mapping[Any, Any], last: Mapping[Any, Any], is_difference: bool
+    ) -> dict[Any, NDArray[Any]]:
         """The differences to the arrays in `last`. A client need not send the other arrays of the global model."""
         if not set(last) <= set(model) <= set(self._assigned):
             raise ValueError("it has other arrays than the global model")
@@ -147,11 +168,11 @@ class Rounds:
         return changes
 
 
-def size(arrays):
+def size(arrays: dict[Any, NDArray[Any]]) -> int:
     return sum(array.size for array in arrays.values())
 
 
-def flatten(changes, names, vector):
+def flatten(changes: dict[Any, NDArray[Any]], names: Collection[Any], vector: NDArray[Any]) -> None:
     """Writes the changes with these names into `vector`. Raises an error unless they are finite."""
     if names:
         with np.errstate(all="ignore"):
@@ -160,20 +181,20 @@ def flatten(changes, names, vector):
         raise ValueError("it has infinite or undefined values")
 
 
-def split(vector, arrays):
+def split(vector: NDArray[Any], arrays: dict[Any, NDArray[Any]]) -> dict[Any, NDArray[Any]]:
     """The parts of a vector, with the names and shapes of `arrays`."""
     parts = np.split(vector, np.cumsum([array.size for array in arrays.values()])[:-1])
     return {name: part.reshape(array.shape) for (name, array), part in zip(arrays.items(), parts)}
 
 
-def median(reports):
+def median(reports: Sequence[Mapping[Any, Any]]) -> dict[str, Any]:
     """The median of each metric that most clients report.
 
     `reports` has a dictionary for each client, with numbers and lists of numbers.
     """
     result = {}
     for name in sorted({name for report in reports for name in report if isinstance(name, str)}):
-        values = {}
+        values: dict[tuple[int, ...], list[NDArray[Any]]] = {}
         for report in reports:
             try:
                 value = np.asarray(report[name], np.float64)

@@ -1,5 +1,7 @@
 """Runs the program `byzsgd`, and shows its progress in a terminal, a notebook or a log."""
 
+from __future__ import annotations
+
 import codecs
 import errno
 import fcntl
@@ -14,6 +16,8 @@ import tempfile
 import termios
 import threading
 import typing
+from collections.abc import Callable
+from typing import BinaryIO
 
 from .program import executable
 
@@ -28,7 +32,7 @@ BREAK = re.compile(r"\r?\n|\r|\x1b\[[\d;]*[A-Za-z]")
 PROGRESS = re.compile(r"step \d+/|\d+ of \d+ runs, ")
 
 
-def relative(text):
+def relative(text: str) -> str:
     """The text with paths relative to the current directory."""
     return text.replace(f"{os.getcwd()}/", "")
 
@@ -45,7 +49,7 @@ class Outcome(typing.NamedTuple):
     interrupted: bool
 
     @property
-    def error(self):
+    def error(self) -> str | None:
         """The message with which the program failed; None if there is none."""
         if self.messages.startswith(WRONG_USAGE):
             return self.messages[len(WRONG_USAGE) :].partition("\nUsage: ")[0]
@@ -56,12 +60,12 @@ class Outcome(typing.NamedTuple):
 class Log:
     """Shows what the program prints on standard error, a line at a time. It omits errors, which become exceptions."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.text = ""
         self.rest = ""
         self.has_failed = False
 
-    def add(self, text):
+    def add(self, text: str) -> None:
         self.text = (self.text + text)[-KEPT:]
         *lines, self.rest = (self.rest + text).split("\n")
         for line in lines:
@@ -69,17 +73,17 @@ class Log:
             if not self.has_failed:
                 self.show(relative(line))
 
-    def show(self, line):
+    def show(self, line: str) -> None:
         print(line, file=sys.stderr, flush=True)
 
-    def finish(self, result):
+    def finish(self, result: str) -> None:
         """Shows the first line of the result in place of the progress."""
 
 
 class Terminal(Log):
     """Passes everything on, since the program rewrites its lines."""
 
-    def add(self, text):
+    def add(self, text: str) -> None:
         self.text = (self.text + text)[-KEPT:]
         sys.stderr.write(text)
         sys.stderr.flush()
@@ -88,39 +92,40 @@ class Terminal(Log):
 class Notebook(Log):
     """Shows all messages and the latest progress in an output of the cell."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
-        self.messages = []
+        self.messages: list[str] = []
         self.handle = None
 
-    def show(self, line):
-        if not PROGRESS.match(line):
+    def show(self, line: str) -> None:
+        if PROGRESS.match(line):
+            self.display(line)
+        else:
             self.messages.append(line)
-            line = None
-        self.display(line)
+            self.display()
 
-    def display(self, line):
+    def display(self, *progress: str) -> None:
         from IPython.display import display
 
-        data = {"text/plain": "\n".join(self.messages + [line] * (line is not None))}
+        data = {"text/plain": "\n".join([*self.messages, *progress])}
         if self.handle:
             self.handle.update(data, raw=True)
         else:
             self.handle = display(data, raw=True, display_id=True)
 
-    def finish(self, result):
+    def finish(self, result: str) -> None:
         if self.handle and not self.has_failed:
             self.display(result.partition("\n")[0])
 
 
-def make_log():
+def make_log() -> Log:
     shell = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()
     if getattr(shell, "kernel", None) is not None:
         return Notebook()
     return Terminal() if sys.stderr.isatty() else Log()
 
 
-def follow(arguments):
+def follow(arguments: list[str]) -> Outcome:
     """Runs the program with these arguments to its end, and returns its `Outcome`.
 
     If an exception occurs meanwhile, the program gets SIGINT, on which it ends its nodes in order. After another one,
@@ -170,7 +175,7 @@ def follow(arguments):
     return Outcome(process.returncode, result, BREAK.sub("\n", log.text), interrupted)
 
 
-def make_terminal():
+def make_terminal() -> tuple[int, int]:
     """A new terminal of the size of this one, as file descriptors for both ends.
 
     The program shows a row for each node there.
@@ -180,7 +185,7 @@ def make_terminal():
     return reader, writer
 
 
-def read(file, use, process=None):
+def read(file: BinaryIO, use: Callable[[str], None], process: subprocess.Popen[bytes] | None = None) -> None:
     """Calls `use` with each text from a file until its end."""
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     while True:

@@ -1,13 +1,17 @@
 """Starts the program `byzsgd` with arguments from Python, and turns its result into an object or an exception."""
 
+from __future__ import annotations
+
 import json
 import os
 import re
 import shlex
 import tempfile
+from collections.abc import Mapping
+from typing import Any
 
 from .. import _pickled
-from .progress import follow
+from .progress import Outcome, follow
 from .run import Run, Sweep, WorstCases
 
 # The exit status for wrong usage and invalid topologies.
@@ -19,10 +23,10 @@ SWEEPS = {"sweep": (Sweep, "^results: (.*)/results.csv$"), "attack": (WorstCases
 class Arguments:
     """The arguments of the program."""
 
-    def __init__(self):
-        self.words = []
+    def __init__(self) -> None:
+        self.words: list[str] = []
 
-    def add(self, name, value):
+    def add(self, name: str, value: Any) -> None:
         """Adds an option. A list repeats it, and a dictionary repeats it with `key=value`."""
         if isinstance(value, dict):
             value = [f"{key}={item}" for key, item in value.items()]
@@ -35,7 +39,7 @@ class Arguments:
                     else [option, os.fspath(item) if isinstance(item, os.PathLike) else str(item)]
                 )
 
-    def plain(self, value, field=""):
+    def plain(self, value: Any, field: str = "") -> Any:
         """The value of a field for JSON, which is also YAML. Functions are written to files."""
         if isinstance(value, dict):
             return {key: self.plain(item, f"{field}.{key}") for key, item in value.items()}
@@ -54,16 +58,23 @@ class Arguments:
             return {"python": path}
         return path if field.endswith(".model.python") else f"python:{path}:{name}"
 
-    def text(self, value, field=""):
+    def text(self, value: Any, field: str = "") -> str:
         return json.dumps(self.plain(value, field), allow_nan=False)
 
-    def spelled(self, value):
+    def spelled(self, value: Any) -> str:
         """Like `text`, but a string gets no quotes."""
         plain = self.plain(value)
         return plain if isinstance(plain, str) else json.dumps(plain)
 
 
-def start(command, source, steps, fields, faults, options):
+def start(
+    command: str,
+    source: Any,
+    steps: int | None,
+    fields: Mapping[str, Any] | None,
+    faults: Mapping[str, Any] | None,
+    options: dict[str, Any],
+) -> Any:
     """Calls the program's `command` for the file, text or dictionary `source`."""
     arguments = Arguments()
     kind = "grid" if command == "sweep" else "topology"
@@ -94,7 +105,7 @@ def start(command, source, steps, fields, faults, options):
         return result(command, outcome._replace(messages=outcome.messages.replace(file.name, kind)))
 
 
-def result(command, outcome):
+def result(command: str, outcome: Outcome) -> Any:
     """The run, the sweep or the worst cases, or an exception."""
     is_sweep = command in SWEEPS
     kind, line = SWEEPS.get(command, (Run, "^run directory: (.*)$"))
@@ -116,13 +127,13 @@ def result(command, outcome):
     return kind(printed_path[1]) if printed_path else outcome.output
 
 
-def continuation(messages):
+def continuation(messages: str) -> str | None:
     """The call that continues a run, as the program's message has it for a shell; none for a simulated run."""
     found = re.search("^to continue: byzsgd resume (.*)$", messages, re.M)
     if not found:
         return None
     directory, *words = shlex.split(found[1])
-    options = {}
+    options: dict[str, list[str]] = {}
     for name, value in zip(words[::2], words[1::2]):
         options.setdefault(name[2:], []).append(value)
     arguments = [repr(directory), *(f"{name}={value!r}" for name, value in options.items())]

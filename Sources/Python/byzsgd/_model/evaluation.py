@@ -1,7 +1,10 @@
 """Metrics of a whole test set, and what a loss compares."""
 
+from __future__ import annotations
+
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
 
 import torch
 from torch.nn import functional
@@ -25,14 +28,26 @@ NUMBERS = {
 }
 
 
+class LossCall(NamedTuple):
+    """A call of one of PyTorch's losses."""
+
+    function: Callable[..., torch.Tensor]
+    output: torch.Tensor
+    target: torch.Tensor
+    options: dict[str, Any]
+    result: torch.Tensor
+
+
 class Comparison(TorchFunctionMode):
     """Records the arguments of PyTorch's losses, and converts targets to the types that these need."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
-        self.calls = []
+        self.calls: list[LossCall] = []
 
-    def __torch_function__(self, function, types, arguments=(), options=None):
+    def __torch_function__(
+        self, function: Callable[..., Any], types: Any, arguments: Any = (), options: dict[str, Any] | None = None
+    ) -> Any:
         options = options or {}
         if function not in CLASSES and function not in NUMBERS:
             return function(*arguments, **options)
@@ -41,12 +56,12 @@ class Comparison(TorchFunctionMode):
         if not target.is_floating_point() and target.dtype != wanted:
             target = target.to(wanted)
         result = function(output, target, *others, **options)
-        self.calls.append((function, output, target, options, result))
+        self.calls.append(LossCall(function, output, target, options, result))
         return result
 
-    def weight(self, loss):
+    def weight(self, loss: torch.Tensor) -> float | None:
         """The divisor of the mean that PyTorch returned as `loss`; None if the loss is not a single such mean."""
-        if len(self.calls) != 1 or self.calls[0][4] is not loss or self.calls[0][3].get("reduction") != "mean":
+        if len(self.calls) != 1 or self.calls[0].result is not loss or self.calls[0].options.get("reduction") != "mean":
             return None
         function, output, target, options, _ = self.calls[0]
         if function in NUMBERS or target.is_floating_point():
@@ -55,9 +70,9 @@ class Comparison(TorchFunctionMode):
         weights = options.get("weight")
         return counted.numel() if weights is None else float(weights[counted].sum())
 
-    def classified(self, output, target):
+    def classified(self, output: Any, target: Any) -> Classified | None:
         """The model's classes beside the targets; None if the model does not classify, or if that is unclear."""
-        calls = [call for call in self.calls if call[0] in CLASSES and not call[2].is_floating_point()]
+        calls = [call for call in self.calls if call.function in CLASSES and not call.target.is_floating_point()]
         if len(calls) == 1:
             _, output, target, options, _ = calls[0]
             classes = min(1, output.dim() - 1)
@@ -70,7 +85,7 @@ class Comparison(TorchFunctionMode):
         return Classified(output.argmax(classes), target.long(), counted, output.shape[classes])
 
 
-def class_dimension(output, target):
+def class_dimension(output: Any, target: Any) -> int | None:
     """The output's dimension for classes: the second or the last one.
 
     None if the model does not classify, or if both are possible.
@@ -79,8 +94,8 @@ def class_dimension(output, target):
         return None
     if target.is_floating_point() or output.dim() != target.dim() + 1:
         return None
-    found = {1: output.shape[:1] + output.shape[2:], output.dim() - 1: output.shape[:-1]}
-    found = [dimension for dimension, shape in found.items() if shape == target.shape]
+    shapes = {1: output.shape[:1] + output.shape[2:], output.dim() - 1: output.shape[:-1]}
+    found = [dimension for dimension, shape in shapes.items() if shape == target.shape]
     return found[0] if len(found) == 1 else None
 
 
@@ -91,7 +106,7 @@ class Evaluation:
     metrics    by name, functions like `loss`, or objects with `update` and `compute`, as in torchmetrics
     """
 
-    def __init__(self, loss, metrics):
+    def __init__(self, loss: Callable[[Any, Any], torch.Tensor], metrics: Mapping[str, Any]) -> None:
         self.loss = loss
         self.metrics = metrics
         self.running = {
@@ -101,18 +116,26 @@ class Evaluation:
             metric.reset()
         # The sums of losses times weights, and of weights. `sum` uses the numbers of rows as weights, for losses
         # without known weights.
-        self.total = 0
-        self.weight = 0
-        self.sum = 0
+        self.total = 0.0
+        self.weight = 0.0
+        self.sum = 0.0
         self.rows = 0
         self.right = 0
         self.counted = 0
         # Outputs, targets and numbers of rows, while a metric may need them and they are not too large.
-        self.pieces = []
+        self.pieces: list[tuple[Any, Any, int]] | None = []
         self.bytes = 0
         self.is_exact = True
 
-    def add(self, output, target, loss, weight, classified, rows):
+    def add(
+        self,
+        output: Any,
+        target: Any,
+        loss: torch.Tensor,
+        weight: float | None,
+        classified: Classified | None,
+        rows: int,
+    ) -> None:
         """Adds a batch. `weight` and `classified` are those of its `Comparison`."""
         self.is_exact = self.is_exact and weight is not None
         if weight:
@@ -129,12 +152,12 @@ class Evaluation:
             self.bytes += sum(tensor.numel() * tensor.element_size() for tensor in tensors_in((output, target)))
             self.pieces = self.pieces + [(output, target, rows)] if self.bytes <= MAX_STORED else None
 
-    def result(self):
+    def result(self) -> dict[str, float]:
         """The loss, the accuracy and all metrics by name."""
         needy = [name for name in self.metrics if name not in self.running]
-        whole = None
+        whole: tuple[Any, ...] = ()
         if needy or not self.is_exact:
-            whole = self.together()
+            whole = self.together() or ()
         values = {"loss": self.total / self.weight if self.weight and self.is_exact else self.sum / max(self.rows, 1)}
         if whole and not self.is_exact:
             try:
@@ -153,7 +176,7 @@ class Evaluation:
             values.update(self.attempt(name, self.running[name].compute))
         return values
 
-    def attempt(self, name, function, *arguments):
+    def attempt(self, name: str, function: Callable[..., Any], *arguments: Any) -> dict[str, float]:
         """The values of a metric by name. A metric that fails is omitted, without an error."""
         try:
             value = function(*arguments)
@@ -164,7 +187,7 @@ class Evaluation:
             log(f"omitting the metric {name}: {type(error).__name__}: {error}")
             return {}
 
-    def together(self):
+    def together(self) -> tuple[Any, Any] | None:
         """All outputs and all targets, joined as if from one batch; None if that is impossible."""
         problem = f"they need more than {MAX_STORED >> 20} MB"
         if self.pieces and sum(rows for _, _, rows in self.pieces) == self.rows:
@@ -183,7 +206,7 @@ class Evaluation:
         return None
 
 
-def joined(parts, weights):
+def joined(parts: list[Any], weights: list[int]) -> Any:
     """Joins batches to a single one."""
     first = parts[0]
     if isinstance(first, torch.Tensor):
@@ -201,8 +224,8 @@ def joined(parts, weights):
                 values[name] = joined([part[name] for part in parts], weights)
         return type(first)(**values) if isinstance(first, dict) else values
     if isinstance(first, tuple):
-        values = [joined(list(each), weights) for each in zip(*parts)]
-        return type(first)(*values) if hasattr(first, "_fields") else tuple(values)
+        items = [joined(list(each), weights) for each in zip(*parts)]
+        return type(first)(*items) if hasattr(first, "_fields") else tuple(items)
     if all(part is first for part in parts):
         return first
     # The elements of a list may be examples or parts of an output.

@@ -1,11 +1,16 @@
 """Batches of a program's examples."""
 
+from __future__ import annotations
+
 import math
 import time
 import warnings
+from collections.abc import Callable
+from typing import Any, Union
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from torch.utils.data import DataLoader, IterableDataset, Subset, TensorDataset, default_collate
 
 from .._data.columns import columns, each, listing
@@ -14,6 +19,9 @@ from .._data.shares import Share
 from .._errors import ProgramError, log
 from .generators import seeded
 from .tensors import all_finite, describe, tensors_in
+
+# Indices of examples.
+Rows = Union[list[int], NDArray[Any]]
 
 # The number of skipped examples that are all listed in the log.
 MAX_LISTED = 20
@@ -34,13 +42,13 @@ class Examples:
     collate  a function that makes a batch from a list of examples; None for PyTorch's default
     """
 
-    def __init__(self, data, origin, collate=None):
+    def __init__(self, data: Any, origin: str, collate: Callable[[list[Any]], Any] | None = None) -> None:
         self.origin = origin
         self.collate = collate
-        self.loader = None
-        self.epoch = None
+        self.loader: DataLoader | None = None
+        self.epoch: tuple[tuple[int, int], list[list[int]]] | None = None
         # The rows that were unusable when they were last drawn, and the number of times that a row was added.
-        self.skipped = set()
+        self.skipped: set[int] = set()
         self.skips = 0
         # If so, unusable examples are neither logged nor limited: that would reveal them.
         self.are_private = False
@@ -89,10 +97,10 @@ class Examples:
             for part in listing(self.data)
         )
 
-    def __len__(self):
+    def __len__(self) -> int:
         return self.count
 
-    def unpack(self, loader):
+    def unpack(self, loader: DataLoader) -> Any:
         """Takes the settings of a DataLoader, and returns its data set.
 
         The loader is not iterated, because a restarted worker continues in the middle.
@@ -112,7 +120,7 @@ class Examples:
         self.collate = self.collate or (None if loader.collate_fn is default_collate else loader.collate_fn)
         return loader.dataset
 
-    def order(self, seed, step):
+    def order(self, key: list[int], step: int) -> NDArray[Any] | None:
         """The rows of the DataLoader's batch number `step` over all epochs; None without a DataLoader."""
         if self.loader is None:
             return None
@@ -123,7 +131,7 @@ class Examples:
             raise ProgramError(
                 f"{self.origin}: the DataLoader's sampler must have a length, and at least one batch"
             ) from None
-        seed = int(np.random.default_rng([*seed, epoch]).integers(2**63))
+        seed = int(np.random.default_rng([*key, epoch]).integers(2**63))
         if self.epoch is None or self.epoch[0] != (seed, epoch):
             for part in (sampler, self.loader.sampler):
                 if hasattr(part, "set_epoch"):
@@ -134,7 +142,7 @@ class Examples:
         batches = self.epoch[1]
         return np.asarray(batches[index % len(batches)])
 
-    def batches(self, size, seed):
+    def batches(self, size: int, seed: int) -> list[NDArray[Any]]:
         """The rows of all examples in batches of up to 2 `size`, or in those of the DataLoader.
 
         No batch has a single row, which a module might squeeze.
@@ -146,7 +154,7 @@ class Examples:
             batches[-2:] = [np.concatenate(batches[-2:])]
         return batches
 
-    def at(self, rows, replaces):
+    def at(self, rows: Rows, replaces: bool) -> tuple[Any, NDArray[Any]]:
         """The batch of these rows, and the rows that are in it; None for an empty batch.
 
         With `replaces`, others replace unreadable rows, because some layers depend on the batch size.
@@ -167,7 +175,7 @@ class Examples:
                 used.append(found)
         return (self.collated(examples) if examples else None), np.asarray(used, dtype=int)
 
-    def unwrapped(self, rows):
+    def unwrapped(self, rows: Rows) -> tuple[Any, NDArray[Any]]:
         """The data set of which the data are a part, and the indices of these rows in it."""
         data = self.data
         while type(data) in (Share, Subset):
@@ -175,12 +183,13 @@ class Examples:
             data = data.dataset
         return data, np.asarray(rows)
 
-    def read(self, row):
+    def read(self, row: int) -> tuple[int, Any]:
         """The row and its example. If that cannot be read, it is skipped, and the result is another one.
 
         If no other can be read either, the cause is not the example, but a disk or a network. This then waits.
         """
-        for pause in (*PAUSES, None):
+        pauses = iter(PAUSES)
+        while True:
             failures = {}
             other = row
             for _ in range(min(MAX_TRIES, self.count)):
@@ -200,19 +209,22 @@ class Examples:
             if not self.was_readable:
                 raise cause
             problem = f"{self.origin}: no example can be read ({type(cause).__name__}: {cause})"
+            pause = next(pauses, None)
             if pause is None:
                 raise ProgramError(f"{problem}, for {sum(PAUSES):.0f} s now") from cause
             log(f"{problem}; trying again in {pause} s")
             time.sleep(pause)
 
-    def after(self, row):
+    def after(self, row: int) -> int:
         """The row that replaces this one. It is far away, since neighbours tend to have the same defect."""
         stride = int(0.618 * self.count)
         while math.gcd(stride, self.count) != 1:
             stride += 1
         return (row + stride) % self.count
 
-    def compute(self, rows, function, is_good, replaces=False):
+    def compute(
+        self, rows: Rows, function: Callable[..., Any], is_good: Callable[[Any], bool], replaces: bool = False
+    ) -> tuple[int, Any]:
         """Calls `function` with the batch of these rows.
 
         Returns the number of rows in it and the result. Without `replaces`, that is (0, None) if no row is usable.
@@ -220,8 +232,8 @@ class Examples:
         If `is_good` is false for the result, the batch is repeated without examples that have infinite numbers or NaN.
         So a model that can handle such numbers gets them. The examples count as skipped only if that helps.
         """
-        suspects = {}
-        outcome = None
+        suspects: dict[int, str] = {}
+        outcome = 0, None
         for _ in range(MAX_TRIES):
             batch, rows = self.at(rows, replaces)
             if batch is None:
@@ -252,7 +264,7 @@ class Examples:
             f"{self.origin}: example {row} {reason}, and most others cannot be used either: remove or fill such values"
         )
 
-    def collated(self, examples):
+    def collated(self, examples: list[Any]) -> Any:
         if self.collate:
             return self.collate(examples)
         if not isinstance(examples[0], (tuple, list, dict)) and not hasattr(examples[0], "keys"):
@@ -268,11 +280,11 @@ class Examples:
                 "examples, as in a DataLoader"
             ) from None
 
-    def skip_all(self, reasons):
+    def skip_all(self, reasons: dict[int, str]) -> None:
         for row, reason in reasons.items():
             self.skip(row, reason)
 
-    def skip(self, row, reason):
+    def skip(self, row: int, reason: str) -> None:
         """Counts an example as unusable until it has been used. Raises an error if too many are."""
         if row in self.skipped or self.are_private:
             return
@@ -289,9 +301,9 @@ class Examples:
             )
 
 
-def nonfinite_rows(batch, count):
+def nonfinite_rows(batch: Any, count: int) -> dict[int, str]:
     """The positions in a batch of examples with an infinite number or NaN. The values describe the first one."""
-    found = {}
+    found: dict[int, str] = {}
     for number, tensor in enumerate(tensors_in(batch)):
         if not tensor.dim() or len(tensor) != count or not tensor.is_floating_point() or all_finite(tensor):
             continue
@@ -303,20 +315,20 @@ def nonfinite_rows(batch, count):
     return found
 
 
-def is_text(part):
+def is_text(part: Any) -> bool:
     return isinstance(part, np.ndarray) and part.dtype.kind in "OUS"
 
 
-def is_sparse(part):
+def is_sparse(part: Any) -> bool:
     return hasattr(part, "toarray")
 
 
-def tensor_of(array):
+def tensor_of(array: Any) -> torch.Tensor:
     with warnings.catch_warnings():
         # pandas returns read-only arrays, which are never written to here.
         warnings.filterwarnings("ignore", message="The given NumPy array is not writ")
         return torch.as_tensor(array)
 
 
-def picked(part, rows):
+def picked(part: Any, rows: NDArray[Any]) -> torch.Tensor:
     return torch.as_tensor(part[rows].toarray()) if is_sparse(part) else part[torch.from_numpy(rows)]

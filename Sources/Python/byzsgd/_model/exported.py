@@ -1,9 +1,14 @@
 """Loads an exported file or a checkpoint into a PyTorch module."""
 
+from __future__ import annotations
+
 import json
+import os
+from typing import Any
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 
 from .._errors import ProgramError, some
 from .._roles import COUNTER, FROZEN, STATISTIC, TRAINED
@@ -15,7 +20,7 @@ from .network import FROZEN_PREFIX, LOCAL_PREFIX
 from .tensors import real
 
 
-def load(module, path):
+def load(module: Any, path: str | os.PathLike[str]) -> Any:
     """See `byzsgd.load`. After an error, the module is unchanged."""
     tensors, frozen, local, seed = read(path)
     if callable(module) and not isinstance(module, torch.nn.Module):
@@ -53,7 +58,7 @@ def load(module, path):
     return module
 
 
-def read(path):
+def read(path: str | os.PathLike[str]) -> tuple[dict[str, torch.Tensor], dict[str, NDArray[Any]], list[str], int]:
     """A file's tensors, its samples of frozen tensors, its names of local tensors, and the run's seed."""
     with open(path, "rb") as file:
         try:

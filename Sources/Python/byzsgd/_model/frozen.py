@@ -1,7 +1,12 @@
 """Notices whether a tensor that must not change has changed."""
 
+from __future__ import annotations
+
+from typing import Any
+
 import numpy as np
 import torch
+from numpy.typing import NDArray
 
 from .tensors import real
 
@@ -15,23 +20,23 @@ class Fingerprint:
         samples: What nodes compare; see the function `samples`.
     """
 
-    def __init__(self, tensor):
+    def __init__(self, tensor: torch.Tensor) -> None:
         self.samples = samples(tensor)
         self.shape = tensor.shape
         self.record(tensor)
 
-    def record(self, tensor):
+    def record(self, tensor: torch.Tensor) -> None:
         self.dtype = tensor.dtype
         self.stamp = stamp(tensor)
         self.checksum = checksum(tensor)
         self.positions = positions(real(tensor)).to(tensor.device)
         self.bits = bits(tensor).take(self.positions).tolist()
 
-    def adopt(self, tensor):
+    def adopt(self, tensor: torch.Tensor) -> None:
         """Continues with another tensor that has the same memory."""
         self.stamp = stamp(tensor)
 
-    def fits(self, tensor):
+    def fits(self, tensor: torch.Tensor) -> bool:
         """Whether the tensor has the same values, on any device, or rounded to another type.
 
         This reads eight elements, unless something has written to the tensor or replaced it. That need not change it:
@@ -49,35 +54,35 @@ class Fingerprint:
         return (self.dtype, self.checksum, self.bits) == previous
 
 
-def stamp(tensor):
+def stamp(tensor: torch.Tensor) -> tuple[object, ...]:
     """A value that changes when PyTorch writes to the tensor, or gives it other memory."""
     return id(tensor), tensor.data_ptr(), tensor.dtype, None if tensor.is_inference() else tensor._version
 
 
-def bits(tensor):
+def bits(tensor: torch.Tensor) -> torch.Tensor:
     """The elements as integers, whose sum is exact, and which are equal even if they stand for NaN."""
     tensor = real(tensor.detach())
     return tensor.view(INTEGERS[tensor.element_size()])
 
 
-def checksum(tensor):
+def checksum(tensor: torch.Tensor) -> int:
     integers = bits(tensor)
     # A wider type would need a copy.
     return int(integers.sum(dtype=integers.dtype))
 
 
-def positions(tensor):
+def positions(tensor: torch.Tensor) -> torch.Tensor:
     count = min(8, tensor.numel())
     return torch.arange(count) * (tensor.numel() - 1) // max(count - 1, 1)
 
 
-def samples(tensor):
+def samples(tensor: torch.Tensor) -> NDArray[np.float32]:
     """Eight evenly spaced elements of a tensor, or all if it has fewer."""
     flat = real(tensor.detach()).reshape(-1)
     # Masks contain infinities or the largest number, but vectors must remain finite when they are rounded to 16 bits.
     return flat[positions(flat)].float().nan_to_num().clamp(-1e4, 1e4).cpu().numpy()
 
 
-def are_close(left, right):
+def are_close(left: NDArray[Any], right: NDArray[Any]) -> bool:
     """Whether two results of `samples` are equal, up to rounding to bfloat16."""
     return left.shape == right.shape and np.allclose(left, right, rtol=1e-2, atol=1e-4)

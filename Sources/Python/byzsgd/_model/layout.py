@@ -1,5 +1,7 @@
 """The tensors of a PyTorch module, each with its role. `_roles.py` says what the roles mean."""
 
+from __future__ import annotations
+
 import copy
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -28,20 +30,20 @@ class Slot(NamedTuple):
     tensor: Any
 
     @property
-    def path(self):
+    def path(self) -> str:
         """The key in the module's `state_dict`."""
         return f"{self.prefix}.{self.key}" if self.prefix else self.key
 
     @property
-    def address(self):
+    def address(self) -> tuple[int, str]:
         return id(self.part), self.key
 
     @property
-    def is_buffer(self):
+    def is_buffer(self) -> bool:
         return self.tensors is self.part._buffers
 
     @property
-    def is_local_by_default(self):
+    def is_local_by_default(self) -> bool:
         """Whether it has a buffer of a loss, such as the weights of classes, or the state of a random generator."""
         is_loss = isinstance(self.part, _Loss) or self.prefix and type(self.part).__name__.endswith("Loss")
         return bool(self.is_buffer and is_loss) or role_by_name(self.key) == LOCAL
@@ -53,14 +55,14 @@ class Entry:
     `role` is None if the tensor is empty, or not a part of the module's state.
     """
 
-    def __init__(self, slots, role):
+    def __init__(self, slots: list[Slot], role: str | None) -> None:
         self.slots = slots
         self.role = role
         self.shape = slots[0].tensor.shape
         self.names = [plain(slot.path) for slot in slots]
 
     @property
-    def tensor(self):
+    def tensor(self) -> torch.Tensor:
         """The current tensor. A module may replace a buffer by a new one."""
         return self.slots[0].tensors[self.slots[0].key]
 
@@ -75,7 +77,7 @@ class Layout:
         chosen_local: The names of the tensors that `local` selects. Nodes must agree on them.
     """
 
-    def __init__(self, module, local=(), trained_later=()):
+    def __init__(self, module: torch.nn.Module, local: Any = (), trained_later: Any = ()) -> None:
         # Keras registers its variables in this call, if it has not yet.
         if any(isinstance(tensor, UninitializedTensorMixin) for tensor in (*module.parameters(), *module.buffers())):
             raise ProgramError("the model has lazy layers without shapes: run it once on an example first")
@@ -90,7 +92,7 @@ class Layout:
         local = selected("local", local, module, names)
         later = selected("trained_later", trained_later, module, trainable)
         persistent = set(map(id, module.state_dict(keep_vars=True).values()))
-        self.entries = {}
+        self.entries: dict[str, Entry] = {}
         self.chosen_local = []
         for identity, same in grouped(slots).items():
             name = plain(same[0].path)
@@ -100,16 +102,16 @@ class Layout:
             self.entries[name] = Entry(same, role)
             if identity in local:
                 self.chosen_local.append(name)
+        self.fingerprints: dict[str, Fingerprint] = {}
         # While the slots are kept, no other object can get an identity that is in the structure.
-        self.fingerprints = {}
         self.slots = slots
         self.structure = structure_of(module)
 
-    def having(self, *roles):
+    def having(self, *roles: str) -> dict[str, Entry]:
         """The entries with these roles, by name."""
         return {name: entry for name, entry in self.entries.items() if entry.role in roles}
 
-    def roles(self):
+    def roles(self) -> dict[str, str]:
         """The role of each array in the module's `state_dict`, or in the `get_weights` of Keras, in their order."""
         roles = {id(entry.tensor): entry.role or FROZEN for entry in self.entries.values()}
         if hasattr(self.module, "get_weights") and hasattr(self.module, "torch_params"):
@@ -120,7 +122,7 @@ class Layout:
         # A module can add anything to its state.
         return {name: roles.get(id(tensor), STATISTIC) for name, tensor in tensors.items()}
 
-    def freeze(self, sharing=None):
+    def freeze(self, sharing: Layout | None = None) -> None:
         """Records the values of the frozen tensors, for `check`.
 
         `sharing` is the layout of another module of the same program, whose frozen parameters this one then uses.
@@ -133,7 +135,7 @@ class Layout:
             else:
                 self.fingerprints[name] = Fingerprint(entry.tensor)
 
-    def check(self):
+    def check(self) -> None:
         """Raises an error unless the module still has these tensors with these roles."""
         self.follow()
         thawed = [name for name in self.fingerprints if self.entries[name].tensor.requires_grad]
@@ -157,7 +159,7 @@ class Layout:
                 + f". To keep it at each site, pass local={self.patterns(changed)}"
             )
 
-    def follow(self):
+    def follow(self) -> None:
         """Finds each tensor in the module as it is now. Raises an error if one is missing, new or of another shape.
 
         Wrappers change names, conversions replace buffers, and `SyncBatchNorm` moves tensors to new layers.
@@ -194,7 +196,7 @@ class Layout:
         self.slots = slots
         self.structure = structure
 
-    def check_shapes(self):
+    def check_shapes(self) -> None:
         for name, entry in self.having(TRAINED, STATISTIC, COUNTER).items():
             if entry.tensor.shape != entry.shape:
                 raise ProgramError(
@@ -202,7 +204,7 @@ class Layout:
                     f"all nodes must have the same: give it its final shape at the start, or pass local={[name]}"
                 )
 
-    def check_additions(self, slots):
+    def check_additions(self, slots: list[Slot]) -> None:
         # A tensor that was empty is new once it has elements.
         known = [entry for entry in self.entries.values() if entry.role or entry.shape.numel()]
         tensors = {id(slot.tensor) for entry in known for slot in entry.slots}
@@ -222,18 +224,18 @@ class Layout:
                 "Register a cache with persistent=False"
             )
 
-    def patterns(self, names):
+    def patterns(self, names: list[str]) -> list[str]:
         """Few selectors for these tensors, which select no other frozen one."""
         others = self.fingerprints.keys() - set(names)
 
-        def widest(name):
+        def widest(name: str) -> str:
             prefixes = (name[: index + 1] for index, letter in enumerate(name) if letter in "./")
             return next((f"{each}*" for each in prefixes if not any(other.startswith(each) for other in others)), name)
 
         return list(dict.fromkeys(map(widest, names)))
 
 
-def as_module(model):
+def as_module(model: Any) -> torch.nn.Module:
     """One module for a module, or for several in a list or a dictionary."""
     if isinstance(model, (torch.nn.parallel.DistributedDataParallel, torch.nn.DataParallel)):
         return model.module
@@ -246,7 +248,7 @@ def as_module(model):
     raise ProgramError(f"the model must be a PyTorch module, not {describe(model)}{advice(model)}")
 
 
-def advice(model):
+def advice(model: Any) -> str:
     """What to write instead of passing an object of another library."""
     libraries = {kind.__module__.partition(".")[0] for kind in type(model).__mro__}
     if "transformers" in libraries:
@@ -260,7 +262,7 @@ def advice(model):
     return ": for models of other libraries, compute gradients in a loop over byzsgd.tasks"
 
 
-def role_of(slot, is_trained_later, is_persistent):
+def role_of(slot: Slot, is_trained_later: bool, is_persistent: bool) -> str | None:
     tensor = slot.tensor
     if not tensor.numel():
         return None
@@ -279,7 +281,7 @@ def role_of(slot, is_trained_later, is_persistent):
     return FROZEN
 
 
-def slots_of(module):
+def slots_of(module: torch.nn.Module) -> list[Slot]:
     return [
         Slot(prefix, part, tensors, key, tensor)
         for prefix, part in module.named_modules()
@@ -289,15 +291,15 @@ def slots_of(module):
     ]
 
 
-def grouped(slots):
+def grouped(slots: list[Slot]) -> dict[int, list[Slot]]:
     """The slots by the identity of their tensor."""
-    groups = {}
+    groups: dict[int, list[Slot]] = {}
     for slot in slots:
         groups.setdefault(id(slot.tensor), []).append(slot)
     return groups
 
 
-def structure_of(module):
+def structure_of(module: torch.nn.Module) -> list[tuple[int, int, torch.Size]]:
     """A value that changes with the layers, their tensors, or the shapes of these. It is quicker than `slots_of`."""
     return [
         (id(part), id(tensor), tensor.shape)
@@ -308,6 +310,6 @@ def structure_of(module):
     ]
 
 
-def plain(name):
+def plain(name: str) -> str:
     """A tensor's name without the prefix of torch.compile. For a variable of Keras, it is the variable's path."""
     return name.replace("_orig_mod.", "").rpartition("_torch_params.")[2]

@@ -1,19 +1,25 @@
 """A PyTorch module that computes with the parameters of a vector."""
 
+from __future__ import annotations
+
 import contextlib
 import math
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple, NoReturn
 
 import torch
 
 from .._errors import ProgramError, log, some
+from .._node.arrays import Vector
+from .._node.messages import GradientRequest, Poison
 from .._roles import COUNTER, LOCAL, STATISTIC, TRAINED
+from .classes import Classified, ClassMetrics
 from .evaluation import Comparison, Evaluation
+from .examples import Examples
 from .frozen import samples
 from .generators import seeded
-from .layout import Layout, plain
-from .poison import differentiate_margin, poisoned_targets, with_backdoor
+from .layout import Entry, Layout, plain
+from .poison import attacked_class, differentiate_margin, poisoned_targets, with_backdoor
 from .tensors import describe, each_tensor, is_floating, real, tensors_in
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
@@ -26,6 +32,15 @@ LOCAL_PREFIX = "local:"
 SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
 
 
+class Probe(NamedTuple):
+    """A batch, with the module's outputs for it and its state before the training."""
+
+    batch: Any
+    outputs: list[torch.Tensor] | None
+    other_state: dict[str, str]
+    local: dict[str, torch.Tensor]
+
+
 class Network:
     """A module with its loss.
 
@@ -36,7 +51,15 @@ class Network:
     local, trained_later  selectors, as in `byzsgd.join`
     """
 
-    def __init__(self, module, loss, sharing=None, backdoor=None, local=(), trained_later=()):
+    def __init__(
+        self,
+        module: torch.nn.Module,
+        loss: Any,
+        sharing: Network | None = None,
+        backdoor: Callable[..., Any] | None = None,
+        local: Any = (),
+        trained_later: Any = (),
+    ) -> None:
         self.module = module
         self.loss = loss
         self.backdoor = backdoor
@@ -49,7 +72,7 @@ class Network:
             )
         self.sent = self.layout.having(STATISTIC, COUNTER)
         self.kept = self.layout.having(LOCAL)
-        self.layout.freeze(sharing and sharing.layout)
+        self.layout.freeze(sharing.layout if sharing else None)
         self.compared = {
             **{FROZEN_PREFIX + name: torch.from_numpy(each.samples) for name, each in self.layout.fingerprints.items()},
             **{LOCAL_PREFIX + name: torch.zeros(1) for name in self.layout.chosen_local},
@@ -57,25 +80,28 @@ class Network:
         self.has_doubles = any(tensor.dtype in SINGLE for tensor in module.parameters())
         # The number of requests, for `is_checked`.
         self.checks = 0
-        # A batch with the module's output and state before the training; () after the first check.
-        self.probe = None
+        # Only between `begin_probe` and the first check.
+        self.probe: Probe | None = None
+        self.needs_probe = True
+        # What lets the module store the gradient of each example, in a private run.
+        self.hooks: Any = None
         self.takes_integers = True
         # The parts, and their modes after `module.train`, which takes as long as a small layer.
         self.parts = list(module.modules())
-        self.modes = None
+        self.modes: list[bool] | None = None
 
     @property
-    def statistics(self):
+    def statistics(self) -> dict[str, torch.Tensor]:
         """The current statistics and counters."""
         return tensors_of(self.sent)
 
     @property
-    def local(self):
+    def local(self) -> dict[str, torch.Tensor]:
         """The current tensors that stay at this site."""
         return tensors_of(self.kept)
 
     @property
-    def running(self):
+    def running(self) -> list[torch.Tensor]:
         """The tensors that a batch may change without an optimizer: statistics, counters and local buffers."""
         local = [entry.tensor for entry in self.kept.values() if entry.slots[0].is_buffer]
         return [*self.statistics.values(), *local]
@@ -89,7 +115,7 @@ class Network:
         )
         return trained, others
 
-    def load(self, vector):
+    def load(self, vector: Vector) -> None:
         """Copies the parameters in `vector` into the module.
 
         Some modules, such as an embedding with `max_norm`, change their parameters when they compute.
@@ -98,11 +124,11 @@ class Network:
             for tensor, view in zip((*self.trained.values(), *self.statistics.values()), views(vector)):
                 real(tensor).copy_(view)
 
-    def forget_gradients(self):
+    def forget_gradients(self) -> None:
         for tensor in (*self.trained.values(), *self.local.values()):
             tensor.grad = None
 
-    def write(self, result, moved_from=None):
+    def write(self, result: Vector, moved_from: Vector | None = None) -> None:
         """Writes the statistics, and the last gradient or, with `moved_from`, this vector minus the parameters."""
         self.layout.follow()
         with torch.no_grad():
@@ -119,7 +145,7 @@ class Network:
             for tensor, view in zip(others, views(result)[len(self.trained) :]):
                 view.copy_(real(tensor))
 
-    def apply(self, batch, poison=None):
+    def apply(self, batch: Any, poison: Poison | None = None) -> tuple[Any, Any, torch.Tensor, Comparison]:
         """The output, the target and the loss of a batch, and the loss's `Comparison`.
 
         `poison` does not change inputs: a backdoor must already be in the batch.
@@ -150,8 +176,8 @@ class Network:
             output = self.forward(batch[:-1])
             if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
                 target = target.to(output.device)
-        if poison and poison.kind == "margin":
-            differentiate_margin(poison.source, target, output)
+        if (label := attacked_class(poison)) is not None:
+            differentiate_margin(label, target, output)
         # The targets of the program's own backdoor need not be classes.
         elif poison and not (poison.kind == "backdoor" and self.backdoor):
             target = poisoned_targets(poison, target, output)
@@ -163,7 +189,7 @@ class Network:
             )
         return output, target, value, comparison
 
-    def forward(self, inputs):
+    def forward(self, inputs: Sequence[Any]) -> Any:
         if self.takes_integers:
             try:
                 return self.module(*inputs)
@@ -182,7 +208,9 @@ class Network:
                 return output
         return self.module(*each_tensor(inputs, lambda tensor: tensor if is_floating(tensor) else tensor.float()))
 
-    def differentiate(self, batch, poison, inspect=None):
+    def differentiate(
+        self, batch: Any, poison: Poison | None, inspect: Callable[[Comparison], None] | None = None
+    ) -> float:
         """Stores the gradient of the loss in the parameters, and returns the loss. `inspect` gets its `Comparison`.
 
         If the batch contains infinite numbers or NaN and the loss is not finite, the statistics do not change, because
@@ -194,7 +222,7 @@ class Network:
         previous = [tensor.clone() for tensor in self.running]
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
-            batch = with_backdoor(batch, poison.target, self.backdoor, share=0.5)
+            batch = with_backdoor(batch, poison.target or 0, self.backdoor, share=0.5)
         value, comparison = self.apply(batch, poison)[2:]
         if inspect:
             inspect(comparison)
@@ -209,7 +237,9 @@ class Network:
                 tensor.copy_(kept)
         return value
 
-    def measure(self, examples, metrics, batch, seed, classes=None):
+    def measure(
+        self, examples: Examples, metrics: Mapping[str, Any], batch: int, seed: int, classes: ClassMetrics | None = None
+    ) -> dict[str, float]:
         """Evaluates the model on all examples.
 
         Returns the metrics by name. `batch` is the number of examples for which training needs memory. With
@@ -236,16 +266,18 @@ class Network:
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")
         return classes.added_to(found) if classes else found
 
-    def measured(self, batch):
+    def measured(self, batch: Any) -> tuple[Any, ...]:
         self.module.eval()
         return *self.apply(batch), batch
 
-    def triggered(self, batch, poison):
+    def triggered(self, batch: Any, poison: Poison) -> Classified | None:
         """How the module classifies the batch if all examples have the backdoor."""
-        output, target, _, comparison = self.apply(with_backdoor(batch, poison.target, self.backdoor, share=1), poison)
+        output, target, _, comparison = self.apply(
+            with_backdoor(batch, poison.target or 0, self.backdoor, share=1), poison
+        )
         return comparison.classified(output, target)
 
-    def predict(self, batch):
+    def predict(self, batch: Any) -> list[torch.Tensor] | None:
         """The module's floating-point outputs for a batch in evaluation mode; None if the evaluation fails."""
         self.module.eval()
         try:
@@ -255,7 +287,7 @@ class Network:
             return None
         return [tensor.double().cpu() for tensor in tensors_in(output) if tensor.is_floating_point()]
 
-    def begin_probe(self, batch, vector, make):
+    def begin_probe(self, batch: Any, vector: Vector, make: Callable[[], Network]) -> None:
         """Saves the module's output for `batch` with the parameters in `vector`, for `check`.
 
         `make` returns another network of the same program.
@@ -275,11 +307,12 @@ class Network:
                 others = other.predict(batch) or []
             if any(differ(*pair) for pair in zip(output, others)):
                 self.reject([name for name in values if values[name] != made.get(name)])
-        self.probe = batch, output, values, local
+        self.probe = Probe(batch, output, values, local)
+        self.needs_probe = False
         self.load(vector)
 
     @contextlib.contextmanager
-    def using(self, local):
+    def using(self, local: dict[str, torch.Tensor]) -> Iterator[None]:
         """Gives the local tensors the values in `local` for a while."""
         current = {tensor: tensor.data for tensor in self.local.values()}
         for name, tensor in self.local.items():
@@ -291,11 +324,11 @@ class Network:
                 tensor.data = data
 
     @property
-    def is_checked(self):
+    def is_checked(self) -> bool:
         """Whether the current request is one for `check_parameters`: the first, second, fourth, eighth..."""
         return not self.checks & (self.checks + 1)
 
-    def check_parameters(self, vector):
+    def check_parameters(self, vector: Vector) -> None:
         """Raises an error if a gradient has changed a parameter. `vector` has the parameters from before."""
         for (name, tensor), view in zip(self.trained.items(), views(vector)):
             if not torch.equal(real(tensor.detach()), view.to(real(tensor.detach()))):
@@ -305,7 +338,7 @@ class Network:
                     "optimizer=lambda parameters: torch.optim.SGD(parameters, lr=0.1) in byzsgd.train"
                 )
 
-    def check(self, request):
+    def check(self, request: GradientRequest) -> None:
         """Raises an error if the module no longer has its tensors, or has changed state that is not sent.
 
         Call it at the end of every request.
@@ -314,7 +347,7 @@ class Network:
         self.layout.check()
         self.end_probe(request, request.parameters)
 
-    def end_probe(self, request, vector):
+    def end_probe(self, request: GradientRequest, vector: Vector) -> None:
         """Raises an error if the module's output with the parameters in `vector` has changed since `begin_probe`."""
         if self.probe:
             batch, previous, values, local = self.probe
@@ -331,9 +364,10 @@ class Network:
                     f"training changes {', '.join(numbers[:5])} in the model, which is lost when this process "
                     "restarts: use a buffer with a single integer"
                 )
-        self.probe = ()
+        self.probe = None
+        self.needs_probe = False
 
-    def reject(self, changed):
+    def reject(self, changed: list[str]) -> NoReturn:
         """Raises an error for state that is not sent to other nodes."""
         raise ProgramError(
             f"training changes {some(changed)} in the model, which is not sent to other nodes: servers would "
@@ -341,12 +375,12 @@ class Network:
             "floating-point numbers or with a single integer"
         )
 
-    def other_state(self):
+    def other_state(self) -> dict[str, str]:
         """The state of the module's parts, except tensors that are sent or local."""
         own = {id(tensor) for tensor in (*self.trained.values(), *self.statistics.values(), *self.local.values())}
         found = {}
         for prefix, part in self.module.named_modules():
-            for name, value in {**vars(part), **part._buffers}.items():
+            for name, value in {**vars(part), **dict(part.named_buffers(recurse=False))}.items():
                 if isinstance(value, torch.Tensor) and id(value) not in own:
                     value = samples(value).tolist()
                 if isinstance(value, (int, float, list)) and name != "training":
@@ -354,15 +388,15 @@ class Network:
         return found
 
 
-def tensors_of(entries):
+def tensors_of(entries: dict[str, Entry]) -> dict[str, torch.Tensor]:
     return {name: entry.tensor for name, entry in entries.items()}
 
 
-def copies(tensors):
+def copies(tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
     return {name: tensor.detach().clone() for name, tensor in tensors.items()}
 
 
-def differ(previous, now):
+def differ(previous: torch.Tensor, now: torch.Tensor) -> bool:
     """Whether two outputs differ by more than rounding errors."""
     if previous.shape != now.shape:
         return True
@@ -373,7 +407,7 @@ def differ(previous, now):
     return bool((previous - now).abs().max() > 1e-4 * previous.abs().max() + 1e-12)
 
 
-def views(vector):
+def views(vector: Vector) -> list[torch.Tensor]:
     """The vector's tensors. Those of the statistics come last."""
     if vector.views is None:
         vector.views = [torch.from_numpy(array) for array in vector.tensors.values()]

@@ -3,8 +3,12 @@
 Reading any file returns tensors, numbers and texts, or raises `Malformed`.
 """
 
+from __future__ import annotations
+
 import json
 import os
+from io import BufferedReader
+from typing import Any, BinaryIO
 
 import torch
 
@@ -32,13 +36,13 @@ class NotKept(ValueError):
     """An optimizer's state that a safetensors file cannot contain."""
 
 
-def write(file, tensors, notes):
+def write(file: BinaryIO, tensors: dict[str, torch.Tensor], notes: dict[str, str]) -> None:
     """Writes `tensors` and `notes`, which are texts, both by name."""
-    header = {"__metadata__": notes}
+    header: dict[str, Any] = {"__metadata__": notes}
     end = 0
     for name, tensor in tensors.items():
         start = end
-        end = end + tensor.numel() * tensor.element_size()
+        end += tensor.numel() * tensor.element_size()
         header[name] = {"dtype": NAMES[tensor.dtype], "shape": list(tensor.shape), "data_offsets": [start, end]}
     text = json.dumps(header).encode()
     text += b" " * (-len(text) % 8)
@@ -48,7 +52,7 @@ def write(file, tensors, notes):
             file.write(tensor.detach().cpu().contiguous().reshape(-1).view(torch.uint8).numpy())
 
 
-def read(file):
+def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], Any]:
     """Returns the tensors in an open file, and the notes."""
     length = int.from_bytes(file.read(8), "little")
     size = os.fstat(file.fileno()).st_size - 8
@@ -72,7 +76,7 @@ def read(file):
     return tensors, notes
 
 
-def offsets(tensor):
+def offsets(tensor: dict[str, Any]) -> tuple[int, int]:
     """The offsets of a tensor's start and end, if they match its type and shape."""
     (start, stop) = tensor["data_offsets"]
     count = 1
@@ -89,14 +93,14 @@ def offsets(tensor):
     return start, stop
 
 
-def elements(file, length, tensor):
+def elements(file: BufferedReader, length: int, tensor: dict[str, Any]) -> torch.Tensor:
     dtype = DTYPES[tensor["dtype"]]
     if length == 0:
         return torch.empty(tensor["shape"], dtype=dtype)
     memory = bytearray(length)
     if file.readinto(memory) != length:
         raise Malformed("it is truncated")
-        # Bytes other than 0 and 1 are not valid bools.
+    # Bytes other than 0 and 1 are not valid bools.
     flat = (
         torch.frombuffer(memory, dtype=torch.uint8).ne(0)
         if dtype == torch.bool
@@ -105,14 +109,14 @@ def elements(file, length, tensor):
     return flat.reshape(tensor["shape"])
 
 
-def write_state(file, state, limit):
+def write_state(file: BinaryIO, state: Any, limit: int) -> None:
     """Writes an optimizer's state: tensors, numbers, texts and None in lists, tuples and dictionaries.
 
     Raises `NotKept` for other objects, or for more than `limit` bytes.
     """
-    tensors = {}
+    tensors: dict[str, torch.Tensor] = {}
 
-    def packed(value):
+    def packed(value: Any) -> Any:
         if isinstance(value, torch.Tensor) and value.is_complex():
             return ["complex", packed(torch.view_as_real(value.resolve_conj()))]
         if isinstance(value, torch.Tensor):
@@ -135,11 +139,11 @@ def write_state(file, state, limit):
     write(file, tensors, notes)
 
 
-def read_state(file):
+def read_state(file: BufferedReader) -> Any:
     """Reads the result of `write_state`."""
     tensors, notes = read(file)
 
-    def unpacked(value):
+    def unpacked(value: Any) -> Any:
         if not isinstance(value, list):
             return value
         kind, content = value

@@ -1,8 +1,11 @@
 """What the arguments `local` and `trained_later` select of a module."""
 
+from __future__ import annotations
+
 import difflib
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
+from typing import Any
 
 import torch
 
@@ -10,7 +13,7 @@ from .._errors import ProgramError
 from .tensors import describe
 
 
-def selected(argument, selectors, module, names):
+def selected(argument: str, selectors: Any, module: torch.nn.Module, names: dict[str, torch.Tensor]) -> set[int]:
     """The identities (`id`) of the tensors that `selectors` select. Each selector must select one.
 
     argument   the name of the argument in messages
@@ -27,7 +30,7 @@ def selected(argument, selectors, module, names):
     return found
 
 
-def flattened(argument, selectors):
+def flattened(argument: str, selectors: Any) -> list[Any]:
     if isinstance(selectors, (str, type, torch.nn.Module, torch.Tensor)):
         return [selectors]
     if isinstance(getattr(selectors, "value", None), torch.Tensor):  # A variable of Keras.
@@ -40,7 +43,7 @@ def flattened(argument, selectors):
     return [selector for part in selectors for selector in flattened(argument, part)]
 
 
-def tensors_of(selector, module, names):
+def tensors_of(selector: Any, module: torch.nn.Module, names: dict[str, torch.Tensor]) -> list[torch.Tensor]:
     if isinstance(selector, torch.Tensor):
         return [selector]
     if isinstance(selector, str):
@@ -52,12 +55,12 @@ def tensors_of(selector, module, names):
     return [tensor for part in parts for tensor in (*part.parameters(), *part.buffers())]
 
 
-def parts_of(module):
+def parts_of(module: torch.nn.Module) -> list[torch.nn.Module]:
     """All layers. Keras does not register those in lists with PyTorch, and has no public way to list them all."""
     return [layer for part in module.modules() for layer in getattr(part, "_flatten_layers", lambda: [part])()]
 
 
-def mismatch(selector, module, names):
+def mismatch(selector: Any, module: torch.nn.Module, names: dict[str, torch.Tensor]) -> str:
     """Why a selector selects nothing, as the end of a sentence."""
     if isinstance(selector, str):
         wanted = selector

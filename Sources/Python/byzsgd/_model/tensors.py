@@ -1,12 +1,17 @@
 """Tensors, alone and inside of batches and outputs."""
 
+from __future__ import annotations
+
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import Any
 
 import torch
 
 
-def each_tensor(value, function, whole=lambda value: value):
+def each_tensor(
+    value: Any, function: Callable[[torch.Tensor], Any], whole: Callable[[Any], Any] = lambda value: value
+) -> Any:
     """Applies `function` to all tensors in a tuple, list, dictionary or tensor.
 
     Applies `whole` to other objects with a method `to`, such as packed sequences.
@@ -23,7 +28,7 @@ def each_tensor(value, function, whole=lambda value: value):
     return value
 
 
-def tensors_in(value):
+def tensors_in(value: Any) -> list[torch.Tensor]:
     """All tensors in a tuple, list, dictionary or tensor."""
     if isinstance(value, torch.Tensor):
         return [value]
@@ -31,22 +36,22 @@ def tensors_in(value):
     return [tensor for part in parts for tensor in tensors_in(part)]
 
 
-def all_finite(tensor):
+def all_finite(tensor: torch.Tensor) -> bool:
     """Whether no element is infinite or NaN. A sum is quicker to compute, and nearly always enough."""
     tensor = torch.view_as_real(tensor) if tensor.is_complex() else tensor
     return math.isfinite(tensor.sum()) or bool(tensor.isfinite().all())
 
 
-def describe(value):
+def describe(value: Any) -> str:
     if isinstance(value, torch.Tensor):
         return f"a tensor of shape {list(value.shape)}"
     return f"an object of type {type(value).__name__}"
 
 
-def real(tensor):
+def real(tensor: torch.Tensor) -> torch.Tensor:
     """A view of a complex tensor as pairs of real numbers; other tensors unchanged."""
     return torch.view_as_real(tensor.resolve_conj()) if tensor.is_complex() else tensor
 
 
-def is_floating(tensor):
+def is_floating(tensor: torch.Tensor) -> bool:
     return tensor.is_floating_point() or tensor.is_complex()

@@ -1,5 +1,7 @@
 """Calls a user's aggregation rules and attacks, which a topology names as python:FILE.py:NAME."""
 
+from __future__ import annotations
+
 import contextlib
 import importlib
 import importlib.util
@@ -7,15 +9,18 @@ import inspect
 import mmap
 import os
 import sys
+from collections.abc import Callable, Iterator
 from types import ModuleType
-from typing import Any
+from typing import Any, NoReturn
 
 import numpy as np
+from numpy.typing import NDArray
 
 from .._errors import ProgramError
+from .bridge import Bridge
 
 
-def serve(bridge):
+def serve(bridge: Bridge) -> NoReturn:
     """Answers the node's requests until it needs no more."""
     bridge.answer({})
     memory = None
@@ -26,7 +31,7 @@ def serve(bridge):
         bridge.answer({})
 
 
-def perform(request, bridge, memory):
+def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -> mmap.mmap | None:
     """Performs a request. Returns the mapped memory, for the next request."""
     count = request["count"]
     length = request["length"]
@@ -51,7 +56,7 @@ def perform(request, bridge, memory):
     return memory
 
 
-def facts_of(request, rows):
+def facts_of(request: dict[str, Any], rows: NDArray[Any]) -> dict[str, Any]:
     """What a function can get besides its first argument. `rows` are the vectors that follow this argument."""
     facts = dict(request["facts"])
     if "names" in facts:
@@ -65,7 +70,7 @@ def facts_of(request, rows):
 
 
 @contextlib.contextmanager
-def local_imports(path):
+def local_imports(path: str) -> Iterator[None]:
     """Lets a file import modules from its directory. Others may have modules of the same names in theirs."""
     directory = os.path.dirname(path)
     if not directory:
@@ -102,7 +107,7 @@ MODULE = "byzfl"
 PARTS = (f"{MODULE}.aggregators.", f"{MODULE}.attacks.")
 
 
-def find(path, name):
+def find(path: str, name: str) -> Callable[..., Any]:
     """The function or class `name` in a file, or the class in ByzFL."""
     if (path, name) not in _functions:
         if path not in _modules:
@@ -122,14 +127,15 @@ def find(path, name):
     return _functions[path, name]
 
 
-def is_own(found, module):
+def is_own(found: Any, module: ModuleType) -> bool:
     """Whether a function or class was defined in a module's file, or in the same directory."""
     origin = sys.modules.get(getattr(found, "__module__", None) or "")
-    file = getattr(origin, "__file__", None)
-    return origin is module or bool(file) and os.path.dirname(os.path.abspath(file)) == os.path.dirname(module.__file__)
+    file = getattr(origin, "__file__", None) or ""
+    directory = os.path.dirname(module.__file__ or "")
+    return origin is module or bool(file) and os.path.dirname(os.path.abspath(file)) == directory
 
 
-def imported(path):
+def imported(path: str) -> ModuleType:
     """Imports a file, or ByzFL."""
     if path == MODULE:
         return importlib.import_module(path)
@@ -138,6 +144,7 @@ def imported(path):
     if not os.path.isfile(path):
         raise ProgramError(f"there is no file {path}")
     specification = importlib.util.spec_from_file_location(os.path.basename(path)[:-3], path)
+    assert specification and specification.loader, "the name ends in .py"
     module = importlib.util.module_from_spec(specification)
     # Dataclasses, for example, look up the module of a class.
     sys.modules.setdefault(specification.name, module)
@@ -149,7 +156,9 @@ def imported(path):
 CHANGING = ("step", "seed", "rate", "receiver", "model", "own", "deviations")
 
 
-def call(function, vectors, facts, parameters, label):
+def call(
+    function: Callable[..., Any], vectors: NDArray[Any], facts: dict[str, Any], parameters: dict[str, Any], label: str
+) -> Any:
     """Calls a function.
 
     For a class, makes an object with the facts that never change, and calls it with the others that it has parameters
@@ -164,7 +173,9 @@ def call(function, vectors, facts, parameters, label):
     return function(vectors, **matching(function, facts, parameters, label, given=1))
 
 
-def matching(function, facts, parameters, label, given=0):
+def matching(
+    function: Callable[..., Any], facts: dict[str, Any], parameters: dict[str, Any], label: str, given: int = 0
+) -> dict[str, Any]:
     """The `facts` for which the function has a parameter. It must have one for each of the topology's `parameters`."""
     # Reading a signature takes longer than a call with small vectors.
     if id(function) not in _signatures:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
@@ -103,8 +103,9 @@ class GradientRequest:
     validates: bool = False
     balances_classes: bool = False
     poison: Poison | None = None
-    descent: dict[str, float] | None = None
-    privacy: dict[str, Any] | None = None
+    # These two are empty unless the run uses them.
+    descent: dict[str, float] = field(default_factory=dict)
+    privacy: dict[str, Any] = field(default_factory=dict)
     # The directory of the worker's state, and whether the run takes a checkpoint after this gradient.
     state: str | None = None
     saves_state: bool = False
@@ -148,4 +149,4 @@ class GradientAnswer:
 
 def fields_of(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:
     """Those of `values` for which the dataclass `kind` has a field."""
-    return {field.name: values[field.name] for field in fields(kind) if field.name in values}
+    return {each.name: values[each.name] for each in fields(kind) if each.name in values}

@@ -5,6 +5,8 @@ common model from the node's memory. Only rank 0 writes the result and saves a s
 when all have answered, or the first error. This module imports no other of the package but `sharing`.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import secrets
@@ -12,13 +14,14 @@ import select
 import socket
 import subprocess
 import sys
+from typing import Any
 
 from .sharing import is_same_user
 
 RELAY = "BYZSGD_RELAY"
 
 
-def begin(package):
+def begin(package: str) -> None:
     """Returns in a process that runs the script, with the connection to its node as standard input and output."""
     count = int(os.environ.get("BYZSGD_PROCESSES", 0))
     if RELAY in os.environ:
@@ -31,7 +34,7 @@ def begin(package):
         sys.exit(Relay(count, package).run())
 
 
-def connect(address):
+def connect(address: str) -> None:
     with socket.socket(socket.AF_UNIX) as relay:
         relay.connect(address)
         relay.sendall(int(os.environ["LOCAL_RANK"]).to_bytes(4, "little"))
@@ -44,17 +47,17 @@ def connect(address):
 class Peer:
     """A socket with a JSON object on each line."""
 
-    def __init__(self, connection):
+    def __init__(self, connection: socket.socket) -> None:
         self.connection = connection
         self.lines = connection.makefile("r", encoding="utf-8")
 
-    def fileno(self):
+    def fileno(self) -> int:
         return self.connection.fileno()
 
-    def send(self, message):
+    def send(self, message: dict[str, Any]) -> None:
         self.connection.sendall(json.dumps(message).encode() + b"\n")
 
-    def receive(self):
+    def receive(self) -> dict[str, Any] | None:
         """The next object; None if the peer has ended."""
         try:
             return json.loads(self.lines.readline() or "null")
@@ -63,10 +66,10 @@ class Peer:
 
 
 class Relay:
-    def __init__(self, count, package):
+    def __init__(self, count: int, package: str) -> None:
         self.count = count
         self.node = Peer(socket.socket(fileno=os.dup(0)))
-        self.ranks = {}
+        self.ranks: dict[int, Peer] = {}
         name = f"byzsgd-ranks-{secrets.token_hex(16)}"
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind("\0" + name)
@@ -77,7 +80,7 @@ class Relay:
         command += [f"--nproc_per_node={count}", "--no_python", sys.executable, package, *sys.argv]
         self.torchrun = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=2, env={**os.environ, RELAY: name})
 
-    def run(self):
+    def run(self) -> int:
         """Relays until the ranks have ended, and returns the exit status."""
         try:
             self.accept()
@@ -87,7 +90,7 @@ class Relay:
         finally:
             self.torchrun.terminate()
 
-    def accept(self):
+    def accept(self) -> None:
         while len(self.ranks) < self.count:
             if not select.select([self.listener], [], [], 0.2)[0]:
                 if self.torchrun.poll() is not None:
@@ -100,7 +103,7 @@ class Relay:
                 socket.send_fds(connection, [b"m"], [1])
         self.listener.close()
 
-    def serve(self):
+    def serve(self) -> bool:
         """Relays a request, or the end of a rank. Returns whether to continue."""
         ready = select.select([self.node, *self.ranks.values()], [], [])[0]
         for rank, peer in self.ranks.items():
@@ -119,7 +122,7 @@ class Relay:
             self.node.send(answer)
         return answer is not None and "error" not in answer
 
-    def ask(self, request):
+    def ask(self, request: dict[str, Any]) -> dict[str, Any] | None:
         """The answer for the node; None if a rank has died, or the node."""
         waiting = {0: self.ranks[0]} if request.get("task") in ("start", "save") else dict(self.ranks)
         if "threads" in request:

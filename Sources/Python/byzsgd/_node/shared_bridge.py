@@ -1,11 +1,14 @@
 """The connections of a process that serves all workers of a host."""
 
+from __future__ import annotations
+
 import contextlib
 import json
 import mmap
 import os
 import select
 import socket
+from typing import Any
 
 from . import sharing
 from .arrays import map_memory
@@ -20,7 +23,7 @@ class SharedBridge(Bridge):
     # Workers take turns after each gradient, so that they finish a step together.
     may_descend = False
 
-    def __init__(self, listener):
+    def __init__(self, listener: socket.socket) -> None:
         self._listener = listener
         self._queue = []
         super().__init__()
@@ -29,10 +32,10 @@ class SharedBridge(Bridge):
         # By connection: the descriptor of the node's log, and the socket on which the node's process waits for the end
         # of this one.
         self._logs = {self.node: os.dup(2)}
-        self._waiting = {}
+        self._waiting: dict[Connection, socket.socket] = {}
         os.register_at_fork(after_in_child=lambda: [each.close() for each in (listener, *self._waiting.values())])
 
-    def receive(self):
+    def receive(self) -> dict[str, Any]:
         if not self._queue:
             return super().receive()
         while True:
@@ -61,17 +64,17 @@ class SharedBridge(Bridge):
                 }
             self.answer(self._description)
 
-    def answer(self, answer):
+    def answer(self, answer: dict[str, Any]) -> None:
         # `receive` notices that the node has ended.
         with contextlib.suppress(ConnectionError):
             super().answer(answer)
 
-    def fail(self, message, is_final=False):
+    def fail(self, message: str, is_final: bool = False) -> None:
         """Only the node whose task has failed gets the error. The others restart the program."""
         super().fail(message, is_final)
         sharing.restart()
 
-    def _accept(self):
+    def _accept(self) -> None:
         if accepted := sharing.accept(self._listener):
             waiting, (requests, memory, log) = accepted
             node = Connection(socket.socket(fileno=requests), memory)
@@ -79,7 +82,7 @@ class SharedBridge(Bridge):
             self._logs[node] = log
             self._waiting[node] = waiting
 
-    def _close(self, node):
+    def _close(self, node: Connection) -> None:
         for each in node.lines, node.socket, self._waiting.pop(node):
             each.close()
         # Empty pages replace the node's memory, since the program may still have views of it.

@@ -5,6 +5,8 @@ connection to its node, and then only waits. This module imports no other of the
 needs little memory.
 """
 
+from __future__ import annotations
+
 import errno
 import hashlib
 import os
@@ -13,20 +15,21 @@ import socket
 import struct
 import sys
 import time
+from typing import NoReturn
 
 
-def is_same_user(connection):
+def is_same_user(connection: socket.socket) -> bool:
     """Whether the peer has this process's user. All users can reach a socket that has no file."""
     _, user, _ = struct.unpack("iII", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     return user == os.geteuid()
 
 
-def restart():
+def restart() -> NoReturn:
     """Ends this process so that its node starts another one, without logging a failure."""
     os._exit(os.EX_TEMPFAIL)
 
 
-def listen_or_hand_over(key):
+def listen_or_hand_over(key: str) -> socket.socket | None:
     """Returns a listening socket if this is the first process with `key`, or None if it cannot share.
 
     In later processes, it never returns.
@@ -60,7 +63,7 @@ def listen_or_hand_over(key):
     return None
 
 
-def accept(listener):
+def accept(listener: socket.socket) -> tuple[socket.socket, list[int]] | None:
     """The connection to a waiting process, and the descriptors of its node's socket, memory and log.
 
     None for any other peer.
@@ -68,7 +71,8 @@ def accept(listener):
     waiting, _ = listener.accept()
     descriptors = socket.recv_fds(waiting, 4, 3)[1] if is_same_user(waiting) else []
     if len(descriptors) != 3:
-        return waiting.close()
+        waiting.close()
+        return None
     for each in descriptors:
         os.set_inheritable(each, False)
     return waiting, descriptors

@@ -1,5 +1,7 @@
 """Lets one process of each host prepare data first, such as a download."""
 
+from __future__ import annotations
+
 import errno
 import fcntl
 import hashlib
@@ -8,6 +10,8 @@ import socket
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from typing import Any
 
 from .sharing import is_same_user
 
@@ -16,7 +20,7 @@ _held: list[int] = []
 _sockets: list[socket.socket] = []
 
 
-def _close_sockets():
+def _close_sockets() -> None:
     for each in _sockets:
         each.close()
 
@@ -24,7 +28,7 @@ def _close_sockets():
 os.register_at_fork(after_in_child=_close_sockets)
 
 
-def in_turn(subject, prepare):
+def in_turn(subject: str, prepare: Callable[[], Any]) -> Any:
     """Calls `prepare`, and returns its result.
 
     On each host, the first process of this program calls it alone. The others call it together afterwards, and find
@@ -65,7 +69,7 @@ def in_turn(subject, prepare):
     return result if is_first else prepare()
 
 
-def _in_turn_without_locks(name, prepare):
+def _in_turn_without_locks(name: str, prepare: Callable[[], Any]) -> Any:
     """As `in_turn`, with sockets that have no file.
 
     Only one process can listen at a name, and the name is free when that process ends.
@@ -88,7 +92,7 @@ def _in_turn_without_locks(name, prepare):
     return prepare()
 
 
-def _listen(address):
+def _listen(address: str) -> socket.socket | None:
     """A socket that listens at `address`; None if another one does."""
     own = socket.socket(socket.AF_UNIX)
     try:
@@ -103,7 +107,7 @@ def _listen(address):
     return own
 
 
-def _await_release(address):
+def _await_release(address: str) -> None:
     """Waits until the socket at `address` is closed. It accepts no connection, so the kernel then resets this one."""
     with socket.socket(socket.AF_UNIX) as waiting:
         try:

@@ -1,19 +1,29 @@
 """Differentially private gradients (Abadi et al., CCS 2016). Opacus computes those of single examples."""
 
+from __future__ import annotations
+
 import hashlib
 import math
 import os
 import warnings
+from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from opacus import GradSampleModule
 from torch import nn
 
 from .._errors import ProgramError
-from .._model.evaluation import CLASSES
+from .._model.evaluation import CLASSES, Comparison
+from .._model.examples import Examples, Rows
 from .._model.generators import seeded
+from .._model.network import Network
 from .._model.tensors import each_tensor
+from .._node.arrays import Vector
+from .._node.messages import GradientRequest, Poison
+from .._worker.runtime import Runtime
 from .ledger import Account
 
 GROUP_NORM = "torch.nn.GroupNorm"
@@ -32,12 +42,12 @@ PROBED = 16
 PROBES = 20
 
 
-def uniform(count):
+def uniform(count: int) -> NDArray[np.float64]:
     """Independent numbers between 0 and 1, exclusive, from the kernel's cryptographic generator."""
     return ((np.frombuffer(os.urandom(8 * count), np.uint64) >> np.uint64(12)) + 0.5) * 2.0**-52
 
 
-def gaussian(count):
+def gaussian(count: int) -> torch.Tensor:
     """Independent standard normal numbers in 64 bits.
 
     Rounding their sum with a gradient to 32 bits hides which numbers a sampler cannot produce.
@@ -45,7 +55,7 @@ def gaussian(count):
     return torch.special.ndtri(torch.from_numpy(uniform(count)))
 
 
-def drawn(count, rate):
+def drawn(count: int, rate: float) -> NDArray[Any]:
     """Each number below `count` with the probability `rate`. The gaps between them are geometric."""
     if rate >= 1:
         return np.arange(count)
@@ -65,7 +75,7 @@ class Mechanism:
     secret    a number that is the same after a restart, and different in each run
     """
 
-    def __init__(self, runtime, examples, request, secret):
+    def __init__(self, runtime: Runtime, examples: Examples, request: GradientRequest, secret: int) -> None:
         self.network = runtime.network
         self.examples = examples
         self.batch = request.full_batch
@@ -89,7 +99,7 @@ class Mechanism:
         # What the worker has spent on the run, if its node does not know yet.
         self.new_epsilon: float | None = None
 
-    def reject_unfit(self, request):
+    def reject_unfit(self, request: GradientRequest) -> None:
         if request.reproducible:
             raise ProgramError("training.privacy: servers could repeat what a worker draws; unset BYZSGD_REPRODUCIBLE")
         if self.examples.loader:
@@ -111,10 +121,10 @@ class Mechanism:
                     f"replace it by {replacement}, or return opacus.validators.ModuleValidator.fix(model)"
                 )
 
-    def hook(self):
+    def hook(self) -> None:
         """Lets the backward pass store the gradient of each example. After an error, it drops what the hooks kept."""
         # In a simulation, all batches of an attack have the same module.
-        if hooks := getattr(self.network, "hooks", None):
+        if hooks := self.network.hooks:
             hooks.remove_hooks()
         for part in self.network.parts:
             for name in "activations", "max_batch_len":
@@ -126,7 +136,7 @@ class Mechanism:
             vars(tensor).pop("_current_grad_sample", None)
         self.network.hooks = GradSampleModule(self.network.module, strict=False)
 
-    def gradients(self, batch, count, poison):
+    def gradients(self, batch: Any, count: int, poison: Poison | None) -> list[torch.Tensor]:
         """For each parameter, a row with the gradient of each of the `count` examples; None if it has no effect."""
         try:
             self.network.differentiate(batch, poison, self.inspect)
@@ -143,7 +153,7 @@ class Mechanism:
                 )
         return [rows if rows is None else rows.reshape(count, -1).float() for rows in found]
 
-    def inspect(self, comparison):
+    def inspect(self, comparison: Comparison) -> None:
         self.ignores_targets = False
         for function, _, target, options, _ in comparison.calls:
             if function in CLASSES and options.get("reduction") == "mean" and not target.is_floating_point():
@@ -154,11 +164,11 @@ class Mechanism:
                     )
                 self.ignores_targets |= bool((target == options["ignore_index"]).any())
 
-    def name_of(self, tensor):
+    def name_of(self, tensor: torch.Tensor) -> str:
         named = *self.network.module.named_parameters(), *self.network.module.named_buffers()
         return next((name for name, each in named if each is tensor), "a buffer")
 
-    def check(self, request, vector, make):
+    def check(self, request: GradientRequest, vector: Vector, make: Callable[[], Network]) -> None:
         """Raises an error if Opacus misses a part of the gradient, or examples affect each other or the module.
 
         It uses the parameters in `vector`. `make` returns another network of the same program.
@@ -167,7 +177,7 @@ class Mechanism:
         count = max(2, min(PROBED, self.size))
         for attempt in range(PROBES):
             batch, _ = self.examples.at((uniform(count) * len(self.examples)).astype(int), replaces=True)
-            if self.network.probe is None:
+            if self.network.needs_probe:
                 self.network.begin_probe(batch, vector, make)
             self.hook()
             try:
@@ -186,7 +196,7 @@ class Mechanism:
         if self.examples.collate or self.ignores_targets:
             self.size = 1
 
-    def probe(self, batch, count, poison):
+    def probe(self, batch: Any, count: int, poison: Poison | None) -> bool:
         """Checks the program with one batch. Returns False if its gradient is not finite."""
         state = self.state()
         if poison:
@@ -221,10 +231,10 @@ class Mechanism:
             )
         return True
 
-    def state(self):
+    def state(self) -> dict[torch.Tensor, torch.Tensor]:
         return {tensor: tensor.detach().clone() for tensor in (*self.network.running, *self.parameters)}
 
-    def check_state(self, state):
+    def check_state(self, state: dict[torch.Tensor, torch.Tensor]) -> None:
         for tensor, previous in state.items():
             if not (torch.equal(tensor, previous) or torch.equal(tensor.nan_to_num(), previous.nan_to_num())):
                 raise ProgramError(
@@ -232,7 +242,7 @@ class Mechanism:
                     f"noise: use layers that change nothing, such as {GROUP_NORM}"
                 )
 
-    def differentiate(self, request, position):
+    def differentiate(self, request: GradientRequest, position: int) -> None:
         """Pays for the gradient with this number in the run, and stores it in the parameters."""
         if request.poison and request.poison.kind == "backdoor" and self.account.ledger.limit:
             raise ProgramError("this site has a limit, and the fault backdoor lets examples affect each other")
@@ -248,7 +258,7 @@ class Mechanism:
             # Never by the number drawn, which depends on the examples.
             tensor.grad = noisy.div_(self.rate * len(self.examples)).view(tensor.shape).to(tensor)
 
-    def attempt(self, rows, poison):
+    def attempt(self, rows: Rows, poison: Poison | None) -> list[torch.Tensor] | None:
         """Like `gradients`, for the readable ones of these examples; None if the program fails."""
         try:
             batch, used = self.examples.at(rows, replaces=False)
@@ -259,7 +269,7 @@ class Mechanism:
                 raise
             return None
 
-    def add(self, rows, sums, poison):
+    def add(self, rows: Rows, sums: list[torch.Tensor], poison: Poison | None) -> None:
         """Adds the clipped gradients of these examples. Those that fail or are not finite count as 0."""
         found = self.attempt(rows, poison)
         if len(rows) > 1 and (found is None or self.ignores_targets):
@@ -278,10 +288,10 @@ class Mechanism:
         for total, gradients in pairs:
             total.addmv_(gradients[kept].T, self.factors(norms[kept]))
 
-    def factors(self, norms):
+    def factors(self, norms: torch.Tensor) -> torch.Tensor:
         """What clips gradients with these norms. The margin covers the rounding errors of the norms."""
         return (self.clip * (1 - 1e-4) / norms).clamp(max=1)
 
 
-def norm(tensors):
+def norm(tensors: list[torch.Tensor]) -> float:
     return math.hypot(*(float(tensor.norm()) for tensor in tensors if tensor is not None))

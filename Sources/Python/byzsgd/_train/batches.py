@@ -1,18 +1,38 @@
 """The mini-batch of one local step."""
 
+from __future__ import annotations
+
 import math
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 import torch
 
 from .._errors import ProgramError
+from .._model.examples import Examples
+from .._model.network import Network
 from .._model.poison import attacked_class
+from .._node.messages import GradientRequest
+from .._worker.runtime import Runtime
+from .balance import RowsByClass
 from .optimizer import is_finite
+
+if TYPE_CHECKING:
+    from .._privacy.mechanism import Mechanism
 
 
 class Batch:
     """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
 
-    def __init__(self, runtime, examples, request, local_step, make, classes):
+    def __init__(
+        self,
+        runtime: Runtime,
+        examples: Examples,
+        request: GradientRequest,
+        local_step: int,
+        make: Callable[[], Network],
+        classes: RowsByClass | None,
+    ) -> None:
         self.network = runtime.network
         self.generators = runtime.generators
         self.examples = examples
@@ -36,12 +56,12 @@ class Batch:
         label = attacked_class(self.poison)
         self.rows = classes.balanced(random, count) if label is None else classes.of_class(label, random, count)
 
-    def drawing(self, function, *arguments):
+    def drawing(self, function: Callable[..., float], *arguments: Any) -> float:
         """Calls a function with the batch's random numbers."""
         self.generators.begin_batch(self.seed)
         return function(*arguments)
 
-    def differentiate(self):
+    def differentiate(self) -> float:
         """Stores the gradient of the loss in the parameters, and returns the loss.
 
         Both are NaN if no example can be used.
@@ -56,8 +76,8 @@ class Batch:
             tensor.grad = torch.full_like(tensor, math.nan)
         return math.nan
 
-    def gradient(self, batch):
-        if self.network.probe is None and self.request.draw == 0:
+    def gradient(self, batch: Any) -> float:
+        if self.network.needs_probe and self.request.draw == 0:
             self.network.begin_probe(batch, self.request.parameters, self.make)
             self.generators.begin_batch(self.seed)
         return self.network.differentiate(batch, self.poison)
@@ -66,18 +86,18 @@ class Batch:
 class PrivateBatch:
     """Like `Batch`, but nothing determines what it draws, and its loss stays secret."""
 
-    def __init__(self, runtime, mechanism, request, local_step):
+    def __init__(self, runtime: Runtime, mechanism: Mechanism, request: GradientRequest, local_step: int) -> None:
         self.generators = runtime.generators
         self.mechanism = mechanism
         self.request = request
         self.number = request.position + local_step
         self.is_used = False
 
-    def drawing(self, function, *arguments):
+    def drawing(self, function: Callable[..., float], *arguments: Any) -> float:
         self.generators.begin_batch(0)
         return function(*arguments)
 
-    def differentiate(self):
+    def differentiate(self) -> float:
         """Stores a private gradient in the parameters, and returns 0."""
         if self.is_used:
             raise ProgramError(

@@ -4,17 +4,22 @@
 step, and leave their device.
 """
 
+from __future__ import annotations
+
 import math
+from collections.abc import Callable
 
 import torch
 
-from .._model.network import views
+from .._model.network import Network, views
+from .._node.arrays import Vector
+from .._node.messages import GradientRequest
 
 
 class Descent:
     """Takes the local steps of a request with the network's own parameters, and sums their gradients."""
 
-    def __init__(self, network, request):
+    def __init__(self, network: Network, request: GradientRequest) -> None:
         self.network = network
         self.request = request
         self.steps = request.local_steps
@@ -23,14 +28,14 @@ class Descent:
         self.sums = [torch.zeros_like(tensor) for tensor in self.parameters]
 
     @staticmethod
-    def suits(network):
+    def suits(network: Network) -> bool:
         """Whether the parameters have the precision of the node's vectors, and one device."""
         trained = network.trained.values()
         return {tensor.dtype for tensor in trained} == {torch.float32} and len(
             {tensor.device for tensor in trained}
         ) == 1
 
-    def step(self, differentiate):
+    def step(self, differentiate: Callable[[], float]) -> float:
         """Takes a step with the gradient that `differentiate` stores, and returns the loss.
 
         Skips a gradient that is not finite, and returns NaN.
@@ -51,7 +56,7 @@ class Descent:
                 tensor.copy_(kept)
         return loss if is_used else math.nan
 
-    def move(self):
+    def move(self) -> bool:
         """Decays, clips and uses the stored gradient. Returns whether it is finite."""
         settings = self.request.descent
         gradients = [
@@ -70,7 +75,7 @@ class Descent:
         self.used += 1
         return True
 
-    def write(self, result):
+    def write(self, result: Vector) -> None:
         """Writes the mean of the gradients and the statistics; NaN if no gradient was finite."""
         self.network.forget_gradients()
         self.network.write(result)
@@ -80,7 +85,7 @@ class Descent:
             result.flat[:] = math.nan
 
 
-def norm(tensors):
+def norm(tensors: list[torch.Tensor]) -> float:
     """The Euclidean norm of all elements. It is finite if they are."""
     length = math.hypot(*torch.stack(torch._foreach_norm(tensors)).tolist())
     # Squares can overflow in 32 bits.

@@ -1,10 +1,17 @@
 """The optimizer of a program that calls `byzsgd.train`."""
 
+from __future__ import annotations
+
 import inspect
 import math
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import torch
 
 from .._errors import ProgramError
 from .._model.tensors import all_finite
+from .._worker.runtime import Runtime
 from .._worker.schedule import Schedule
 
 
@@ -17,7 +24,9 @@ class Optimizer:
     runtime     the worker, which keeps both for a restart
     """
 
-    def __init__(self, make, schedule, runtime):
+    def __init__(
+        self, make: Callable[[list[torch.Tensor]], Any], schedule: Callable[[Any], Any] | None, runtime: Runtime
+    ) -> None:
         local = [tensor for tensor in runtime.network.local.values() if tensor.requires_grad]
         self.parameters = [*runtime.network.trained.values(), *local]
         self.optimizer, scheduler = made(make, schedule, self.parameters)
@@ -25,7 +34,7 @@ class Optimizer:
         # A scheduler that does not count its steps is advanced from its beginning after a restart.
         self.schedule = next(iter(runtime.schedules), scheduler and Schedule(scheduler, 0))
 
-    def step(self, differentiate, number):
+    def step(self, differentiate: Callable[[], float], number: int) -> float:
         """Takes step `number` of the run, from 0.
 
         `differentiate` stores the gradient in the parameters and returns the loss. Optimizers such as LBFGS call it
@@ -42,7 +51,9 @@ class Optimizer:
         return float(loss)
 
 
-def made(make, schedule, parameters):
+def made(
+    make: Callable[[list[torch.Tensor]], Any], schedule: Callable[[Any], Any] | None, parameters: list[torch.Tensor]
+) -> tuple[Any, Any]:
     optimizer = make(parameters)
     if not hasattr(optimizer, "param_groups"):
         raise ProgramError(
@@ -65,7 +76,7 @@ def made(make, schedule, parameters):
     return optimizer, schedule
 
 
-def take_step(optimizer, differentiate):
+def take_step(optimizer: torch.optim.Optimizer, differentiate: Callable[[], float]) -> None:
     """Takes a step with the current gradient.
 
     Some optimizers, such as SAM, need another gradient, and call `differentiate`.
@@ -78,13 +89,13 @@ def take_step(optimizer, differentiate):
         optimizer.step(differentiate)
 
 
-def needs_closure(optimizer):
+def needs_closure(optimizer: torch.optim.Optimizer) -> bool:
     """Whether the optimizer's step requires a closure, as in LBFGS, which computes all gradients."""
     closure = inspect.signature(optimizer.step).parameters.get("closure")
     return closure is not None and closure.default is closure.empty
 
 
-def is_finite(loss, parameters):
+def is_finite(loss: float, parameters: Iterable[torch.Tensor]) -> bool:
     gradients = [tensor.grad for tensor in parameters if tensor.grad is not None]
     return math.isfinite(loss) and all(
         all_finite(gradient.coalesce().values() if gradient.is_sparse else gradient) for gradient in gradients

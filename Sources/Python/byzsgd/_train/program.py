@@ -1,5 +1,7 @@
 """What a user passes to `byzsgd.train`."""
 
+from __future__ import annotations
+
 import inspect
 from dataclasses import dataclass
 from typing import Any
@@ -28,7 +30,7 @@ class Program:
     backdoor: Any
     local: Any
 
-    def check(self):
+    def check(self) -> None:
         if isinstance(self.model, torch.nn.Module):
             raise ProgramError(
                 "model= must be a function that returns the model, not the model: it is called with the run's seed"
@@ -42,7 +44,7 @@ class Program:
         if self.scheduler and not self.optimizer:
             raise ProgramError("scheduler= needs optimizer=")
 
-    def schedule(self, optimizer, steps):
+    def schedule(self, optimizer: torch.optim.Optimizer, steps: int) -> Any:
         """The scheduler for a run with so many steps of the optimizer."""
         parameters = inspect.signature(self.scheduler).parameters if inspect.isfunction(self.scheduler) else {}
         takes_steps = len([each for each in parameters.values() if each.default is each.empty]) == 2

@@ -1,10 +1,15 @@
 """Trains PyTorch modules with a node's requests."""
 
+from __future__ import annotations
+
 import math
 import warnings
 from collections import deque
-from typing import Any
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
 
+from .._data.shares import Worker
 from .._errors import ProgramError
 from .._model.classes import ClassMetrics
 from .._model.examples import Examples
@@ -12,7 +17,7 @@ from .._model.generators import seeded
 from .._model.network import Network
 from .._model.poison import attacked_class
 from .._node.bridge import Bridge
-from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest
+from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server
 from .._node.metrics import mean_loss, measurement
 from .._node.secret import site_secret
 from .._node.turns import in_turn
@@ -21,9 +26,26 @@ from .balance import RowsByClass, check_sampler
 from .batches import Batch, PrivateBatch
 from .descent import Descent
 from .optimizer import Optimizer
+from .program import Program
+
+if TYPE_CHECKING:
+    from .._privacy.mechanism import Mechanism
 
 # The number of recent local steps of which at most half may be skipped.
 WINDOW = 100
+
+
+@dataclass
+class WorkerState:
+    """What a worker keeps from one gradient to the next."""
+
+    runtime: Runtime
+    # Only in a private run.
+    mechanism: Mechanism | None = None
+    # Only if the program has one.
+    optimizer: Optimizer | None = None
+    # Whether each of the recent local steps was skipped.
+    skipped: deque[bool] = field(default_factory=lambda: deque(maxlen=WINDOW))
 
 
 class Training:
@@ -32,21 +54,18 @@ class Training:
     In a real run, a process has one node. In a simulation it has all, which must not share a module's state.
     """
 
-    def __init__(self, program):
+    def __init__(self, program: Program) -> None:
         self.program = program
         self.bridge = Bridge.open()
         program.check()
         # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
         warnings.filterwarnings("error", message="Using a target size")
-        self.networks = {}
-        self.examples = {}
+        self.networks: dict[int | str, Network] = {}
+        self.examples: dict[str, Examples | None] = {}
         # By worker, for those that draw by class.
-        self.classes = {}
+        self.classes: dict[int, RowsByClass] = {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
-        self.runtimes = {}
-        self.optimizers = {}
-        self.skipped = {}
-        self.mechanisms = {}
+        self.workers: dict[tuple[int, int], WorkerState] = {}
         self.networks[""] = self.make_network()
         trained = [name for name, tensor in self.networks[""].local.items() if tensor.requires_grad]
         if trained and not program.optimizer:
@@ -54,7 +73,7 @@ class Training:
                 f"{trained[0]} is local, so only the worker's own optimizer can train it: pass optimizer="
             )
 
-    def run(self):
+    def run(self) -> None:
         loss = self.program.loss
         moves = self.program.optimizer is not None
         requests = self.bridge.requests(
@@ -85,15 +104,17 @@ class Training:
         classes = ClassMetrics(request.poison)
         return measurement(**network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes))
 
-    def work(self, request):
+    def work(self, request: GradientRequest) -> GradientAnswer:
         index = request.worker.index
         key = (request.worker.index, request.draw)
         own = self.examples_of(request.worker, "data", f"data(worker) for worker-{index}")
-        if key not in self.runtimes:
-            self.runtimes[key] = Runtime(self.network_of(index), request)
-        runtime = self.runtimes[key]
+        if key not in self.workers:
+            runtime = Runtime(self.network_of(index), request)
+            self.workers[key] = WorkerState(runtime, self.make_mechanism(runtime, own, request))
+        worker = self.workers[key]
+        runtime = worker.runtime
+        mechanism = worker.mechanism
         runtime.begin(request)
-        mechanism = self.mechanism_of(runtime, own, request) if request.privacy else None
         if mechanism and request.privacy["is_trial"]:
             request.result.flat[:] = 0
             return GradientAnswer(loss=None)
@@ -107,11 +128,15 @@ class Training:
             else Batch(runtime, own, request, number, self.make_network, self.classes_of(own, request))
             for number in range(first, first + request.local_steps)
         ]
-        compute = self.optimize if self.program.optimizer else descend if request.descent else differentiate
-        losses = compute(runtime, batches, request)
+        if self.program.optimizer:
+            losses = self.optimize(worker, batches, request)
+        elif request.descent:
+            losses = descend(runtime, batches, request)
+        else:
+            losses = differentiate(runtime, batches, request)
         runtime.network.forget_gradients()
         runtime.end_restart(restores_again=False)
-        self.check_skipped(runtime, losses)
+        self.check_skipped(worker.skipped, losses)
         if (self.program.optimizer or runtime.network.local) and runtime.wants_save(request.saves_state):
             runtime.save(request.step + 1, request.saves_state, {})
         runtime.network.check(request)
@@ -121,7 +146,7 @@ class Training:
             return GradientAnswer(loss=None, resets=runtime.resets, epsilon=epsilon)
         return GradientAnswer(mean_loss(losses), validation, left_out=len(own.skipped), resets=runtime.resets)
 
-    def classes_of(self, examples, request):
+    def classes_of(self, examples: Examples, request: GradientRequest) -> RowsByClass | None:
         """The worker's rows by class; None unless the request draws by class."""
         if not request.balances_classes and attacked_class(request.poison) is None:
             return None
@@ -137,25 +162,24 @@ class Training:
             self.classes[request.worker.index] = classes
         return self.classes[request.worker.index]
 
-    def mechanism_of(self, runtime, examples, request):
-        """What makes the gradients of a worker private."""
+    def make_mechanism(self, runtime: Runtime, examples: Examples, request: GradientRequest) -> Mechanism | None:
+        """What makes the gradients of a worker private; None if the run is not private."""
+        if not request.privacy:
+            return None
         if self.program.validate:
             raise ProgramError("training.privacy: the results of validate= would have no noise; leave it out")
-        if runtime not in self.mechanisms:
-            # Opacus takes long to import.
-            from .._privacy.mechanism import Mechanism
+        # Opacus takes long to import.
+        from .._privacy.mechanism import Mechanism
 
-            mechanism = Mechanism(runtime, examples, request, site_secret(request.state))
-            # At a model of their choice, servers could ask about the examples by whether the checks fail.
-            self.bridge.initial.write(request.result.flat)
-            mechanism.check(request, request.result, self.make_network)
-            runtime.network.load(request.parameters)
-            self.mechanisms[runtime] = mechanism
-        return self.mechanisms[runtime]
+        use_threads(request.threads)
+        mechanism = Mechanism(runtime, examples, request, site_secret(request.state))
+        # At a model of their choice, servers could ask about the examples by whether the checks fail.
+        self.bridge.initial.write(request.result.flat)
+        mechanism.check(request, request.result, self.make_network)
+        return mechanism
 
-    def check_skipped(self, runtime, losses):
+    def check_skipped(self, recent: deque[bool], losses: list[float]) -> None:
         """Limits the local steps that are skipped. The node itself notices steps of which all are."""
-        recent = self.skipped.setdefault(runtime, deque(maxlen=WINDOW))
         if any(map(math.isfinite, losses)):
             recent.extend(not math.isfinite(loss) for loss in losses)
         if sum(recent) > WINDOW // 2:
@@ -164,7 +188,7 @@ class Training:
                 "check the data and the learning rate"
             )
 
-    def validate(self, network, request):
+    def validate(self, network: Network, request: GradientRequest) -> dict[str, Any] | None:
         # Loaded with the first gradient, so that errors appear at once.
         held_out = self.examples_of(request.worker, "validate", f"validate(worker) for worker-{request.worker.index}")
         if not request.validates or held_out is None:
@@ -173,34 +197,37 @@ class Training:
         network.load(request.parameters)
         return measurement(**measured)
 
-    def optimize(self, runtime, batches, request):
+    def optimize(
+        self, worker: WorkerState, batches: Sequence[Batch | PrivateBatch], request: GradientRequest
+    ) -> list[float]:
         """Like `differentiate`, but writes how far the user's optimizer moves the parameters."""
-        if runtime not in self.optimizers:
+        runtime = worker.runtime
+        if worker.optimizer is None:
             schedule = self.program.scheduler and (lambda optimizer: self.program.schedule(optimizer, request.steps))
-            self.optimizers[runtime] = Optimizer(self.program.optimizer, schedule, runtime)
-        losses = [batch.drawing(self.optimizers[runtime].step, batch.differentiate, batch.number) for batch in batches]
+            worker.optimizer = Optimizer(self.program.optimizer, schedule, runtime)
+        losses = [batch.drawing(worker.optimizer.step, batch.differentiate, batch.number) for batch in batches]
         runtime.write_change(request)
         if not any(map(math.isfinite, losses)):
             request.result.flat[:] = math.nan
         return losses
 
-    def make_network(self):
+    def make_network(self) -> Network:
         program = self.program
         first = next(iter(self.networks.values()), None)
         module = seeded(self.bridge.seed, program.model)
         return Network(module, program.loss, sharing=first, backdoor=program.backdoor, local=program.local)
 
-    def network_of(self, node):
+    def network_of(self, node: int | str) -> Network:
         if "" in self.networks:
             self.networks[node] = self.networks.pop("")
         elif node not in self.networks:
             self.networks[node] = self.make_network()
         return self.networks[node]
 
-    def examples_of(self, node, function, origin):
+    def examples_of(self, node: Worker | Server, function: str, origin: str) -> Any:
         """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
 
-        def load():
+        def load() -> Examples | None:
             found = seeded(self.bridge.seed, getattr(self.program, function), node)
             return None if found is None and function == "validate" else Examples(found, origin, self.program.collate)
 
@@ -209,7 +236,7 @@ class Training:
         return self.examples[origin]
 
 
-def differentiate(runtime, batches, request):
+def differentiate(runtime: Runtime, batches: Sequence[Batch | PrivateBatch], request: GradientRequest) -> list[float]:
     """Writes the gradient of a request's only batch, and returns the losses."""
     (batch,) = batches
     network = runtime.network
@@ -220,7 +247,7 @@ def differentiate(runtime, batches, request):
     return [loss]
 
 
-def descend(runtime, batches, request):
+def descend(runtime: Runtime, batches: Sequence[Batch | PrivateBatch], request: GradientRequest) -> list[float]:
     """Like `differentiate`, but writes the mean gradient of local steps."""
     descent = Descent(runtime.network, request)
     losses = [batch.drawing(descent.step, batch.differentiate) for batch in batches]

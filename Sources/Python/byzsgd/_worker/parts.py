@@ -34,6 +34,8 @@ class StateFiles:
 
     def read(self, step: int) -> tuple[Any, bool]:
         """The newest state of `step` or an earlier one, or None; and whether a newer one is damaged."""
+        if self.directory is None:
+            return None, False
         is_damaged = False
         for saved, name in saved_states(self.directory, step):
             try:
