@@ -5,17 +5,21 @@ from __future__ import annotations
 import base64
 import html
 import os
-from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+import pathlib
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol
 
 from .program import executable
-
-if TYPE_CHECKING:
-    from .run import Run, Sweep
 
 # The maximum numbers of rows and columns, and of characters in a cell. A run directory may come from another person.
 MAX_CELLS = 200
 MAX_TEXT = 200
+
+
+class Results(Protocol):
+    """A `Run` or a `Sweep`."""
+
+    directory: pathlib.Path
 
 
 class Figure(str):
@@ -29,7 +33,7 @@ class Figure(str):
         return f'<img alt="" src="data:image/svg+xml;base64,{base64.b64encode(self.encode()).decode()}">'
 
 
-def figures(runs: Run | Sweep | list[Run] | tuple[Run, ...] | dict[str, Run]) -> dict[str, Figure]:
+def figures(runs: Results | Sequence[Results] | Mapping[str, Results]) -> dict[str, Figure]:
     """Draws the charts of `byzsgd report`. A notebook shows them. To save one, write it to an SVG file.
 
     Args:
@@ -49,13 +53,13 @@ def figures(runs: Run | Sweep | list[Run] | tuple[Run, ...] | dict[str, Run]) ->
         tempfile.TemporaryDirectory(prefix="byzsgd-") as links,
         tempfile.TemporaryDirectory(prefix="byzsgd-") as output,
     ):
-        if isinstance(runs, dict):
+        if isinstance(runs, Mapping):
             # The report names runs by their directories.
             paths: list[Any] = [os.path.join(links, name.replace("/", " ")) for name in runs]
             for path, run in zip(paths, runs.values()):
                 os.symlink(os.path.abspath(run.directory), path)
         else:
-            paths = [run.directory for run in (runs if isinstance(runs, (list, tuple)) else [runs])]
+            paths = [run.directory for run in (runs if isinstance(runs, Sequence) else [runs])]
         result = subprocess.run(
             [executable(), "report", *paths, "--format", "svg", "--output", output],
             stdin=subprocess.DEVNULL,
@@ -71,9 +75,8 @@ def figures(runs: Run | Sweep | list[Run] | tuple[Run, ...] | dict[str, Run]) ->
         return found
 
 
-def html_of_run(run: Run) -> str:
+def html_of_run(run: Results, summary: Any) -> str:
     """The result, the curve of the accuracy, and a table of the nodes."""
-    summary = run.summary
     if not isinstance(summary, dict):
         summary = {"outcome": "in progress"}
     parts = [text(summary.get("outcome"))] + [
@@ -96,9 +99,9 @@ def html_of_run(run: Run) -> str:
     )
 
 
-def html_of_sweep(sweep: Sweep) -> str:
+def html_of_sweep(sweep: Results, caption: str, rows: Iterable[list[Any]]) -> str:
     """The table, and the curves of the first runs."""
-    return f"<p>{text(sweep.caption)}</p>{table(sweep.table)}{curve(sweep)}"
+    return f"<p>{text(caption)}</p>{table(rows)}{curve(sweep)}"
 
 
 def listed(summary: dict[str, Any], key: str) -> list[Any]:
@@ -106,7 +109,7 @@ def listed(summary: dict[str, Any], key: str) -> list[Any]:
     return summary[key] if isinstance(summary.get(key), list) else []
 
 
-def curve(run: Run | Sweep) -> str:
+def curve(run: Results) -> str:
     """The chart of the accuracy, or else of the loss, as HTML; nothing if there is none."""
     try:
         found = figures(run)

@@ -13,6 +13,7 @@ import re
 from typing import TYPE_CHECKING, Any, Literal, overload
 
 from .._files import open_within
+from .figures import html_of_run, html_of_sweep
 
 if TYPE_CHECKING:
     import pandas
@@ -151,9 +152,7 @@ class Run:
         return found
 
     def _repr_html_(self) -> str:
-        from .figures import html_of_run
-
-        return html_of_run(self)
+        return html_of_run(self, self.summary)
 
 
 class Sweep:
@@ -208,9 +207,7 @@ class Sweep:
         return self._text("table.md").partition("\n")[0]
 
     def _repr_html_(self) -> str:
-        from .figures import html_of_sweep
-
-        return html_of_sweep(self)
+        return html_of_sweep(self, self.caption, self.table)
 
 
 class WorstCases(Sweep):
