@@ -22,6 +22,7 @@ jobs:
           - BYZSGD_STOPS=50 scripts/test commands --filter eachStopLeavesAModel
           - scripts/test guides
           - scripts/test integrations
+          - scripts/test integrations --bounds
           - scripts/test hosts
           - scripts/test hosts loops outages bare
           - scripts/test package

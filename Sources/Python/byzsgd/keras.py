@@ -10,11 +10,14 @@ from torch.utils.data import DataLoader, IterableDataset, TensorDataset
 
 from ._errors import ProgramError, warn
 from ._join.adapters import Attributes, Fit, StepCount
+from ._versions import check_version
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from ._join.joined_run import JoinedRun
+
+check_version(keras)
 
 _UNSUPPORTED = "validation_split", "class_weight", "sample_weight", "steps_per_epoch"
 

@@ -7,6 +7,9 @@ from typing import Any
 import lightning.pytorch
 
 from ._join.lightning_hooks import Joining
+from ._versions import check_version
+
+check_version(lightning)
 
 
 class JoinCallback(Joining, lightning.pytorch.Callback):

@@ -7,6 +7,9 @@ from typing import Any
 import pytorch_lightning
 
 from ._join.lightning_hooks import Joining
+from ._versions import check_version
+
+check_version(pytorch_lightning)
 
 
 class JoinCallback(Joining, pytorch_lightning.Callback):

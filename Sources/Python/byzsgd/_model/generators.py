@@ -15,14 +15,15 @@ import torch
 from .._errors import ProgramError, warn
 from .._node.messages import GradientRequest
 from .._node.secret import expanded, fill_generators, seed_generators
+from .._versions import SUPPORTED
 
 HAS_GPU = any(
     getattr(part, "is_available", bool)()
     for part in (torch.cuda, getattr(torch.backends, "mps", None), getattr(torch, "xpu", None))
 )
 
-# Where the state of PyTorch's Mersenne Twister has its 624 words, which take 64 bits each.
-TWISTER = slice(24, 24 + 8 * 624)
+# The number of 32-bit words in the state of a Mersenne Twister, which PyTorch and NumPy both use.
+TWISTER_WORDS = 624
 
 
 def seed_all(seed: int) -> None:
@@ -48,12 +49,18 @@ def fill_all(key: object) -> None:
     seed = int(expanded((key, "seed"), 2).view(np.uint64)[0])
     seed_all(seed)
     fill_generators(key)
-    state = torch.get_rng_state()
-    words = state.numpy()[TWISTER].view(np.uint64)
-    if len(words) != 624 or words[0] != seed % 2**32:
-        raise ProgramError(f"the generator of PyTorch {torch.__version__} has an unknown state: use PyTorch 2.13")
-    words[:] = expanded((key, "torch"), 624)
-    torch.set_rng_state(state)
+    # PyTorch has no public way to set the words, and does not document its state. They are found by their values,
+    # which follow from the seed by the published algorithm.
+    twister = np.random.RandomState(seed % 2**32).get_state(legacy=False)
+    seeded_words = twister["state"]["key"].astype(np.uint64).tobytes()
+    secret_words = expanded((key, "torch"), TWISTER_WORDS).astype(np.uint64).tobytes()
+    state = bytearray(torch.get_rng_state().numpy())
+    if state.count(seeded_words) != 1:
+        raise ProgramError(
+            f"the generator of PyTorch {torch.__version__} has an unknown state, so other nodes could repeat this "
+            f"site's random numbers: pip install '{SUPPORTED['torch'].requirement('torch')}'"
+        )
+    torch.set_rng_state(torch.frombuffer(state.replace(seeded_words, secret_words), dtype=torch.uint8))
 
 
 def snapshot() -> list[Any]:

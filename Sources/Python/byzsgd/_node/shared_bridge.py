@@ -33,7 +33,11 @@ class SharedBridge(Bridge):
         # of this one.
         self._logs = {self.node: os.dup(2)}
         self._waiting: dict[Connection, socket.socket] = {}
-        os.register_at_fork(after_in_child=lambda: [each.close() for each in (listener, *self._waiting.values())])
+        os.register_at_fork(after_in_child=self._close_in_child)
+
+    def _close_in_child(self) -> None:
+        for each in self._listener, *self._waiting.values():
+            each.close()
 
     def receive(self) -> dict[str, Any]:
         if not self._queue:
