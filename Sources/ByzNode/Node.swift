@@ -158,6 +158,7 @@ public final class Node {
       evaluations?.end()
       metricsPage?.stop()
     }
+    watchdog.start()
     try pass(.start)
     while lifecycle.isActive { try waitAndHandle() }
     let hasCompleted = lifecycle.hasCompleted
@@ -172,6 +173,8 @@ public final class Node {
       traffic: links.report(silentFor: .zero).counters)
     if lifecycle.hasEndedOrderly { gradients?.awaitProgram() }
     while lifecycle.hasEndedOrderly, !mailbox.isInterrupted, hasUnfinishedWork { try waitAndHandle() }
+    // Results that were ready before an interruption still count.
+    if lifecycle.hasEndedOrderly { for event in mailbox.takeAll() { try handle(event) } }
     evaluations?.best.write()
     let conclusion = lifecycle.conclusion ?? .init(outcome: .failed, reason: "the node stopped without a reason")
     log.end(with: conclusion)

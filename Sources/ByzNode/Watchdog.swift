@@ -24,6 +24,10 @@ final class Watchdog {
     self.health = health
     self.log = log
     self.wasRestarted = wasRestarted
+  }
+
+  /// The node begins to listen to its peers.
+  func start() {
     if topology.endpoints[id]?.isTCP == true { nextReachCheck = .now + StallWatch.timeout }
   }
 

@@ -33,6 +33,7 @@ class EvaluationTask:
     # So that `if task.gradient:` and `if task.worker:` tell the two kinds of task apart.
     gradient: None = None
     worker: None = None
+    validates = False
 
     def __init__(self, bridge: Bridge, request: EvaluationRequest) -> None:
         self.server = request.server
