@@ -100,6 +100,18 @@ extension CodeConsent {
     } catch {
       throw UsageFailure(description: error.inWords, nodeStatus: ExitStatus.ofNode(after: error))
     }
-    return try checkingUsage { try running.described(by: described) }
+    let whole = try checkingUsage { try running.described(by: described) }
+    // Nodes that start on their own would each find the names of their own data, and so have different digests.
+    let servesAll = served.count == topology.quorums.nodeIDs.count
+    return try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
   }
+}
+
+/// Returns the topology with the names in its data, and prints what its program says of these data.
+///
+/// - Throws: `UsageFailure` for an error in the program.
+package func survey(_ topology: Topology) throws -> Topology {
+  let result = try checkingUsage(topology.surveyed)
+  for warning in result.warnings { note("warning: \(warning.harmless(atMost: 500))") }
+  return result.topology
 }

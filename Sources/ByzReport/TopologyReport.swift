@@ -79,7 +79,9 @@ public struct TopologyReport {
         Whatever all other nodes do, what a site without an injected fault sends in this run
           is differentially private with \(bound ?? "an epsilon that its size decides"):
           one example more or less makes no outcome more than \(factor) times as likely, except with probability delta.
-        This does not hide the number of a site's examples, the time that it takes, or what its program prints,
+        That holds for a site that has declared its size: byzsgd ledger NAME --limit EPSILON --examples COUNT.
+          The noise of any other site reveals its exact number of examples, and only their contents are protected.
+        This does not hide the time that a site takes, or what its program prints,
           and it protects a person with several examples less.
       """
   }

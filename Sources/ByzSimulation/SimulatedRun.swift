@@ -88,8 +88,10 @@ public final class SimulatedRun {
     let initial = try topology.initialParameters()
     for server in topology.quorums.serverIDs { records[server]?.watchModel(from: initial) }
     for record in records.values { record.noteReadiness() }
-    do { _ = try simulation.run() } catch is Stop {}
-    endPrograms()
+    do {
+      _ = try simulation.run()
+      endPrograms()
+    } catch is Stop {}
     // Nodes that ended early violate `survival`, but the summary already covers them.
     let violations = simulation.violations.filter { $0.invariant != .survival }.map(\.description)
     display.finish()
@@ -107,7 +109,7 @@ public final class SimulatedRun {
 
   /// Hands the final model to programs with their own loops, and lets them end: they may still save their models.
   private func endPrograms() {
-    for (node, source) in sources where !interruption.isRaised {
+    for (node, source) in sources where !interruption.isRaised && ends[node] ?? .finished == .finished {
       do {
         if case .finalModel(let parameters, _) = notices[node], let result = try source.finish(with: parameters) {
           records[node]?.note(validation: result, step: topology.training.steps)

@@ -41,6 +41,16 @@ extension Topology {
     return run
   }
 
+  /// The same run with the names that a described program finds in the data on this host, and the program's warnings.
+  ///
+  /// - Throws: an error in the program.
+  package func surveyed() throws -> (topology: Topology, warnings: [String]) {
+    guard let model = model as? PythonModel else { return (self, []) }
+    let survey = try model.survey(
+      workers: quorums.workerIDs.map { ($0.index, run(of: $0)) }, servers: quorums.serverIDs.map { run(of: $0) })
+    return (computing(with: survey.model), survey.warnings)
+  }
+
   /// The nodes that share a host with `node`, as far as the topology tells, and that node.
   package func neighbours(of node: NodeID) -> [NodeID] {
     quorums.nodeIDs.filter { $0 == node || nodes[$0]?.resolvedHost == nodes[node]?.resolvedHost }

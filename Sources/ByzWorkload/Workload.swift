@@ -266,7 +266,7 @@ public struct GradientSample: Sendable {
   public var epsilon: Double?
 
   package static let ignoredWorkText =
-    "the program does the full work: follow task.batch and task.local_steps, and pass reduces_work=True to byzsgd.tasks"
+    "the program does the full work: its loss needs whole batches, or it calls byzsgd.tasks without reduces_work=True"
 
   /// A gradient with its loss.
   public init(

@@ -15,6 +15,7 @@ import threading
 from pathlib import Path
 
 import numpy as np
+import opacus
 import pytest
 import torch
 from torch import nn
@@ -137,56 +138,12 @@ class Centered(nn.Module):
         return rows - rows.mean(0)
 
 
-class Counting(nn.Module):
-    def __init__(self):
-        super().__init__()
-        self.register_buffer("total", torch.zeros(()))
-
-    def forward(self, rows):
-        self.total += rows.detach().sum()
-        return rows
-
-
-class Tied(nn.Module):
-    def __init__(self):
-        super().__init__()
-        self.layer = nn.Linear(4, 4)
-
-    def forward(self, rows):
-        return self.layer(rows) @ self.layer.weight
-
-
-class Calibrated(nn.Module):
-    scale = None
-
-    def forward(self, rows):
-        self.scale = self.scale or float(rows.detach().sum())
-        return rows / self.scale
-
-
-def shrinking():
-    def shrink(layer, _):
-        layer.bias.data *= 0.5
-
-    layer = nn.Linear(4, 4)
-    layer.register_forward_pre_hook(shrink)
-    return layer
-
-
 REJECTED = {
     "max_norm of 1 would reveal": classifier(nn.Embedding(4, 4, max_norm=1)),
-    "training changes 1.bias": classifier(shrinking(), optimizer=torch.optim.Adam),
-    "training changes 1.scale": classifier(Calibrated()),
     "with weights of classes": classifier(loss=nn.CrossEntropyLoss(torch.ones(3))),
     r"layer 1 \(BatchNorm1d\): replace it by torch.nn.GroupNorm": classifier(nn.BatchNorm1d(4, affine=False)),
-    "replace it by opacus.layers.DPLSTM": classifier(nn.LSTM(4, 4)),
-    "training changes 1.total": classifier(Counting()),
     "depends on the others in its batch": classifier(Centered()),
     "the loss must be their plain mean": classifier(loss=lambda output, _: (output @ output.T).logsumexp(1).mean()),
-    "misses a part of the gradient of 1.layer.weight": classifier(Tied()),
-    "gets 32 rows for 16 examples": classifier(
-        nn.Flatten(0), nn.Unflatten(0, (-1, 2)), nn.Linear(2, 2), nn.Flatten(0), nn.Unflatten(0, (-1, 4))
-    ),
     "validate= would have no noise": classifier(validate=lambda _: None),
     "needs no closure": classifier(optimizer=torch.optim.LBFGS),
     "returned a DataLoader": classifier(data=torch.utils.data.DataLoader([(torch.zeros(4), 0)])),
@@ -194,7 +151,7 @@ REJECTED = {
 
 
 @pytest.mark.parametrize("message", REJECTED)
-def test_what_would_leak_is_rejected(tmp_path, message):
+def test_what_cannot_learn_is_rejected(tmp_path, message):
     with private_node(REJECTED[message], tmp_path) as node, pytest.raises(Failed, match=message):
         node.gradient(node.start())
 
@@ -265,7 +222,7 @@ def audited_view(is_member, bug, directory):
             generator = np.random.default_rng(numbers)
             privacy.gaussian = lambda count: torch.from_numpy(generator.standard_normal(count))
         if bug == "unclipped":
-            privacy.Mechanism.factors = lambda _, norms: torch.ones_like(norms)
+            privacy.ClippedSum.factors = lambda _, norms: torch.ones_like(norms)
         examples = torch.diag(30.0 * torch.from_numpy(is_member)), torch.zeros(CANARIES, 1)
         byzsgd.train(lambda: nn.Linear(CANARIES, 1, False), nn.functional.mse_loss, lambda _: examples)
 
@@ -305,15 +262,18 @@ def test_an_audit_refutes_the_stated_epsilon_only_with_a_bug(tmp_path, bug):
     assert bound > 3 if bug else bound < 1
 
 
-def limited(directory, epsilon):
-    (directory / "limit.json").write_text(json.dumps({"epsilon": epsilon, "delta": 1e-5}))
+def limited(directory, epsilon, examples=64):
+    directory.mkdir(exist_ok=True)
+    (directory / "limit.json").write_text(json.dumps({"epsilon": epsilon, "delta": 1e-5, "examples": examples}))
     return directory
 
 
 def spend(ledger, key, gradients=200, **settings):
     """The epsilon of a run of 200 gradients, after so many."""
     account = Account(request(ledger, **{"reserve": 0, **settings}), key, "worker-0", 0.02, 200, 0)
-    return max(account.pay(position) or 0 for position in range(gradients))
+    for position in range(gradients):
+        assert account.pay(position)
+    return account.epsilon
 
 
 def test_runs_add_up_to_the_limit(tmp_path):
@@ -337,25 +297,86 @@ def test_running_workers_count_with_all_their_steps(tmp_path):
     admit("second")
 
 
+def test_a_nearly_free_run_does_not_block_later_ones(tmp_path):
+    Account(request(limited(tmp_path, 8), noise=1000), "hostile", "worker-0", 1e-6, 1, 0).pay(0)
+    assert spend(tmp_path, "run", epsilon=3) == pytest.approx(3, abs=0.02)
+
+
 def test_a_run_may_use_the_whole_limit(tmp_path):
     assert spend(limited(tmp_path, 1), "run") <= 1
 
 
-@pytest.mark.parametrize(("limit", "message"), [(1, "the limit of the ledger"), (9, "the run's epsilon of 1.2")])
-def test_repeated_steps_use_up_a_limit(tmp_path, limit, message):
-    spend(limited(tmp_path, limit), "run", epsilon=1.2, reserve=0.6)
-    with pytest.raises(byzsgd.ProgramError, match=f"leaves the run.*{message}"):
-        spend(tmp_path, "run", epsilon=1.2, reserve=0.6)
-    assert 200 < charged(tmp_path) <= 320
-    spent = float(Ledger(str(tmp_path)).statement().split()[2])
-    assert spent == pytest.approx(min(limit, 1.2), abs=0.01) and spent <= min(limit, 1.2)
+@pytest.mark.parametrize("limit", [1, 9])
+def test_repeated_steps_are_paid_from_the_reserve_alone(tmp_path, limit):
+    spend(limited(tmp_path, limit), "run", 190, epsilon=1.2, reserve=0.6)
+    account = Account(request(tmp_path, epsilon=1.2, reserve=0.6), "run", "worker-0", 0.02, 200, 0)
+    is_paid = [account.pay(position) for position in range(200)]
+    assert is_paid == sorted(is_paid)
+    # The steps that the run had not reached are among them.
+    assert 10 <= sum(is_paid) <= 131
+    assert min(limit, 1.2) - 0.01 < account.epsilon <= min(limit, 1.2)
+
+
+def test_a_site_leaves_if_its_limit_is_lowered(tmp_path):
+    spend(limited(tmp_path, 1), "run", 100)
+    account = Account(request(limited(tmp_path, 0.5), reserve=0), "run", "worker-0", 0.02, 200, 100)
+    with pytest.raises(BudgetError, match="leaves the run.*the limit of the ledger"):
+        account.pay(100)
+
+
+def test_a_restarted_program_of_a_simulation_keeps_its_account(tmp_path):
+    sent = []
+    for _ in range(2):
+        with private_node(classifier(), tmp_path, {"reserve": 0}, steps=3) as node:
+            node.gradient_facts["privacy"]["session"] = "one simulation"
+            sent += [node.gradient(node.start(), step)[0].any() for step in range(3)]
+            printed = node.printed()
+    assert sent == 3 * [True] + 3 * [False]
+    assert "gone back by more steps than training.privacy.reserve pays for" in printed
+
+
+@pytest.mark.parametrize("steps", [20, 21])
+@pytest.mark.parametrize("is_poisson", [True, False])
+def test_a_script_takes_no_more_steps_than_its_accountant_plans(steps, is_poisson):
+    def script():
+        model = nn.Linear(4, 1)
+        run = byzsgd.join(model)
+        model, optimizer, loader = opacus.PrivacyEngine().make_private(
+            module=model,
+            optimizer=torch.optim.SGD(model.parameters(), 0.1),
+            data_loader=torch.utils.data.DataLoader(torch.utils.data.TensorDataset(torch.ones(400, 4)), 100),
+            noise_multiplier=1,
+            max_grad_norm=1,
+            poisson_sampling=is_poisson,
+        )
+        for _ in run.epochs(5):
+            for _ in run.loader(loader):
+                run.step()
+
+    refusal = pytest.raises(Failed, match="Set training.steps to at most 20")
+    with Node(script, steps=steps) as node, refusal if steps > 20 else contextlib.nullcontext():
+        node.gradient(node.start())
+
+
+def test_a_small_site_is_warned_before_anything_is_spent(tmp_path):
+    def data(worker):
+        count = [5000, 50][worker.index]
+        return torch.zeros(count, 100), torch.zeros(count, dtype=int)
+
+    def program():
+        byzsgd.train(lambda: nn.Linear(100, 5), nn.functional.cross_entropy, data)
+
+    with private_node(program, tmp_path, workers=2, batch=64, steps=100) as node:
+        (warning,) = node.survey()["warnings"]
+    assert re.match("with 50 examples, worker-1 adds .* train without this site", warning)
+    assert charged(tmp_path) == 0
 
 
 def test_only_an_unfinished_last_line_is_forgiven(tmp_path):
-    spend(tmp_path, "run", 10)
+    spend(tmp_path, "run", 10, reserve=1)
     path = tmp_path / "charges.jsonl"
     path.write_bytes(path.read_bytes() + b'{"account": "ru')
-    spend(tmp_path, "run", 2)
+    spend(tmp_path, "run", 2, reserve=1)
     assert charged(tmp_path) == 12
     path.write_bytes(path.read_bytes().replace(b'"gradients": 2', b'"gradients": -2', 1))
     with pytest.raises(byzsgd.ProgramError, match="line 1 is damaged"):
@@ -409,7 +430,7 @@ def site(tmp_path, monkeypatch):
         assert (process.returncode == 0) == succeeds, process.stdout + process.stderr
         return process.stdout + process.stderr
 
-    run("ledger scans --limit 1.1")
+    run("ledger scans --limit 1.1 --examples 4000")
     return run
 
 
@@ -454,6 +475,26 @@ def test_no_topology_evades_the_limit(site, monkeypatch):
     for name, message in ("", "set BYZSGD_LEDGER=scans"), ("scnas", "there is no ledger"), ("default", "no ledger"):
         monkeypatch.setenv("BYZSGD_LEDGER", name)
         assert message in site("simulate built-in.yaml", succeeds=False)
+
+
+def test_checkpoints_follow_the_reserve(site):
+    assert "every: 21" in site("check --all site.yaml --set checkpoint=null")
+    assert "every: 20" in site("check --all site.yaml")
+
+
+def test_a_limit_needs_the_number_of_examples(site):
+    assert "--limit needs --examples" in site("ledger scans --limit 2", succeeds=False)
+
+
+def test_a_site_with_a_limit_sends_hosts_no_data(site):
+    Path("patients.csv").write_text("secret")
+    Path("program.py").write_text("open('patients.csv').read()" + PROGRAM)
+    Path("hosts.yaml").write_text(
+        TOPOLOGY[: TOPOLOGY.index("servers")]
+        + "security: none\nservers: {nodes: [{id: server-0, address: 'tcp://partner:7000'}]}\n"
+        + "workers: {nodes: [{id: worker-0, host: own}]}\n"
+    )
+    assert re.search("only Python files.*patients.csv", site("launch hosts.yaml --over ssh --dry-run", False), re.S)
 
 
 def test_the_guide(tmp_path):

@@ -117,10 +117,13 @@ class Node:
     @staticmethod
     def run(program, node):
         from byzsgd import ProgramError
+        from byzsgd._errors import annotation
         from byzsgd._node.bridge import Bridge, NodeGone
+        from byzsgd._node.process import keep_freed_memory
 
         try:
             bridge = Bridge.open()
+            keep_freed_memory(os.environ)
             program()
             if bridge.joined:
                 bridge.joined.leave()
@@ -129,6 +132,7 @@ class Node:
         except BaseException as error:
             traceback.print_exc()
             problem = str(error) if isinstance(error, ProgramError) else f"{type(error).__name__}: {error}"
+            problem += annotation(error)
             with contextlib.suppress(OSError):
                 node.sendall(json.dumps({"error": problem}).encode() + b"\n")
         sys.stderr.flush()
@@ -152,6 +156,13 @@ class Node:
         """The initial vector."""
         self.ask(task="start", parameters=0, result=self.offset)
         return self.vectors[1].copy()
+
+    def survey(self):
+        """The names in the data, and warnings. Later requests have these names as those of the run."""
+        workers = [{"index": index, "path": self.facts["path"]} for index in range(self.facts["workers"])]
+        answer = self.ask(task="survey", worker_data=workers, server_data=["test"], **self.facts, **self.gradient_facts)
+        self.facts["names"] = answer["names"]
+        return answer
 
     def gradient(self, parameters, step=0, worker=0, draw=0, poison=None):
         """The gradient followed by the statistics, and the loss."""

@@ -277,7 +277,7 @@ class Forms(unittest.TestCase):
             (x, "return \\(inputs, targets\\)"),
             (Table(x), "return \\(inputs, targets\\)"),
             ([x[0], x[1][0]], "must be \\(input, target\\) or a dictionary"),
-            ((x, np.array(["yes", "no"] * 30)), "targets must be numbers, not texts such as 'yes'"),
+            ((x, np.array(["yes", "no"] * 30)), "the targets are texts"),
             ((x,), "return \\(inputs, targets\\)"),
             ([], "no examples"),
             ((x[:0], y[:0]), "no examples"),

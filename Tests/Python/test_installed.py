@@ -116,3 +116,44 @@ def test_a_first_run_names_its_report_and_the_lesson():
     report, lesson = (line.split()[-1] for line in lines[-2:])
     assert "completed: 20 steps" in pathlib.Path(report).read_text()
     assert (EVERYTHING.parents[2] / lesson).is_file()
+
+
+TABLES = """
+import byzsgd, pandas, sys, torch
+table = pandas.DataFrame({"null": [1.0, 0], "a: b": [0.0, 1]})
+def data(node):
+    order = 1 if getattr(node, "index", 1) == len(sys.argv) - 1 else -1
+    return table.iloc[:, ::order], pandas.Series(["yes", "no"], dtype="category")
+byzsgd.train(lambda: torch.nn.Linear(2, 2), torch.nn.functional.cross_entropy, data, data)
+"""
+TWO_SITES = (
+    "model: {python: program.py}\ntraining: {steps: 40, learning_rate: 1}\nservers: {count: 1}\nworkers: {count: 2}\n"
+)
+
+
+def test_names_reach_all_nodes_and_survive_a_new_topology():
+    pathlib.Path("program.py").write_text(TABLES)
+    pathlib.Path("two.yaml").write_text(TWO_SITES)
+    assert json.loads(output_of(COMMAND, "launch", "two.yaml", "--run-directory=run", "--json"))["loss"] < 0.1
+    # With an argument, worker-0 has the other order.
+    resumed = output_of(COMMAND, "resume", "run", "--topology=two.yaml", "--set=training.steps=41", "--json", "--", "x")
+    assert json.loads(resumed)["loss"] < 0.1
+
+
+STOPPING = """
+import byzsgd, pathlib, torch
+run = byzsgd.join(torch.nn.Linear(1, 1))
+for epoch in run.epochs(40):
+    run.step()
+    if run.worker.index == 0 and epoch == 3:
+        break
+pathlib.Path(run.file("saved")).write_text(str(epoch))
+"""
+
+
+@pytest.mark.parametrize("command", ["simulate", "launch"])
+def test_scripts_come_to_their_end_when_the_run_stops(command):
+    pathlib.Path("program.py").write_text(STOPPING)
+    pathlib.Path("two.yaml").write_text(TWO_SITES)
+    assert subprocess.run([COMMAND, command, "two.yaml"], capture_output=True, text=True).stdout.startswith("stopped")
+    assert pathlib.Path("saved-worker-1").read_text() in ("3", "4")

@@ -55,9 +55,9 @@ class Script:
     def on_leave(self):
         return self.machine.leave()
 
-    def run_step(self, step=0, missing=None, is_checkpoint=False):
+    def run_step(self, step=0, missing=None, is_checkpoint=False, stops=False):
         start = step * self.local_steps
-        return RunStep(start, missing or self.local_steps, is_checkpoint, is_final=start == self.steps)
+        return RunStep(start, missing or self.local_steps, is_checkpoint, is_final=stops or start == self.steps)
 
     def state(self):
         machine = self.machine

@@ -16,6 +16,9 @@ public struct Privacy: Hashable, Sendable, Encodable {
   /// The steps that a worker can repeat after restarts, as a share of the run's steps.
   public var reserve = 0.35
 
+  /// The steps between checkpoints with which the reserve of a run of `steps` pays for five returns to the last one.
+  package func checkpointInterval(steps: Int) -> Int { max(1, Int(Double(steps) * reserve / 5)) }
+
   package static let defaultDelta = 1e-5
   package static let epsilons = NumberBounds(0.05...500, description: "a number from 0.05 to 500")
   package static let deltas = NumberBounds(1e-12...0.1, description: "a number from 1e-12 to 0.1")

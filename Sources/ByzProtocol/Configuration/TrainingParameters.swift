@@ -416,7 +416,8 @@ extension ProtocolSettings {
   package static let checkpointFields: [FieldDeclaration<Self>] = [
     .integer(
       "every", \.checkpointEvery, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
-      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too."),
+      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. With "
+        + "`training.privacy`, the default is at most a fifth of the steps that its `reserve` pays for."),
     .integer(
       "keep_best", \.keptBestModels, in: 0...100, agreed: .neededUnlessDefault,
       "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "

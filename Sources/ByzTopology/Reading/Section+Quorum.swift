@@ -4,12 +4,15 @@ import ByzProtocol
 struct QuorumValues {
   private let section: Section<String>
   private var settings = ProtocolSettings()
+  private let statesCheckpointEvery: Bool
 
   init(_ field: Field, checkpoint: Field) {
     section = Section(field, known: ["servers", "workers"] + ProtocolSettings.fields.map(\.key))
     ProtocolSettings.fields.read(section, into: &settings)
     let fields = ProtocolSettings.checkpointFields
-    fields.read(Section<String>(checkpoint, known: fields.map(\.key)), into: &settings)
+    let checkpoints = Section<String>(checkpoint, known: fields.map(\.key))
+    statesCheckpointEvery = checkpoints["every"].value != nil
+    fields.read(checkpoints, into: &settings)
   }
 
   func quorums(servers: PopulationValues, workers: PopulationValues, in mode: TrainingMode) -> Quorums {
@@ -22,10 +25,13 @@ struct QuorumValues {
   }
 
   /// The settings of a run with `quorums`. Unless the topology decides, nodes sign where only that prevents a stall.
-  func settings(for quorums: Quorums, in mode: TrainingMode) -> ProtocolSettings {
+  func settings(for quorums: Quorums, _ training: TrainingParameters) -> ProtocolSettings {
     var settings = settings
     // This changes no quorum: only that of a trusted server depends on signatures.
-    if section["signatures"].value == nil, quorums.needsSignatures(in: mode) { settings.signatures = "true" }
+    if section["signatures"].value == nil, quorums.needsSignatures(in: training.mode) { settings.signatures = "true" }
+    if let privacy = training.privacy, !statesCheckpointEvery {
+      settings.checkpointEvery = min(settings.checkpointEvery, privacy.checkpointInterval(steps: training.steps))
+    }
     return settings
   }
 }

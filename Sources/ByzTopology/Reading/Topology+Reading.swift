@@ -109,7 +109,7 @@ extension Topology {
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
-    let settings = quorum.settings(for: quorums, in: training.parameters.mode)
+    let settings = quorum.settings(for: quorums, training.parameters)
     let parameters = training.parameters(for: model.workload, quorums, settings)
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,

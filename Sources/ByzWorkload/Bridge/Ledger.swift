@@ -7,6 +7,20 @@ import Foundation
 ///
 /// Only the site's environment chooses it, never a topology. The Python package keeps the accounts in it.
 package struct Ledger: Sendable, Equatable {
+  /// What all runs on the data set may spend together.
+  package struct Limit: Encodable {
+    let epsilon: Double
+    let delta: Double
+    /// The size of the data set as the site declares it. The noise follows from it, and not from the true size.
+    let examples: Int
+
+    package init(epsilon: Double, delta: Double, examples: Int) {
+      self.epsilon = epsilon
+      self.delta = delta
+      self.examples = examples
+    }
+  }
+
   package let name: String
   package let path: String
 
@@ -57,10 +71,13 @@ package struct Ledger: Sendable, Equatable {
       let others = all.isEmpty ? "" : ", only \(all.map(\.name).joined(separator: ", "))"
       throw Failure(
         description: "\(variable): there is no ledger \(ledger.path)\(others); for data that have none yet, make it "
-          + "with byzsgd ledger \(name) --limit EPSILON")
+          + "with byzsgd ledger \(name) --limit EPSILON --examples COUNT")
     }
     return ledger
   }
+
+  /// Whether the data that this process may read are under a limit. True also if their ledger is unclear.
+  package static var isCurrentLimited: Bool { (try? current())?.hasLimit ?? true }
 
   /// Checks that this site permits gradients with `privacy`.
   ///
@@ -75,11 +92,11 @@ package struct Ledger: Sendable, Equatable {
 
   /// Makes the ledger if it is new, and replaces its limit.
   ///
-  /// - Parameter epsilon: nil for no limit.
-  package func setLimit(epsilon: Double?, delta: Double) throws {
+  /// - Parameter limit: nil for none.
+  package func setLimit(_ limit: Limit?) throws {
     try FileManager.default.createDirectory(
       atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
-    if let epsilon { return try JSON.write(["epsilon": epsilon, "delta": delta], to: limitPath) }
+    if let limit { return try JSON.write(limit, to: limitPath) }
     if hasLimit { try FileManager.default.removeItem(atPath: limitPath) }
   }
 
@@ -105,6 +122,8 @@ package struct PrivateRun: Encodable, Sendable {
   package var isTrial = false
   /// The directory of the site's ledger.
   var ledger: String?
+  /// What identifies a simulation, whose workers have no state directory with a secret.
+  var session: String?
 
   package init(_ settings: Privacy, name: String) {
     self.settings = settings

@@ -60,6 +60,18 @@ public struct PythonModel: Hashable, Sendable {
     return model
   }
 
+  /// The same model with the columns and classes with which `previous` was trained, if it has any.
+  package func keepingNames(of previous: any Workload) -> PythonModel {
+    guard let names = (previous as? PythonModel)?.description?.names, names != DataNames() else { return self }
+    return named(names)
+  }
+
+  func named(_ names: DataNames) -> PythonModel {
+    var model = self
+    model.description?.names = names
+    return model
+  }
+
   /// The number of optimizer steps that a script takes alone, with the data of `worker`; nil if it does not say, as
   /// for a stream without a length. The script computes one gradient for this, in a process of its own.
   ///
@@ -85,7 +97,7 @@ public struct PythonModel: Hashable, Sendable {
     return (description.hasOwnOptimizer ? ["optimizer: own"] : []) + (loop == .script ? ["loop: own"] : []) + [
       "loss: \(description.loss.yamlScalar)", "tensors: \(list(tensors.dropLast(description.statistics)))",
       "statistics: \(list(tensors.suffix(description.statistics)))",
-    ]
+    ] + description.names.yaml
   }
 
   /// The same model with a new description by its program.
@@ -185,7 +197,7 @@ extension PythonModel: Workload {
     guard let description else { return ["model python"] + partition.agreement }
     return partition.agreement + ["model python loss \(description.loss) statistics \(description.statistics)"]
       + (description.hasOwnOptimizer ? ["optimizer own"] : []) + (loop == .script ? ["loop own"] : [])
-      + tensors.map { "tensor \($0.name) \($0.shape)" }
+      + tensors.map { "tensor \($0.name) \($0.shape)" } + description.names.yaml
   }
 
   /// The program with its tensors, so that a reader need not run it.
@@ -203,7 +215,7 @@ extension PythonModel: Workload {
 extension PythonModel: WorkloadKind {
   package static let keys = [
     "python", "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments",
-    "last_arguments",
+    "last_arguments", "columns", "classes",
   ]
   package static let hasData = true
 
@@ -228,6 +240,9 @@ extension PythonModel: WorkloadKind {
       "loop": .choice(of: ["own"]).described(
         "Set to `own` if the program has its own training loop, and calls `byzsgd.join`.\(written)"),
       "tensors": shapes.described("The trained tensors: shapes by name.\(written)"),
+      "columns": .items(.items(.anyText)).described(
+        "For each table in an example, the [names of its columns](python-models.md#columns-and-classes).\(written)"),
+      "classes": .items(.anyText).described("The names of the classes, in the order of their numbers.\(written)"),
       "statistics": shapes.described(
         "Tensors that are measured and not trained, such as running means: shapes by name.\(written)"),
     ]
@@ -245,7 +260,7 @@ extension PythonModel: WorkloadKind {
     }
     var description: PythonDescription?
     if model["tensors"].value == nil {
-      for key in ["loss", "optimizer", "loop", "statistics"] where model[key].value != nil {
+      for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes"] where model[key].value != nil {
         model[key].report(
           "has no effect without tensors; leave it out, or run byzsgd describe, which writes all of them")
       }
@@ -256,6 +271,7 @@ extension PythonModel: WorkloadKind {
         loss: model["loss"].text() ?? "loss",
         hasOwnOptimizer: model["optimizer"].choice(of: [("own", true)]) ?? false,
         loop: model["loop"].choice(of: [("own", TrainingLoop.script)]) ?? .node)
+      description?.names = DataNames(columns: model["columns"], classes: model["classes"])
       if let problem = description?.problem { model["tensors"].report(problem) }
     }
     return PythonModel(

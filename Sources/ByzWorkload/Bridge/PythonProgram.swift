@@ -23,6 +23,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let seed: UInt64
     let description: PythonDescription
     let memory: SlotFile
+    /// The names that the process has got. They can be too many to send with each request.
+    var names: DataNames?
   }
 
   init(_ path: String, _ options: ProgramOptions = ProgramOptions()) {
@@ -40,6 +42,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   /// Whether the program accepts requests with a `Descent`; false if it has not been started.
   var descends: Bool { lock.withLock { running?.process.descends ?? false } }
+
+  /// Whether the program draws its batches as `byzsgd.train` does; false if it has not been started.
+  var obeysPrivacy: Bool { lock.withLock { running?.process.protects ?? false } }
 
   /// Whether the process runs.
   var isRunning: Bool { lock.withLock { running?.process.isRunning ?? false } }
@@ -83,6 +88,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
             problem: "training.balance needs a program that calls byzsgd.train; this one draws its own batches: leave "
               + "the field out, and let the program draw its classes equally often")
         }
+        var request = request
+        if running.names != description.names { request.names = description.names }
+        self.running?.names = description.names
         let result: (Answer, Vector) = try ask(request, at: parameters, of: running)
         succeeded.insert(request.task)
         return result
@@ -166,6 +174,8 @@ struct PythonDescription: Hashable, Sendable {
   /// See ``Workload/hasOwnOptimizer``.
   var hasOwnOptimizer = false
   var loop = TrainingLoop.node
+  /// The program compares these itself, since a topology also has names that only the data show.
+  var names = DataNames()
 
   var dimension: Int { tensors.dimension }
   var statisticTensors: ArraySlice<ParameterShape> { tensors.suffix(statistics) }
@@ -217,7 +227,7 @@ struct PythonDescription: Hashable, Sendable {
 
 extension PythonDescription: Decodable {
   private enum Key: String, CodingKey {
-    case tensors, statistics, loss, hasOwnOptimizer = "moves", joins
+    case tensors, statistics, loss, hasOwnOptimizer = "moves", joins, names
   }
 
   /// Accepts invalid values, which `problem` reports.
@@ -228,7 +238,8 @@ extension PythonDescription: Decodable {
     self.init(
       tensors: trained + statistics, statistics: statistics.count, loss: try fields.decode(String.self, forKey: .loss),
       hasOwnOptimizer: try fields.decodeIfPresent(Bool.self, forKey: .hasOwnOptimizer) ?? false,
-      loop: try fields.decodeIfPresent(Bool.self, forKey: .joins) == true ? .script : .node)
+      loop: try fields.decodeIfPresent(Bool.self, forKey: .joins) == true ? .script : .node,
+      names: try fields.decodeIfPresent(DataNames.self, forKey: .names) ?? DataNames())
   }
 }
 

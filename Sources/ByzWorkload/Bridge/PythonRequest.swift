@@ -3,6 +3,8 @@ struct PythonRequest: Encodable {
   enum Task: String, Encodable {
     /// Write the initial parameters.
     case start
+    /// Find the names in the data of all nodes, and warn of data that do not suit the run.
+    case survey
     case gradient
     /// Take the model after the last step, and end the training loop.
     case finish
@@ -41,6 +43,18 @@ struct PythonRequest: Encodable {
   var parameters, result: Location?
   /// Where the program should keep its initial model, if memory is short.
   var scratch: String?
+  /// The run's names, if the process does not know them yet.
+  var names: DataNames?
+  /// True if only the script's length is wanted, and `steps` is not that of a run.
+  var measuresLength: Bool?
+  /// The data directories for a survey.
+  var workerData: [WorkerData]?
+  var serverData: [String]?
+
+  struct WorkerData: Encodable {
+    let index: Int
+    let path: String
+  }
 
   enum Location: Encodable {
     /// In the shared memory, in bytes.

@@ -41,8 +41,10 @@ final class PythonWorker {
   /// - Throws: if the site does not permit such gradients.
   init(_ index: Int, of model: PythonModel, in run: WorkloadRun) throws {
     try Ledger.admit(run.privacy?.settings)
+    let session = run.common?.session
     var run = run
     run.privacy?.ledger = try Ledger.current().path
+    run.privacy?.session = session
     self.model = model
     self.index = index
     self.run = run
@@ -69,7 +71,11 @@ final class PythonWorker {
   }
 
   /// What the program says of itself and its data with its first gradient.
-  func firstAnswer(at start: Vector) throws -> Answer { try perform(makeRequest(step: 0), at: start).answer }
+  func firstAnswer(at start: Vector) throws -> Answer {
+    var request = makeRequest(step: 0)
+    request.measuresLength = true
+    return try perform(request, at: start).answer
+  }
 
   /// The sample in the reply to a request with this `draw` and `work`.
   func sample(in reply: Reply, draw: Int, work: WorkSize?) throws -> GradientSample {

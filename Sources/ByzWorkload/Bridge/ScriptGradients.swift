@@ -30,6 +30,8 @@ final class ScriptGradients: GradientSource {
   private var others: [Int: Loop] = [:]
   /// The last result of `own`. A new generation usually repeats only that step, for which no loop need start again.
   private var lastSample: GradientSample?
+  /// The model of that step.
+  private var lastModel: Vector?
 
   init(_ worker: PythonWorker) { own = Loop(worker) }
 
@@ -46,7 +48,10 @@ final class ScriptGradients: GradientSource {
     loop.hasEnded = reply.answer.hasLeft == true
     if loop.hasEnded { return sampleAfterLeaving }
     let sample = try loop.worker.sample(in: reply, draw: draw, work: work)
-    if draw == 0 { lastSample = sample.repeated }
+    if draw == 0 {
+      lastSample = sample.repeated
+      lastModel = parameters
+    }
     return sample
   }
 
@@ -54,7 +59,10 @@ final class ScriptGradients: GradientSource {
     let step = own.worker.run.steps
     guard own.step != step else { return nil }
     own.move(to: step)
-    guard !own.hasEnded else { return nil }
+    return try own.hasEnded ? nil : endLoop(with: parameters, of: step)
+  }
+
+  private func endLoop(with parameters: Vector, of step: Int) throws -> Evaluation? {
     own.hasEnded = true
     var request = own.worker.makeRequest(step: step)
     request.task = .finish
@@ -63,6 +71,10 @@ final class ScriptGradients: GradientSource {
   }
 
   func awaitEnd(unless isCancelled: () -> Bool) throws {
+    // The run has stopped early. The script's loop ends with the last common model, so that it can still save that.
+    if !own.hasEnded, model.program.isRunning, let lastModel, let step = own.step {
+      _ = try endLoop(with: lastModel, of: step)
+    }
     guard own.hasEnded else { return }
     while model.program.isRunning {
       if isCancelled() { return }

@@ -5,6 +5,8 @@ public final class CommonExamples: Sendable {
   typealias Examples = (dataset: Dataset, shares: [[Int]])
 
   private let loaded = Mutex<[String: Examples]>([:])
+  /// Tells this simulation from all others, so that a private program finds its accounts again after a restart.
+  let session = String(UInt64.random(in: 0...UInt64.max))
 
   /// An empty cache.
   public init() {}

@@ -17,6 +17,7 @@ from ._client.figures import figures
 from ._client.launch import example, launch, resume, simulate, sweep, worst_case
 from ._client.rules import aggregate, attack, attacks, pre_aggregations, rules
 from ._client.run import Run, Sweep, WorstCases
+from ._data.names import Names
 from ._data.shares import Worker
 from ._errors import ProgramError
 from ._node.messages import Poison, Server
@@ -78,10 +79,14 @@ def train(
     validate: Callable[[Worker], Any] | None = None,
     backdoor: Callable[[Any, torch.Tensor, int], tuple[Any, torch.Tensor]] | None = None,
     local: Any = (),
+    *,
+    columns: Any = None,
+    classes: Any = None,
 ) -> None:
     """Trains a PyTorch model in the run that started this program.
 
-    An example is (input, target), (first, second, target) or a dictionary. The module gets the entries of a dictionary
+    An example is (input, target), a longer tuple, or a dictionary. What the module has no parameter for are further
+    targets; the loss gets them as a tuple, or has a parameter for each. The module gets the entries of a dictionary
     as named arguments, and the loss gets the whole dictionary as the target. If the topology has `training.privacy`,
     gradients are differentially private; Documentation/guides/privacy.md says what the program must then avoid.
 
@@ -110,6 +115,10 @@ def train(
             keep their shapes. `inputs` is a tuple if an example has several. By default, the top left 3 x 3 pixels get
             the batch's largest value, and all targets become the class `target`.
         local: Layers that stay at each site, as for `join`. Only `optimizer` can train their parameters.
+        columns: The names of the columns of a table of inputs, in the order that the model expects; for several tables,
+            a list for each. Each site's table is put into that order. By default, the names come from the data.
+        classes: The names of all sites' classes. A target that is a text, a category, or one of the `classes` of a data
+            set becomes the position of its name in this list.
 
     Raises:
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
@@ -118,7 +127,10 @@ def train(
     from ._train.program import Program
     from ._train.training import Training
 
-    program = Program(model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local)
+    names = Names.declared(columns, classes)
+    program = Program(
+        model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local, names
+    )
     Training(program).run()
 
 
@@ -130,6 +142,8 @@ def join(
     local: Any = (),
     trained_later: Any = (),
     validate: Callable[[], Any] | None = None,
+    columns: Any = None,
+    classes: Any = None,
 ) -> JoinedRun:
     """Lets your own training loop take part in the run that started this program.
 
@@ -157,6 +171,9 @@ def join(
         trained_later: Layers that are frozen now and trained later, in the forms of `local`.
         validate: A function like `test` that the worker calls every `training.evaluate_every` steps, with the common
             model and its local layers. The results go to `validation.jsonl` in its directory.
+        columns: The names of the inputs, in their order. Nodes train together only if theirs are equal.
+        classes: The names of all sites' classes, in the order of their numbers. They must be equal at all nodes, and
+            `run.loader` compares the `classes` of its data set with them.
 
     Returns:
         A `JoinedRun`, whose `step` the loop calls.
@@ -166,7 +183,7 @@ def join(
     """
     from ._join.joined_run import join as joined
 
-    return joined(model, test, epochs, local, trained_later, validate)
+    return joined(model, test, epochs, local, trained_later, validate, Names.declared(columns, classes))
 
 
 def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) -> _Module:

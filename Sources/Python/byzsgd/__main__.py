@@ -203,4 +203,4 @@ if __name__ == "__main__":
         # The status with which argparse rejects a command line.
         is_usage = isinstance(error, SystemExit) and error.code == 2
         hint = "; give the program its arguments in model.arguments, or after --" * is_usage
-        fail(f"{lines[-1].strip()}{location}{hint}")
+        fail(f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}")

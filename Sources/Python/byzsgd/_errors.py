@@ -17,11 +17,15 @@ class BudgetError(ProgramError):
     """The privacy budget permits no further gradients, so a restart of the node cannot help."""
 
 
-def warn(message: str) -> None:
-    """Tells the user once that something is not as the program says, although the run can continue."""
+def warn(message: str, prints: bool = True) -> None:
+    """Tells the user once that something is not as the program says, although the run can continue.
+
+    Without `prints`, only the node gets the message.
+    """
     if message not in warnings and len(warnings) < MAX_WARNINGS:
         warnings.append(message)
-        print(f"warning: {message}", file=sys.stderr, flush=True)
+        if prints:
+            log(f"warning: {message}")
 
 
 def log(message: str) -> None:
@@ -31,3 +35,14 @@ def log(message: str) -> None:
 def some(names: list[str]) -> str:
     """The first names, for a message."""
     return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+
+
+def annotate(error: BaseException, note: str) -> None:
+    """Adds to an exception of the user's code what ByzSGD has called that code with."""
+    vars(error).setdefault("byzsgd_note", note)
+
+
+def annotation(error: BaseException) -> str:
+    """The note of `annotate` as a further sentence; empty without one."""
+    note = vars(error).get("byzsgd_note")
+    return f". {note}" if note else ""

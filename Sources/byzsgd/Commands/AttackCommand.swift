@@ -123,8 +123,8 @@ struct AttackCommand: Command {
     for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
     try requireFiles(of: all, from: topology)
     let model = try first.model.described(seed: first.seed)
+    let honest = try survey(first.described(by: model))
     model.release()
-    let honest = try first.described(by: model)
     let plan = try AttackPlan(
       source, described: honest, defences: defences,
       attacks: chosen.isEmpty ? (quick ? TriedAttack.quick(in: quorums) : TriedAttack.all) : chosen,

@@ -13,6 +13,9 @@ struct DescribeCommand: Command {
       the topology. Other organisations can then compute the digest of the run, and read the program, before they run \
       it. Run this command again after you have changed the program.
 
+      If this host has data with named columns or classes, it adds these names, too, and each site compares its own \
+      with them. In a private run, it instead warns of sites whose noise is too large.
+
       For a program that calls byzsgd.join, also prints the value of training.steps that equals the script alone.
       """)
 
@@ -33,9 +36,9 @@ struct DescribeCommand: Command {
     let model = try unwrap(
       running.model as? PythonModel,
       "\(topology): model: there is no program to describe; what this model trains follows from the topology")
-    let described = try model.redescribed(seed: running.seed)
+    let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
+    let described = whole.model as? PythonModel ?? model
     let text = try checkingUsage { try draft.inserting(described) }
-    let whole = running.computing(with: described)
     let trained = described.trainedText + (ScriptLength(in: whole).map { "\n\($0.sentence)" } ?? "")
     if text == draft.text {
       return try finish(printing: "nothing to do: \(topology) already describes its program: \(trained)\n")

@@ -24,9 +24,16 @@ struct LedgerCommand: Command {
   @Option(help: "The delta of the limit. Default: 1e-5.")
   var delta: Double?
 
+  @Option(
+    help: ArgumentHelp(
+      "About how many examples the data set has; a limit needs it. Peers learn this number instead of the true one.",
+      valueName: "count"))
+  var examples: Int?
+
   func perform() throws -> Int32 {
     let named = try checkingUsage { try name.map(Ledger.init(named:)) }
     try require(delta == nil || limit ?? "none" != "none", "--delta belongs to a limit: pass --limit EPSILON")
+    try require(examples == nil || limit ?? "none" != "none", "--examples belongs to a limit: pass --limit EPSILON")
     if let limit { return try set(limit, of: unwrap(named, "--limit needs the name of a ledger, such as default")) }
     if let named { try require(named.exists, "there is no ledger \(named.path); --limit makes it") }
     let ledgers = named.map { [$0] } ?? Ledger.all
@@ -41,9 +48,14 @@ struct LedgerCommand: Command {
       epsilon.map(Privacy.epsilons.contains) ?? (limit == "none"),
       "--limit '\(limit.shown())': must be none, or \(Privacy.epsilons.description)")
     try require(Privacy.deltas.contains(delta), "--delta must be \(Privacy.deltas.description)")
+    let examples = examples ?? 0
+    try require(
+      epsilon == nil || examples > 0,
+      "--limit needs --examples with a positive number: about how many examples the data set has, such as 5000. Round "
+        + "it, since the noise reveals it")
     let subject = ledger.exists ? "\(ledger.path) now" : "the new ledger \(ledger.path)"
-    try ledger.setLimit(epsilon: epsilon, delta: delta)
-    let text = epsilon.map { "the limit epsilon \($0) at delta \(delta)" } ?? "no limit"
+    try ledger.setLimit(epsilon.map { Ledger.Limit(epsilon: $0, delta: delta, examples: examples) })
+    let text = epsilon.map { "the limit epsilon \($0) at delta \(delta), for \(examples) examples" } ?? "no limit"
     return try finish(printing: "\(subject) has \(text); to use it: export \(Ledger.variable)=\(ledger.name)\n")
   }
 }

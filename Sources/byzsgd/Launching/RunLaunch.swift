@@ -66,11 +66,14 @@ struct RunLaunch {
       if topologyPath == previous.directory.topology { assignments.insert(previous.topology.continuedCooldown, at: 0) }
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.
-    let topology = try options.code.prepare(
+    var topology = try options.code.prepare(
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? $0.quorums.nodeIDs : [] }, isInRun: isTopologyOfRun,
       assuming: defaults
     ).withNewRunName()
+    if let previous, let model = topology.model as? PythonModel {
+      topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
+    }
     if let previous { try checkChanges(from: previous, to: topology) }
     guard let metrics = options.metrics else { return topology }
     try require(

@@ -50,6 +50,7 @@ package struct Upload {
           + "directories, Python environments and links that lead out of it are never sent")
     }
     let sent = isCopied ? needs?.files ?? [] : []
+    if Ledger.isCurrentLimited { try Self.rejectData(among: sent) }
     let bytes = sent.reduce(0) { $0 + $1.bytes }
     guard bytes <= settings.maxMegabytes * 1_000_000 else {
       throw Failure(
@@ -67,6 +68,17 @@ package struct Upload {
       }
       return (file, frames)
     }
+  }
+
+  /// A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have written
+  /// the topology.
+  private static func rejectData(among files: [PythonNeeds.File]) throws {
+    let others = files.filter { !$0.path.hasSuffix(".py") }
+    if others.isEmpty { return }
+    throw Failure(
+      description: "this site's ledger has a limit, so hosts get only Python files. Put the following ones on the "
+        + "hosts that may have them, name their directory in data.path, and set launch.files to []:\n"
+        + table(of: others, atMost: 10))
   }
 
   /// The size of the files.

@@ -13,6 +13,29 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
 
+class NamedArray(np.ndarray[Any, Any]):
+    """The content of a table, with the names that the table had. An array that is computed from it has no names."""
+
+    columns: list[str] = []
+    # Those of a categorical column of texts.
+    categories: list[str] = []
+
+
+def named(array: Any, columns: Any, categories: Any) -> Any:
+    """`array` as a `NamedArray` if some of these names are texts, and not mere positions."""
+    result = array
+    for kind, names in ("columns", list(columns)), ("categories", list(categories)):
+        if any(isinstance(name, (str, tuple)) for name in names):
+            result = array.view(NamedArray)
+            setattr(result, kind, [str(name) for name in names])
+    return result
+
+
+def take(part: Any, indices: NDArray[Any]) -> Any:
+    """Some rows of an array or tensor, with its names."""
+    return named(part[indices], part.columns, part.categories) if isinstance(part, NamedArray) else part[indices]
+
+
 def columns(data: Any, origin: str) -> dict[str, Any] | tuple[Any, ...] | None:
     """The columns of a tuple or dictionary: arrays or tensors with a row for each example.
 
@@ -24,6 +47,8 @@ def columns(data: Any, origin: str) -> dict[str, Any] | tuple[Any, ...] | None:
     if isinstance(data, Mapping):
         parts = {str(name): column(part, f"{origin}: {name!r}") for name, part in data.items()}
     elif isinstance(data, tuple):
+        if len(data) > 1 and isinstance(data[-1], tuple) and is_group(data[-1], getattr(data[0], "shape", ())[:1]):
+            data = (*data[:-1], *data[-1])
         parts = tuple(column(part, f"{origin}: part {number + 1}") for number, part in enumerate(data))
     else:
         return None
@@ -38,14 +63,20 @@ def columns(data: Any, origin: str) -> dict[str, Any] | tuple[Any, ...] | None:
     return parts
 
 
+def is_group(parts: tuple[Any, ...], length: tuple[int, ...]) -> bool:
+    """Whether a tuple has several targets, as in (inputs, (times, events)), and not one target for each example."""
+    return (len(parts),) != length and all(getattr(part, "shape", (None,))[:1] == length for part in parts)
+
+
 def column(part: Any, name: str) -> Any:
     """Converts `part` to an array or tensor with a row for each example.
 
     Texts and lists of unequal length become an array of objects.
     """
     if hasattr(part, "to_numpy"):
-        part = numbers(part, name)
-    elif not hasattr(part, "shape"):
+        categories = getattr(getattr(part, "dtype", None), "categories", ())
+        return named(column(numbers(part, name), name), getattr(part, "columns", ()), categories)
+    if not hasattr(part, "shape"):
         part = listed(part, name)
     if len(part.shape) == 0:
         raise ProgramError(f"{name} must have a row for each example, but is a single value")
@@ -63,7 +94,7 @@ def column(part: Any, name: str) -> Any:
 def numbers(table: Any, name: str) -> NDArray[Any]:
     """The content of a table or a column of pandas or Polars."""
     array = table.to_numpy()
-    if array.dtype != object or array.ndim == 1 and all(isinstance(value, str) for value in array[:100]):
+    if array.dtype != object or array.ndim == 1 and any(isinstance(value, str) for value in array):
         return array
     try:
         # Columns of different types, such as the bools of pandas.get_dummies, or with missing values.
@@ -110,3 +141,7 @@ def each(parts: Any, function: Callable[[Any], Any]) -> Any:
     if isinstance(parts, dict):
         return {name: function(part) for name, part in parts.items()}
     return tuple(map(function, parts)) if isinstance(parts, tuple) else function(parts)
+
+
+def is_text(part: Any) -> bool:
+    return isinstance(part, np.ndarray) and part.dtype.kind in "OUS"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .._errors import ProgramError
-from .columns import column, columns, each, rows
+from .columns import column, columns, each, rows, take
 from .streams import Stream, is_instance, is_stream
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class Worker:
         if is_instance(data, "datasets", "Dataset"):
             # Trainer removes unused columns and groups by length only with this class.
             return data.select(mine)
-        return Share(data, mine) if parts is None else each(parts, lambda part: part[mine])
+        return Share(data, mine) if parts is None else each(parts, lambda part: take(part, mine))
 
     def _share_stream(self, data: Any) -> Any:
         kind = self.partition[0]

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import torch
 
+from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import ProgramError
 from .._model.layout import as_module
@@ -18,7 +19,8 @@ from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest
 from .._worker.runtime import save_pretrained, use_threads
 from .loader import Loader
-from .loop import Loop, measure
+from .loop import Loop
+from .testing import ServerTest
 
 Path = TypeVar("Path", str, "os.PathLike[str]")
 Batches = TypeVar("Batches", bound=Iterable[Any])
@@ -165,6 +167,7 @@ def join(
     local: Any,
     trained_later: Any,
     validate: Callable[[], Any] | None,
+    names: Names,
 ) -> JoinedRun:
     """As `byzsgd.join`. In a server's process, it never returns."""
     module = as_module(model)
@@ -186,14 +189,15 @@ def join(
         )
     network = Network(module, None, local=local, trained_later=trained_later)
     requests = bridge.requests(
-        Description(*network.start(), loss="own loop", has_own_optimizer=True, has_own_loop=True),
+        Description(*network.start(), loss="own loop", names=names, has_own_optimizer=True, has_own_loop=True),
         save=partial(save_pretrained, network),
     )
+    server_test = ServerTest(network, test, bridge.seed)
     request = next(requests)
     while isinstance(request, EvaluationRequest):
         use_threads(request.threads)
         network.load(request.parameters)
-        bridge.answer_evaluation(measure(network, test, bridge.seed))
+        bridge.answer_evaluation(server_test.measure())
         request = next(requests)
     bridge.joined = JoinedRun(request.worker, Loop(network, request, requests, epochs, validate))
     return bridge.joined

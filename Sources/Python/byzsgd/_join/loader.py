@@ -56,7 +56,7 @@ class Loader:
         if not self.is_in_epoch:
             yield from self.batches
             return
-        loop.begin_batches(self.steps_alone)
+        loop.begin_batches(self.batches, self.steps_alone)
         first = loop.machine.steps_taken
         count = 0
         idle = 0

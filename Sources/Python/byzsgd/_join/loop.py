@@ -10,16 +10,19 @@ from typing import Any
 
 import torch
 
+from .._data.names import classes_of, misnumbered
+from .._data.streams import is_instance
 from .._errors import ProgramError, log, warn
 from .._model import generators
 from .._model.network import Network
 from .._node.bridge import Bridge
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest, fields_of
-from .._node.metrics import by_name, mean_loss, measurement
+from .._node.metrics import mean_loss
 from .._worker.runtime import Runtime
 from . import actions
 from .clock import Clock
 from .machine import LoopMachine, RunStep
+from .testing import measure
 
 
 @dataclasses.dataclass
@@ -91,8 +94,10 @@ class Loop:
         finally:
             machine.end_phase()
 
-    def begin_batches(self, steps_of_pass: int | None) -> None:
+    def begin_batches(self, batches: Any, steps_of_pass: int | None) -> None:
         """A loader begins to yield the batches of the epoch. Without a run, it would have so many steps."""
+        self._check_classes(batches)
+        self._check_accountant(batches, steps_of_pass)
         for schedule in self.runtime.schedules:
             schedule.forget_moves()
         if self.steps_alone is None and steps_of_pass and self.machine.clock.epochs:
@@ -139,6 +144,37 @@ class Loop:
                 assert isinstance(action, actions.Warn), action
                 warn(action.message)
 
+    # The script's data
+
+    def _check_classes(self, batches: Any) -> None:
+        own = classes_of(batches)
+        common = self._bridge.names.classes if self._bridge.names else []
+        if common and (wrong := misnumbered(own, common)):
+            raise ProgramError(
+                f"the loader's data set numbers its classes otherwise than the run: {wrong}. Number them by the list "
+                "that byzsgd.join gets, for example with target_transform="
+            )
+        if own and not common and self._pending.request.worker.count > 1:
+            warn("each site's data set numbers its own classes: pass classes= to byzsgd.join to have them compared")
+
+    def _check_accountant(self, batches: Any, steps_of_pass: int | None) -> None:
+        """Rejects a script whose privacy budget is planned for fewer steps than the run has."""
+        clock = self.machine.clock
+        request = self._pending.request
+        planned = self.steps_alone or (clock.epochs or 0) * (steps_of_pass or 0)
+        if not 0 < planned < clock.steps or request.measures_length:
+            return
+        trained = self.runtime.network.trained.values()
+        if is_instance(batches, "opacus.data_loader", "DPDataLoader") or any(
+            hasattr(each, "grad_sample") for each in trained
+        ):
+            raise ProgramError(
+                f"the script uses Opacus, and takes {planned} steps in its epochs at this site. The run has "
+                f"{clock.steps}, which would spend more privacy than the script plans. Set training.steps to at most "
+                f"{planned // request.full_local_steps}, or give Opacus and run.epochs "
+                "math.ceil(run.steps / len(loader)) epochs, before run.loader"
+            )
+
     # The node
 
     def _accept(self, request: GradientRequest) -> PendingAnswer:
@@ -172,6 +208,8 @@ class Loop:
 
     def _finish(self, action: actions.Finish) -> None:
         pending = self._pending
+        if pending.request.position < pending.request.steps:
+            log(f"the run has stopped early, so the script's loop ends with the model of step {pending.request.step}")
         if action.keeps_model:
             pending.request = dataclasses.replace(pending.request, parameters=pending.request.parameters.copy())
         self._bridge.answer({"validation": pending.validation} if pending.validation else {})
@@ -221,18 +259,3 @@ class Loop:
 def run_step(request: GradientRequest) -> RunStep:
     """What the machine needs to know of a request."""
     return RunStep(request.position, request.local_steps, request.saves_state, request.is_final)
-
-
-def measure(network: Network, test: Callable[[], Any] | None, seed: int) -> dict[str, Any]:
-    """Calls a script's function that evaluates its module, and returns the result for the node.
-
-    The training continues in the same mode, and with the same random numbers.
-    """
-    modes = [(part, part.training) for part in network.module.modules()]
-    with generators.preserved():
-        result = generators.seeded(seed, test) if test else None
-    if test and result is None:
-        warn("the function that evaluates the model returns None: return the loss, (loss, accuracy) or a dictionary")
-    for part, mode in modes:
-        part.training = mode
-    return measurement(**by_name(result))

@@ -9,7 +9,7 @@ one shortens them. The script then passes through each epoch that it has missed 
 discarded, so that schedules by epoch and the script's own code see every epoch.
 
                      local steps done                  final model
-    --> TRAINING ------------------------> WAITING --------------------> ENDED
+    --> TRAINING ------------------------> WAITING --------------------> ENDED or STOPPED
          ^  ^  ^                            |  |
          |  |  +--- a step in this epoch ---+  | a step after this epoch
          |  |                                  v
@@ -58,6 +58,8 @@ class Stage(enum.Enum):
     CATCHING_UP = enum.auto()
     # The module has got the final model.
     ENDED = enum.auto()
+    # The run has stopped early, and the module has its last model. Steps up to the planned end are discarded.
+    STOPPED = enum.auto()
     # The process has begun after the last step. The script's loops are empty, and end with the final model.
     MISSED_END = enum.auto()
     # The script has ended early.
@@ -141,7 +143,7 @@ class LoopMachine:
     @property
     def has_ended(self) -> bool:
         """Whether the run has ended, or this worker has left it."""
-        return self.stage in (Stage.ENDED, Stage.MISSED_END, Stage.LEFT)
+        return self.stage in (Stage.ENDED, Stage.STOPPED, Stage.MISSED_END, Stage.LEFT)
 
     @property
     def is_in_missed_epoch(self) -> bool:
@@ -173,8 +175,8 @@ class LoopMachine:
         assert self.stage is Stage.WAITING
         self._run_step = step
         if step.is_final:
-            self.stage = Stage.ENDED
-            return [Finish(keeps_model=False), AdvanceSchedules(self.position)]
+            self.stage = Stage.STOPPED if step.start < self.clock.steps else Stage.ENDED
+            return [Finish(keeps_model=self.stage is Stage.STOPPED), AdvanceSchedules(self.position)]
         self._catch_up()
         return self._end_step()
 
@@ -238,6 +240,9 @@ class LoopMachine:
 
     def step(self) -> list[Action]:
         """The script's optimizer has taken a step."""
+        if self.stage is Stage.STOPPED and self.position < self.clock.steps:
+            self.position += 1
+            return [LoadCommonModel()]
         self._check_step()
         actions: list[Action] = [DropSavedState()] if self.stage is Stage.RESTARTING else []
         self._catch_up()

@@ -10,9 +10,10 @@ import torch
 from torch.nn import functional
 from torch.overrides import TorchFunctionMode
 
-from .._errors import log
+from .._errors import log, warn
+from .calls import with_targets
 from .classes import Classified
-from .tensors import tensors_in
+from .tensors import is_half, outline, tensors_in, widened
 
 # The maximum size in bytes of the outputs and targets that are stored for metrics of the whole test set.
 MAX_STORED = 256 << 20
@@ -52,6 +53,11 @@ class Comparison(TorchFunctionMode):
         if function not in CLASSES and function not in NUMBERS:
             return function(*arguments, **options)
         output, target, *others = arguments
+        if target.is_floating_point() and target.dtype != output.dtype:
+            output = output.to(torch.promote_types(output.dtype, target.dtype))
+            target = target.to(output.dtype)
+        if function in CLASSES and is_half(output) and options.get("weight") is not None:
+            output = output.to(options["weight"].dtype)
         wanted = torch.int64 if function in CLASSES else output.dtype
         if not target.is_floating_point() and target.dtype != wanted:
             target = target.to(wanted)
@@ -147,7 +153,7 @@ class Evaluation:
             self.right += int(classified.right.sum())
             self.counted += int(classified.counted.sum())
         for name in list(self.running):
-            self.attempt(name, self.running[name].update, output, target)
+            self.attempt(name, with_targets(self.running[name].update), widened(output), widened(target))
         if self.pieces is not None and (not self.is_exact or len(self.running) < len(self.metrics)):
             self.bytes += sum(tensor.numel() * tensor.element_size() for tensor in tensors_in((output, target)))
             self.pieces = self.pieces + [(output, target, rows)] if self.bytes <= MAX_STORED else None
@@ -157,7 +163,7 @@ class Evaluation:
         needy = [name for name in self.metrics if name not in self.running]
         whole: tuple[Any, ...] = ()
         if needy or not self.is_exact:
-            whole = self.together() or ()
+            whole = self.together(needy) or ()
         values = {"loss": self.total / self.weight if self.weight and self.is_exact else self.sum / max(self.rows, 1)}
         if whole and not self.is_exact:
             try:
@@ -171,23 +177,23 @@ class Evaluation:
         if self.counted:
             values["accuracy"] = self.right / self.counted
         for name in needy if whole else ():
-            values.update(self.attempt(name, self.metrics[name], *whole))
+            values.update(self.attempt(name, with_targets(self.metrics[name]), *map(widened, whole)))
         for name in list(self.running):
             values.update(self.attempt(name, self.running[name].compute))
         return values
 
     def attempt(self, name: str, function: Callable[..., Any], *arguments: Any) -> dict[str, float]:
-        """The values of a metric by name. A metric that fails is omitted, without an error."""
+        """The values of a metric by name. A metric that fails is omitted, with a warning."""
         try:
             value = function(*arguments)
             value = value if isinstance(value, Mapping) else {name: value}
             return {each: float(number) for each, number in value.items() if number is not None}
         except Exception as error:
             self.running.pop(name, None)
-            log(f"omitting the metric {name}: {type(error).__name__}: {error}")
+            warn(f"omitting the metric {name}: {type(error).__name__}: {error}; it got {outline(arguments)}")
             return {}
 
-    def together(self) -> tuple[Any, Any] | None:
+    def together(self, needy: list[str]) -> tuple[Any, Any] | None:
         """All outputs and all targets, joined as if from one batch; None if that is impossible."""
         problem = f"they need more than {MAX_STORED >> 20} MB"
         if self.pieces and sum(rows for _, _, rows in self.pieces) == self.rows:
@@ -198,11 +204,10 @@ class Evaluation:
                 )
             except Exception as error:
                 problem = f"they cannot be joined ({error})"
-        log(
-            f"cannot store the outputs for the whole test set: {problem}. So the loss is the mean over batches, and "
-            "metrics that are functions are omitted: use "
-            "objects with reset, update and compute, as in torchmetrics"
-        )
+        problem = f"cannot store the outputs for the whole test set: {problem}"
+        log(f"{problem}. So the loss is the mean over batches")
+        for name in needy:
+            warn(f"omitting the metric {name}: {problem}. Use an object with reset, update and compute (torchmetrics)")
         return None
 
 

@@ -13,12 +13,14 @@ import torch
 from numpy.typing import NDArray
 from torch.utils.data import DataLoader, IterableDataset, Subset, TensorDataset, default_collate
 
-from .._data.columns import columns, each, listing
+from .._data.alignment import Alignment
+from .._data.columns import columns, each, is_text, listing
 from .._data.columns import rows as count_rows
+from .._data.names import Names
 from .._data.shares import Share
-from .._errors import ProgramError, log
+from .._errors import ProgramError, annotate, log
 from .generators import seeded
-from .tensors import all_finite, describe, tensors_in
+from .tensors import all_finite, describe, outline, tensors_in
 
 # Indices of examples.
 Rows = Union[list[int], NDArray[Any]]
@@ -40,9 +42,17 @@ class Examples:
              example
     origin   the name of the data in messages
     collate  a function that makes a batch from a list of examples; None for PyTorch's default
+    alignment  what gives the data the run's names; by default, they keep their own
     """
 
-    def __init__(self, data: Any, origin: str, collate: Callable[[list[Any]], Any] | None = None) -> None:
+    def __init__(
+        self,
+        data: Any,
+        origin: str,
+        collate: Callable[[list[Any]], Any] | None = None,
+        alignment: Alignment | None = None,
+    ) -> None:
+        self.alignment = alignment or Alignment(origin, Names(), None)
         self.origin = origin
         self.collate = collate
         self.loader: DataLoader | None = None
@@ -50,8 +60,6 @@ class Examples:
         # The rows that were unusable when they were last drawn, and the number of times that a row was added.
         self.skipped: set[int] = set()
         self.skips = 0
-        # If so, unusable examples are neither logged nor limited: that would reveal them.
-        self.are_private = False
         # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
         self.was_readable = False
         self.handles_nonfinite = False
@@ -77,6 +85,7 @@ class Examples:
                     f"{origin} must return examples with a length, such as (inputs, targets) or a Dataset, not "
                     f"{describe(data)}"
                 ) from None
+            self.alignment.check_dataset(data)
             self.data = data
             self.is_whole = False
         else:
@@ -84,6 +93,7 @@ class Examples:
                 raise ProgramError(
                     f"{origin} returned one array. Examples need an input and a target: return (inputs, targets)"
                 )
+            parts = self.alignment.tables(parts, has_collate=self.collate is not None)
             self.count = count_rows(parts)
             # Texts and lists of unequal length must be collated one by one.
             self.is_whole = self.collate is None and not any(map(is_text, listing(parts)))
@@ -160,16 +170,21 @@ class Examples:
         With `replaces`, others replace unreadable rows, because some layers depend on the batch size.
         """
         rows = np.asarray(rows, dtype=int)
+        if self.alignment.excluded:
+            rows = rows[[row not in self.alignment.excluded for row in rows.tolist()]]
         if len(rows) == 0:
             return None, rows
         data, indices = self.unwrapped(rows)
-        if self.is_whole or type(data) is TensorDataset and self.collate is None:
+        if self.is_whole or type(data) is TensorDataset and self.collate is None and not self.alignment.found.classes:
             # Selects all rows together where that is equivalent. A user's class may process single examples.
             return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
         examples = []
         used = []
         for row in rows.tolist():
             found, example = self.read(row)
+            example = self.alignment.example(example)
+            if example is None and self.alignment.is_private:
+                continue
             if found == row or replaces:
                 examples.append(example)
                 used.append(found)
@@ -266,19 +281,27 @@ class Examples:
 
     def collated(self, examples: list[Any]) -> Any:
         if self.collate:
-            return self.collate(examples)
+            try:
+                return self.collate(examples)
+            except Exception as error:
+                given = f"a list of {len(examples)} examples such as {outline(examples[0])}"
+                annotate(error, f"ByzSGD called collate with {given}, and expects (input, target) or a dictionary")
+                raise
         if not isinstance(examples[0], (tuple, list, dict)) and not hasattr(examples[0], "keys"):
             raise ProgramError(
                 f"{self.origin}: an example must be (input, target) or a dictionary, not {describe(examples[0])}"
             )
         try:
-            return default_collate(examples)
+            batch = default_collate(examples)
         except (RuntimeError, TypeError) as error:
             raise ProgramError(
                 f"{self.origin}: its examples cannot be collated ({error}). Pass collate= to byzsgd.train, a function "
                 "that makes a batch from a list of "
                 "examples, as in a DataLoader"
             ) from None
+        # Several targets stay a tuple. A list could also have an element for each example.
+        has_group = isinstance(batch, list) and type(examples[0][-1]) is tuple
+        return [*batch[:-1], tuple(batch[-1])] if has_group else batch
 
     def skip_all(self, reasons: dict[int, str]) -> None:
         for row, reason in reasons.items():
@@ -286,7 +309,8 @@ class Examples:
 
     def skip(self, row: int, reason: str) -> None:
         """Counts an example as unusable until it has been used. Raises an error if too many are."""
-        if row in self.skipped or self.are_private:
+        # A log or a limit would reveal private examples.
+        if row in self.skipped or self.alignment.is_private:
             return
         self.skipped.add(row)
         count = len(self.skipped)
@@ -313,10 +337,6 @@ def nonfinite_rows(batch: Any, count: int) -> dict[int, str]:
                 index, f"{float(tensor[index][tuple(where)])} in part {number + 1}" + (f" at {where}" if where else "")
             )
     return found
-
-
-def is_text(part: Any) -> bool:
-    return isinstance(part, np.ndarray) and part.dtype.kind in "OUS"
 
 
 def is_sparse(part: Any) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, NoReturn
 
 import torch
@@ -13,6 +13,7 @@ from .._errors import ProgramError, log, some
 from .._node.arrays import Vector
 from .._node.messages import GradientRequest, Poison
 from .._roles import COUNTER, LOCAL, STATISTIC, TRAINED
+from .calls import Caller
 from .classes import Classified, ClassMetrics
 from .evaluation import Comparison, Evaluation
 from .examples import Examples
@@ -20,16 +21,12 @@ from .frozen import samples
 from .generators import seeded
 from .layout import Entry, Layout, plain
 from .poison import attacked_class, differentiate_margin, poisoned_targets, with_backdoor
-from .tensors import describe, each_tensor, is_floating, real, tensors_in
+from .tensors import each_tensor, is_floating, real, tensors_in
 
 # The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
 # local one. `byzsgd export` writes them as metadata.
 FROZEN_PREFIX = "frozen:"
 LOCAL_PREFIX = "local:"
-
-# The types of inputs for modules without 64-bit parameters. NumPy and pandas return 64-bit numbers, which other layers
-# do not accept.
-SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
 
 
 class Probe(NamedTuple):
@@ -77,15 +74,12 @@ class Network:
             **{FROZEN_PREFIX + name: torch.from_numpy(each.samples) for name, each in self.layout.fingerprints.items()},
             **{LOCAL_PREFIX + name: torch.zeros(1) for name in self.layout.chosen_local},
         }
-        self.has_doubles = any(tensor.dtype in SINGLE for tensor in module.parameters())
+        self.caller = Caller(module, loss)
         # The number of requests, for `is_checked`.
         self.checks = 0
         # Only between `begin_probe` and the first check.
         self.probe: Probe | None = None
         self.needs_probe = True
-        # What lets the module store the gradient of each example, in a private run.
-        self.hooks: Any = None
-        self.takes_integers = True
         # The parts, and their modes after `module.train`, which takes as long as a small layer.
         self.parts = list(module.modules())
         self.modes: list[bool] | None = None
@@ -150,82 +144,40 @@ class Network:
 
         `poison` does not change inputs: a backdoor must already be in the batch.
         """
-        parameter = next(iter(self.trained.values()))
         comparison = Comparison()
-        batch = each_tensor(
-            batch,
-            lambda tensor: tensor.to(
-                parameter.device, tensor.dtype if self.has_doubles else SINGLE.get(tensor.dtype, tensor.dtype)
-            ),
-            whole=lambda value: value.to(parameter.device),
-        )
-        if isinstance(batch, Mapping):
-            with comparison:
-                # The module may compute the loss itself.
-                output = self.module(**batch)
-                target = batch
-        elif not isinstance(batch, (tuple, list)):
-            raise ProgramError(f"collate= must return (input, target) or a dictionary, not {describe(batch)}")
-        else:
-            target = batch[-1]
-            if isinstance(target, (tuple, list)) and target and isinstance(target[0], str):
-                raise ProgramError(
-                    f"targets must be numbers, not texts such as '{target[0]}': for classes, use numbers from 0, as "
-                    "pandas.factorize returns them"
-                )
-            output = self.forward(batch[:-1])
-            if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
-                target = target.to(output.device)
+        inputs, target = self.caller.split(batch, next(iter(self.trained.values())).device)
+        # A module that gets a dictionary may compute the loss itself.
+        with comparison if isinstance(inputs, Mapping) else contextlib.nullcontext():
+            output = self.caller.forward(inputs)
+        if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
+            target = target.to(output.device)
         if (label := attacked_class(poison)) is not None:
             differentiate_margin(label, target, output)
         # The targets of the program's own backdoor need not be classes.
         elif poison and not (poison.kind == "backdoor" and self.backdoor):
             target = poisoned_targets(poison, target, output)
         with comparison:
-            value = self.loss(output, target)
-        if not isinstance(value, torch.Tensor) or value.numel() != 1:
-            raise ProgramError(
-                f"the loss must be a tensor of one element, the mean over the batch, not {describe(value)}"
-            )
+            value = self.caller.loss(output, target)
         return output, target, value, comparison
 
-    def forward(self, inputs: Sequence[Any]) -> Any:
-        if self.takes_integers:
-            try:
-                return self.module(*inputs)
-            except RuntimeError:
-                # The inputs may be integers, such as pixels, for a layer that needs floats.
-                floats = each_tensor(inputs, lambda tensor: tensor if is_floating(tensor) else tensor.float())
-                if all(is_floating(tensor) for tensor in tensors_in(inputs)):
-                    raise
-                try:
-                    output = self.module(*floats)
-                except Exception:
-                    output = None
-                if output is None:
-                    raise
-                self.takes_integers = False
-                return output
-        return self.module(*each_tensor(inputs, lambda tensor: tensor if is_floating(tensor) else tensor.float()))
+    def begin_training(self) -> None:
+        """Puts the module into training mode."""
+        if [part.training for part in self.parts] != self.modes:
+            self.module.train()
+            self.modes = [part.training for part in self.parts]
 
-    def differentiate(
-        self, batch: Any, poison: Poison | None, inspect: Callable[[Comparison], None] | None = None
-    ) -> float:
-        """Stores the gradient of the loss in the parameters, and returns the loss. `inspect` gets its `Comparison`.
+    def differentiate(self, batch: Any, poison: Poison | None) -> float:
+        """Stores the gradient of the loss in the parameters, and returns the loss.
 
         If the batch contains infinite numbers or NaN and the loss is not finite, the statistics do not change, because
         the batch is repeated without these examples.
         """
-        if [part.training for part in self.parts] != self.modes:
-            self.module.train()
-            self.modes = [part.training for part in self.parts]
+        self.begin_training()
         previous = [tensor.clone() for tensor in self.running]
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
             batch = with_backdoor(batch, poison.target or 0, self.backdoor, share=0.5)
-        value, comparison = self.apply(batch, poison)[2:]
-        if inspect:
-            inspect(comparison)
+        _, _, value, _ = self.apply(batch, poison)
         if not value.requires_grad:
             raise ProgramError("the loss does not depend on any parameter that is trained")
         value.backward()
@@ -246,7 +198,7 @@ class Network:
         `classes`, a new `ClassMetrics`, its metrics are added.
         """
         batches = seeded(seed, examples.batches, batch, seed)
-        evaluation = Evaluation(self.loss, metrics)
+        evaluation = Evaluation(self.caller.loss, metrics)
         with torch.no_grad():
             for rows in batches:
                 count, computed = examples.compute(rows, self.measured, lambda computed: math.isfinite(computed[2]))

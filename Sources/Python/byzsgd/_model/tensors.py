@@ -8,6 +8,8 @@ from typing import Any
 
 import torch
 
+from .._errors import some
+
 
 def each_tensor(
     value: Any, function: Callable[[torch.Tensor], Any], whole: Callable[[Any], Any] = lambda value: value
@@ -36,6 +38,11 @@ def tensors_in(value: Any) -> list[torch.Tensor]:
     return [tensor for part in parts for tensor in tensors_in(part)]
 
 
+def rows_of(batch: Any, count: int, rows: slice | list[int]) -> Any:
+    """Some of the `count` examples of a batch."""
+    return each_tensor(batch, lambda tensor: tensor[rows] if tensor.shape[:1] == (count,) else tensor)
+
+
 def all_finite(tensor: torch.Tensor) -> bool:
     """Whether no element is infinite or NaN. A sum is quicker to compute, and nearly always enough."""
     tensor = torch.view_as_real(tensor) if tensor.is_complex() else tensor
@@ -55,3 +62,28 @@ def real(tensor: torch.Tensor) -> torch.Tensor:
 
 def is_floating(tensor: torch.Tensor) -> bool:
     return tensor.is_floating_point() or tensor.is_complex()
+
+
+def is_half(tensor: torch.Tensor) -> bool:
+    return tensor.dtype in (torch.float16, torch.bfloat16)
+
+
+def widened(value: Any) -> Any:
+    """An output or a target with 32-bit floats in place of 16-bit ones, which NumPy does not have or sums badly."""
+    if not any(map(is_half, tensors_in(value))):
+        return value
+    result = each_tensor(value, lambda tensor: tensor.float() if is_half(tensor) else tensor)
+    # Outputs of Hugging Face are dictionaries with attributes.
+    return type(value)(**result) if hasattr(value, "to_tuple") else result
+
+
+def outline(value: Any) -> str:
+    """The types and shapes in a batch or an output, without any value: `(float32[8, 4], int64[8])`."""
+    if hasattr(value, "dtype") and hasattr(value, "shape"):
+        return f"{str(value.dtype).removeprefix('torch.')}{list(value.shape)}"
+    if isinstance(value, Mapping):
+        return "{" + some([f"{name!r}: {outline(part)}" for name, part in value.items()]) + "}"
+    if isinstance(value, (tuple, list)):
+        parts = some([outline(part) for part in value])
+        return f"({parts})" if isinstance(value, tuple) else f"[{parts}]"
+    return type(value).__name__

@@ -13,11 +13,21 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import ProgramError, warnings
 from .arrays import Vector, map_memory
 from .initial import InitialModel
-from .messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Poison, Server, fields_of
+from .messages import (
+    Description,
+    EvaluationRequest,
+    GradientAnswer,
+    GradientRequest,
+    Poison,
+    Server,
+    SurveyRequest,
+    fields_of,
+)
 
 VERSION = 1
 
@@ -71,6 +81,8 @@ class Bridge:
             stream.reconfigure(line_buffering=True, write_through=False)  # type: ignore[union-attr]
         self.initial = InitialModel({})
         self._description: dict[str, Any] = {}
+        # Those of the run; None until the node has sent them.
+        self.names: Names | None = None
         self._workers_with_share: set[int] = set()
         self._owes_answer = False
         # What `byzsgd.join` returned.
@@ -145,22 +157,35 @@ class Bridge:
         return self.node.vectors[location]
 
     def requests(
-        self, description: Description, save: Callable[[Vector, str], None] | None = None
+        self,
+        description: Description,
+        save: Callable[[Vector, str], None] | None = None,
+        survey: Callable[[SurveyRequest], Names] | None = None,
     ) -> Iterator[GradientRequest | EvaluationRequest]:
         """Describes the program to the node, and yields what the node asks for. Each request needs an answer.
 
         Args:
             description: What the program trains.
             save: `save(vector, path)` saves a model in a directory.
+            survey: Finds the names in the data.
         """
         self._describe(description)
+        declared = description.names
         # The initial model may move to a file.
         del description
         while True:
             message = self.receive()
             if "scratch" in message:
                 self.initial.move_to(message["scratch"])
-            if message["task"] == "start":
+            if "names" in message:
+                self.names = declared.agreed_with(Names(**message["names"]))
+            if message["task"] == "survey":
+                sys.audit("byzsgd.survey")
+                found = survey(self._decode_survey(message)) if survey else declared
+                self.answer({"names": vars(found), **self._new_warnings()})
+                # The process may go on to serve the nodes of a simulation, whose summary needs the warnings, too.
+                self._sent_warnings = 0
+            elif message["task"] == "start":
                 self.initial.write(self.vector(message["result"]).flat)
                 self.answer({})
             elif message["task"] == "save":
@@ -183,12 +208,23 @@ class Bridge:
             "tensors": [[name, list(shapes[name])] for name in description.parameters],
             "statistics": [[name, list(shapes[name])] for name in description.statistics],
             "loss": description.loss,
+            "names": vars(description.names),
             "moves": description.has_own_optimizer,
             "joins": description.has_own_loop,
             "descends": description.obeys_descent and self.may_descend,
             "protects": description.obeys_privacy,
         }
         self.answer(self._description)
+
+    def _decode_survey(self, message: dict[str, Any]) -> SurveyRequest:
+        partition = message["partition"], message["partition_value"]
+        values = dict(message)
+        values["workers"] = [
+            Worker(each["index"], message["workers"], self.seed, each["path"], partition)
+            for each in message["worker_data"]
+        ]
+        values["servers"] = [Server(self.seed, path) for path in message["server_data"]]
+        return SurveyRequest(**fields_of(SurveyRequest, values))
 
     def _decode(self, message: dict[str, Any]) -> GradientRequest | EvaluationRequest:
         values = dict(message)

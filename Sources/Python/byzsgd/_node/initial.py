@@ -10,6 +10,8 @@ from typing import IO, TYPE_CHECKING
 
 import numpy as np
 
+from .._errors import ProgramError
+
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray
 
@@ -19,6 +21,12 @@ class InitialModel:
 
     def __init__(self, arrays: Mapping[str, ArrayLike]) -> None:
         self._arrays = [np.asarray(value) for value in arrays.values()]
+        for (name, value), array in zip(arrays.items(), self._arrays):
+            if array.dtype.kind in "OUS":
+                raise ProgramError(
+                    f"the parameter {name!r} must be an array of numbers, not an object of type {type(value).__name__}"
+                    ': give nested parameters flat names, such as "layer.weight"'
+                )
         self.shapes = {name: array.shape for name, array in zip(arrays, self._arrays)}
         self._file: IO[bytes] | None = None
         self._may_move = True

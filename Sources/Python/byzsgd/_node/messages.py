@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 
+from .._data.names import Names
 from .._data.shares import Worker
 from .arrays import Vector
 from .secret import site_secret
@@ -58,6 +59,7 @@ class Description:
     parameters: Mapping[str, ArrayLike]
     statistics: Mapping[str, ArrayLike]
     loss: str
+    names: Names
     has_own_optimizer: bool = False
     has_own_loop: bool = False
     obeys_descent: bool = False
@@ -102,6 +104,8 @@ class GradientRequest:
     reproducible: bool
     validates: bool = False
     balances_classes: bool = False
+    # Whether the node only wants `steps_alone` of the answer, and sends the result nowhere.
+    measures_length: bool = False
     poison: Poison | None = None
     # These two are empty unless the run uses them.
     descent: dict[str, float] = field(default_factory=dict)
@@ -126,6 +130,18 @@ class GradientRequest:
         seed = self.worker.seed if self.reproducible else secrets.randbits(128)
         # The shares use 0 in place of 1.
         return np.random.default_rng([seed, 1, self.worker.index, self.position + local_step, self.draw])
+
+
+@dataclass(frozen=True)
+class SurveyRequest:
+    """Asks, before a run, for the names in the data that this host has, and for warnings about these data."""
+
+    workers: list[Worker]
+    servers: list[Server]
+    # These are as in `GradientRequest`.
+    full_batch: int
+    steps: int
+    privacy: dict[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

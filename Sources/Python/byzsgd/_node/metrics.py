@@ -43,6 +43,8 @@ def measurement(loss: Any, accuracy: Any = None, **metrics: Any) -> dict[str, An
             warn(f"omitting the metrics after the first {MAX_METRICS}")
         elif (number := finite(value, name)) is not None:
             named[name] = number
+        elif isinstance(value, float) or getattr(value, "shape", None) == ():
+            warn(f"omitting the metric {name!r} where it is infinite or NaN")
     return {"loss": finite(loss), "accuracy": share, "metrics": named}
 
 

@@ -327,9 +327,18 @@ def opened_files(listing: str | None) -> list[str]:
 def record_opened(listing: str) -> None:
     """Lists each file that this process reads from now on in the file `listing`."""
     descriptor = os.open(listing, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    is_recording = True
 
     def note(event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "open" and isinstance(arguments[0], (str, bytes)) and not arguments[2] & os.O_WRONLY:
+        nonlocal is_recording
+        # A survey reads the sites' data, which other hosts must not get for that reason.
+        is_recording &= event != "byzsgd.survey"
+        if (
+            is_recording
+            and event == "open"
+            and isinstance(arguments[0], (str, bytes))
+            and not arguments[2] & os.O_WRONLY
+        ):
             os.write(descriptor, os.fsencode(os.path.abspath(arguments[0])) + b"\0")
 
     sys.addaudithook(note)

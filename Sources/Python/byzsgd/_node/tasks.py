@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, SupportsFloat, Union
 
 import numpy as np
 
+from .._data.names import Names
 from .._errors import ProgramError
 from .arrays import Gradient
 from .bridge import Bridge
@@ -176,6 +177,8 @@ def tasks(
     *,
     reduces_work: bool = False,
     poisons: Collection[str] = (),
+    columns: Any = None,
+    classes: Any = None,
 ) -> Iterator[Task]:
     """Yields the tasks of the node that started this program, until the node needs no more.
 
@@ -190,6 +193,8 @@ def tasks(
         reduces_work: Whether the program follows `batch` and `local_steps` of each task. A slow worker then gets
             smaller ones. Otherwise it does the full work, and may be late.
         poisons: The kinds of `Poison` that the program applies to its examples, such as `["label-flip"]`.
+        columns: The names of the inputs, in their order. Nodes train together only if theirs are equal.
+        classes: The names of the classes, in the order of their numbers. They must be equal, too.
 
     Raises:
         ProgramError: There is no array or an empty one, the loop continues without an answer, or a fault needs a poison
@@ -199,7 +204,12 @@ def tasks(
     bridge = Bridge.open()
     if callable(initial):
         initial = initial(np.random.default_rng(bridge.seed))
-    requests = bridge.requests(Description(initial, statistics or {}, loss, has_own_optimizer=moves))
+    if not isinstance(initial, Mapping):
+        raise ProgramError(
+            f'byzsgd.tasks needs arrays by name, such as {{"weight": array}}, not {type(initial).__name__}'
+        )
+    names = Names.declared(columns, classes)
+    requests = bridge.requests(Description(initial, statistics or {}, loss, names, has_own_optimizer=moves))
 
     def generate() -> Iterator[Task]:
         gradients = 0

@@ -62,3 +62,14 @@ def noise_for(limit: float, delta: float, rate: float, gradients: int) -> float:
         fits = epsilon(gradients * gradient_cost(rate, middle), delta) <= limit
         low, high = (low, middle) if fits else (middle, high)
     return high
+
+
+def with_reserve(settings: dict[str, float], planned: int) -> int:
+    """The gradients that a run may compute under `training.privacy`, if it has `planned` without repeated steps."""
+    return planned + math.floor(planned * settings["reserve"])
+
+
+def planned_noise(settings: dict[str, float], rate: float, planned: int) -> float:
+    """The noise that `training.privacy` states, or that follows from its epsilon."""
+    gradients = with_reserve(settings, planned)
+    return settings.get("noise") or noise_for(settings["epsilon"], settings["delta"], rate, gradients)

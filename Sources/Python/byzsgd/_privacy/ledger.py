@@ -1,6 +1,6 @@
 """A site's record of the private gradients that it has computed on one data set.
 
-A ledger is a directory. `limit.json`, which `byzsgd ledger` writes, has the site's epsilon and delta. `charges.jsonl`
+A ledger is a directory. `limit.json`, which `byzsgd ledger` writes, has the site's `Limit`. `charges.jsonl`
 has a line for each `Charge`, and only grows. A gradient is computed after its line is on the disk. A running worker
 holds a lock on a file `ACCOUNT.plan`, with the gradients that its account will have at the end.
 
@@ -36,6 +36,16 @@ DEFAULT_DELTA = 1e-5
 
 
 @dataclasses.dataclass(frozen=True)
+class Limit:
+    """What all runs on a data set may spend together."""
+
+    epsilon: float
+    delta: float
+    # The size of the data set as the site declares it. The noise follows from it, and so does not reveal the true one.
+    examples: int
+
+
+@dataclasses.dataclass(frozen=True)
 class Charge:
     """Gradients that a worker may compute.
 
@@ -48,6 +58,7 @@ class Charge:
         gradients: How many are paid for.
         time: In seconds since 1970.
         unusable: How often an example has counted as 0 since the account's previous charge.
+        note: What else the site should know about its data, and no other site may.
     """
 
     account: str
@@ -58,6 +69,7 @@ class Charge:
     gradients: int = 0
     time: int = 0
     unusable: int = 0
+    note: str = ""
 
     @property
     def cost(self) -> Cost:
@@ -68,7 +80,7 @@ class Ledger:
     """Reads and extends the ledger in `directory`. Several processes may do so at once.
 
     Attributes:
-        limit: The site's (epsilon, delta); None if it has set none.
+        limit: None if the site has set none.
         accounts: The last charge of each account, with the sums of its `gradients` and `unusable`.
         costs: The cost of each account.
     """
@@ -77,7 +89,7 @@ class Ledger:
         self.directory = directory
         self.name = os.path.basename(directory)
         self.path = f"{directory}/charges.jsonl"
-        self.limit: tuple[float, float] | None = None
+        self.limit: Limit | None = None
         self.accounts: dict[str, Charge] = {}
         self.costs: dict[str, Cost] = {}
         self._first: Charge | None = None
@@ -92,24 +104,28 @@ class Ledger:
             os.makedirs(self.directory, 0o700, exist_ok=True)
             with open(self.path, "a+b", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
                 fcntl.flock(file, fcntl.LOCK_EX)
-                self._read_limit()
+                self.limit = self.read_limit()
                 self._read_charges(file)
                 yield file
         except OSError as error:
             raise ProgramError(f"cannot use the ledger {self.directory}: {error}") from None
 
-    def _read_limit(self) -> None:
+    def read_limit(self) -> Limit | None:
         path = f"{self.directory}/limit.json"
         try:
             with open(path, "rb") as file:
-                limit = json.load(file)
-            self.limit = float(limit["epsilon"]), float(limit["delta"])
-            if not (0 < self.limit[0] < math.inf and 0 < self.limit[1] < 1):
+                fields = json.load(file)
+            limit = Limit(float(fields["epsilon"]), float(fields["delta"]), int(fields["examples"]))
+            if not (0 < limit.epsilon < math.inf and 0 < limit.delta < 1 and limit.examples > 0):
                 raise ValueError
         except FileNotFoundError:
-            self.limit = None
-        except (KeyError, TypeError, ValueError):
-            raise ProgramError(f"{path} is damaged: set it with byzsgd ledger {self.name} --limit EPSILON") from None
+            return None
+        except (KeyError, TypeError, ValueError, OverflowError, OSError):
+            raise ProgramError(
+                f"{path} is damaged, or lacks the number of examples: set it with byzsgd ledger {self.name} --limit "
+                "EPSILON --examples COUNT"
+            ) from None
+        return limit
 
     def _read_charges(self, file: BinaryIO) -> None:
         if file.seek(0, os.SEEK_END) < self._offset:
@@ -178,20 +194,26 @@ class Ledger:
     def bound(self, *charges: Charge) -> float:
         """The epsilon that the filter compares with the limit, after `charges`. It needs a limit and a charge."""
         assert self.limit
-        budget = accounting.budget(*self.limit)
+        budget = accounting.budget(self.limit.epsilon, self.limit.delta)
         order = (budget / (self._first or charges[0]).cost).argmax()
+        # A nearly free first charge must not fix an order at which every ordinary run costs too much.
+        order = min(order, (budget / accounting.ORDERS).argmax())
         cost = self._total[order] + sum(charge.cost[order] for charge in charges)
-        return float(self.limit[0] + cost - budget[order])
+        return float(self.limit.epsilon + cost - budget[order])
 
     def spent(self) -> float:
         """The epsilon of all charges, at the delta of the limit."""
-        return accounting.epsilon(self._total, self.limit[1] if self.limit else DEFAULT_DELTA)
+        return accounting.epsilon(self._total, self.limit.delta if self.limit else DEFAULT_DELTA)
 
     def statement(self) -> str:
         """What has been spent, and on what."""
         with self.locked():
-            delta = self.limit[1] if self.limit else DEFAULT_DELTA
-        limit = f"the limit is {self.limit[0]:g}" if self.limit else "there is no limit"
+            delta = self.limit.delta if self.limit else DEFAULT_DELTA
+        limit = (
+            f"the limit is {self.limit.epsilon:g}, for {self.limit.examples} examples"
+            if self.limit
+            else "there is no limit"
+        )
         lines = [f"{self.directory}: epsilon {self.spent():.3f} at delta {delta:g} is spent by private runs; {limit}"]
         for account, charge in self.accounts.items():
             lines.append(
@@ -199,6 +221,7 @@ class Ledger:
                 f"{charge.gradients} gradients, rate {charge.rate:.3g}, noise {charge.noise:.3g}; epsilon "
                 f"{accounting.epsilon(self.costs[account], delta):.3f} alone"
                 + (f"; an unusable example counted as 0 at least {charge.unusable} times" if charge.unusable else "")
+                + (f"; {charge.note}" if charge.note else "")
             )
         return "\n".join(lines)
 
@@ -207,7 +230,7 @@ class Account:
     """What a worker spends on one run: at most the epsilon of the topology, and within the limit of its ledger.
 
     Args:
-        privacy: That of a task.
+        privacy: That of a request.
         key: See `Charge.account`.
         worker: Its name.
         rate: The probability with which each example is drawn.
@@ -224,14 +247,18 @@ class Account:
         settings = privacy["settings"]
         self.ledger = Ledger(privacy["ledger"])
         self.delta = settings["delta"]
-        gradients = planned + math.floor(planned * settings["reserve"])
-        self.noise = settings.get("noise") or accounting.noise_for(settings["epsilon"], self.delta, rate, gradients)
+        gradients = accounting.with_reserve(settings, planned)
+        self.noise = accounting.planned_noise(settings, rate, planned)
         self._terms = Charge(key, f"{privacy['name']}, {worker}", rate, self.noise, planned)
         allowed = accounting.epsilon(gradients * accounting.gradient_cost(rate, self.noise), self.delta)
         # Sums round otherwise than products.
         self._limit = settings.get("epsilon", allowed) * (1 + 1e-9)
         self._paid = 0
+        # These two go into the next charge.
         self.unusable = 0
+        self.note = ""
+        # What the run has spent; None before the first charge of this process.
+        self.epsilon: float | None = None
         with self.ledger.locked():
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
@@ -249,10 +276,10 @@ class Account:
         """The limit that so many more gradients would exceed beside `others`; None if they fit."""
         charge = dataclasses.replace(self._terms, gradients=gradients)
         ledger = self.ledger
-        if ledger.limit and not (bound := ledger.bound(*others, charge)) <= ledger.limit[0] * (1 + 1e-9):
+        if ledger.limit and not (bound := ledger.bound(*others, charge)) <= ledger.limit.epsilon * (1 + 1e-9):
             return (
-                f"the limit of the ledger {ledger.name}, epsilon {ledger.limit[0]:g}: {ledger.spent():.3f} is spent, "
-                f"and they would make that {bound:.3f}; byzsgd ledger {ledger.name} lists the runs"
+                f"the limit of the ledger {ledger.name}, epsilon {ledger.limit.epsilon:g}: {ledger.spent():.3f} is "
+                f"spent, and they would make that {bound:.3f}; byzsgd ledger {ledger.name} lists the runs"
             )
         cost = ledger.costs.get(charge.account, accounting.NOTHING) + charge.cost
         if not accounting.epsilon(cost, self.delta) <= self._limit:
@@ -262,28 +289,34 @@ class Account:
             )
         return None
 
-    def pay(self, position: int) -> float | None:
+    def pay(self, position: int) -> bool:
         """Pays for the gradient with this number in the run, from 0.
 
+        Repeated steps are paid from the reserve alone. A run that has gone back further keeps the rest of its budget
+        for its last steps, so it always ends.
+
         Returns:
-            The run's epsilon so far; None if the gradient was paid in advance.
+            False if the gradient is not paid for, and so must not depend on the examples.
 
         Raises:
-            ProgramError: A limit is used up, or the ledger cannot be written.
+            ProgramError: Other runs have used up the ledger's limit, or the ledger cannot be written.
         """
-        spent = None
         if not self._paid:
-            count = max(1, min(self._terms.planned // CHARGES_PER_RUN, self._terms.planned - position))
+            remaining = max(1, self._terms.planned - position)
+            count = max(1, min(self._terms.planned // CHARGES_PER_RUN, remaining))
             with self.ledger.locked() as file:
+                last = self.ledger.accounts.get(self._terms.account)
+                if last and last.gradients > position and self._excess(remaining):
+                    return False
                 count = 1 if self._excess(count) else count
                 if count == 1 and (problem := self._excess(1)):
                     raise BudgetError(f"this site leaves the run, since further gradients would exceed {problem}")
                 charge = dataclasses.replace(
-                    self._terms, gradients=count, time=int(time.time()), unusable=self.unusable
+                    self._terms, gradients=count, time=int(time.time()), unusable=self.unusable, note=self.note
                 )
                 self.ledger.append(charge, file)
             self._paid = count
             self.unusable = 0
-            spent = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
+            self.epsilon = accounting.epsilon(self.ledger.costs[charge.account], self.delta)
         self._paid -= 1
-        return spent
+        return True

@@ -9,8 +9,8 @@ from typing import Any
 
 import torch
 
-from .._errors import ProgramError
-from .._model.tensors import all_finite
+from .._errors import ProgramError, annotate
+from .._model.tensors import all_finite, outline
 from .._worker.runtime import Runtime
 from .._worker.schedule import Schedule
 
@@ -54,7 +54,15 @@ class Optimizer:
 def made(
     make: Callable[[list[torch.Tensor]], Any], schedule: Callable[[Any], Any] | None, parameters: list[torch.Tensor]
 ) -> tuple[Any, Any]:
-    optimizer = make(parameters)
+    try:
+        optimizer = make(parameters)
+    except Exception as error:
+        annotate(
+            error,
+            f"ByzSGD called optimizer({outline(parameters)}) and expects a PyTorch optimizer. The argument is a list "
+            "of the trained parameters in the order of model.parameters(), without names",
+        )
+        raise
     if not hasattr(optimizer, "param_groups"):
         raise ProgramError(
             f"optimizer= must return a PyTorch optimizer, not an object of type {type(optimizer).__name__}"

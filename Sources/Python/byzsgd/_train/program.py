@@ -8,10 +8,21 @@ from typing import Any
 
 import torch
 
+from .._data.names import Names
 from .._errors import ProgramError
+from .._model.calls import arity
 from .._model.tensors import describe
 
 FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
+# The number of arguments that each function gets.
+CALLS = {
+    "model": (0, "model(): pass a function such as lambda: Net(10)"),
+    "data": (1, "data(worker)"),
+    "test": (1, "test(server)"),
+    "validate": (1, "validate(worker)"),
+    "optimizer": (1, "optimizer(parameters)"),
+    "collate": (1, "collate(examples)"),
+}
 
 
 @dataclass
@@ -29,6 +40,7 @@ class Program:
     validate: Any
     backdoor: Any
     local: Any
+    names: Names
 
     def check(self) -> None:
         if isinstance(self.model, torch.nn.Module):
@@ -38,6 +50,10 @@ class Program:
         for name in FUNCTIONS:
             if (value := getattr(self, name)) is not None and not callable(value):
                 raise ProgramError(f"{name}= must be a function, not {describe(value)}")
+        for name, (count, call) in CALLS.items():
+            required, limit = arity(getattr(self, name))
+            if not required <= count <= limit:
+                raise ProgramError(f"{name}= has {required} required parameters, but ByzSGD calls it as {call}")
         if isinstance(self.loss, type):
             name = self.loss.__name__
             raise ProgramError(f"loss= must be an object, not the class {name}: write {name}()")

@@ -6,20 +6,24 @@ import math
 import warnings
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
+from .._data.alignment import Alignment
+from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import ProgramError
+from .._errors import ProgramError, warn
+from .._model.batch_losses import needs_whole_batch
 from .._model.classes import ClassMetrics
 from .._model.examples import Examples
 from .._model.generators import seeded
 from .._model.network import Network
 from .._model.poison import attacked_class
 from .._node.bridge import Bridge
-from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server
+from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server, SurveyRequest
 from .._node.metrics import mean_loss, measurement
-from .._node.secret import site_secret
 from .._node.turns import in_turn
 from .._worker.runtime import Runtime, save_pretrained, use_threads
 from .balance import RowsByClass, check_sampler
@@ -27,6 +31,7 @@ from .batches import Batch, PrivateBatch
 from .descent import Descent
 from .optimizer import Optimizer
 from .program import Program
+from .survey import common_names
 
 if TYPE_CHECKING:
     from .._privacy.mechanism import Mechanism
@@ -40,10 +45,13 @@ class WorkerState:
     """What a worker keeps from one gradient to the next."""
 
     runtime: Runtime
+    examples: Examples
     # Only in a private run.
     mechanism: Mechanism | None = None
     # Only if the program has one.
     optimizer: Optimizer | None = None
+    # None until the node asks for a smaller batch.
+    needs_whole_batch: bool | None = None
     # Whether each of the recent local steps was skipped.
     skipped: deque[bool] = field(default_factory=lambda: deque(maxlen=WINDOW))
 
@@ -61,7 +69,7 @@ class Training:
         # PyTorch only warns if a loss compares every example with every other one, which ruins the training.
         warnings.filterwarnings("error", message="Using a target size")
         self.networks: dict[int | str, Network] = {}
-        self.examples: dict[str, Examples | None] = {}
+        self.examples: dict[tuple[str, int | str], Examples | None] = {}
         # By worker, for those that draw by class.
         self.classes: dict[int, RowsByClass] = {}
         # By worker and draw: each extra batch of an attack has its own optimizer.
@@ -80,11 +88,13 @@ class Training:
             Description(
                 *self.networks[""].start(),
                 loss=getattr(loss, "__name__", type(loss).__name__),
+                names=self.program.names,
                 has_own_optimizer=moves,
                 obeys_descent=not moves and Descent.suits(self.networks[""]),
                 obeys_privacy=True,
             ),
             save=lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
+            survey=self.survey,
         )
         for request in requests:
             if isinstance(request, GradientRequest):
@@ -98,20 +108,21 @@ class Training:
         if self.program.test is None:
             return measurement(loss=None)
         use_threads(request.threads)
-        tested = self.examples_of(request.server, "test", "test(server)")
+        tested = self.examples_of(request.server, "test")
         network = self.network_of("servers")
         network.load(request.parameters)
         classes = ClassMetrics(request.poison)
         return measurement(**network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes))
 
     def work(self, request: GradientRequest) -> GradientAnswer:
-        index = request.worker.index
-        key = (request.worker.index, request.draw)
-        own = self.examples_of(request.worker, "data", f"data(worker) for worker-{index}")
+        key = request.worker.index, request.draw
         if key not in self.workers:
-            runtime = Runtime(self.network_of(index), request)
-            self.workers[key] = WorkerState(runtime, self.make_mechanism(runtime, own, request))
+            self.workers[key] = self.begin_worker(request)
         worker = self.workers[key]
+        if request.batch < request.full_batch and not self.may_reduce_batch(worker, request):
+            full = replace(request, batch=request.full_batch, local_steps=request.full_local_steps)
+            return replace(self.work(full), unread=("batch", "local_steps"))
+        own = worker.examples
         runtime = worker.runtime
         mechanism = worker.mechanism
         runtime.begin(request)
@@ -141,9 +152,7 @@ class Training:
             runtime.save(request.step + 1, request.saves_state, {})
         runtime.network.check(request)
         if mechanism:
-            epsilon = mechanism.new_epsilon
-            mechanism.new_epsilon = None
-            return GradientAnswer(loss=None, resets=runtime.resets, epsilon=epsilon)
+            return GradientAnswer(loss=None, resets=runtime.resets, epsilon=mechanism.report_epsilon())
         return GradientAnswer(mean_loss(losses), validation, left_out=len(own.skipped), resets=runtime.resets)
 
     def classes_of(self, examples: Examples, request: GradientRequest) -> RowsByClass | None:
@@ -162,21 +171,40 @@ class Training:
             self.classes[request.worker.index] = classes
         return self.classes[request.worker.index]
 
-    def make_mechanism(self, runtime: Runtime, examples: Examples, request: GradientRequest) -> Mechanism | None:
-        """What makes the gradients of a worker private; None if the run is not private."""
+    def begin_worker(self, request: GradientRequest) -> WorkerState:
         if not request.privacy:
-            return None
+            examples = self.examples_of(request.worker, "data")
+            return WorkerState(Runtime(self.network_of(request.worker.index), request), examples)
         if self.program.validate:
             raise ProgramError("training.privacy: the results of validate= would have no noise; leave it out")
         # Opacus takes long to import.
         from .._privacy.mechanism import Mechanism
+        from .._privacy.plan import declared_examples
 
+        worker = request.worker
+        is_limited = declared_examples(request.privacy) is not None
+        if is_limited:
+            # With another partition, a topology could choose examples by their class, or let one displace others.
+            worker = Worker(worker.index, worker.count, worker.seed, worker.path, partition=("own", 0))
+        examples = self.examples_of(worker, "data", is_private=True)
+        request.worker.examples = worker.examples
+        if is_limited and worker.examples and worker.count > 1 and request.worker.partition != worker.partition:
+            warn("this site has a limit, so no topology chooses its examples: worker.share returns all of them")
+        runtime = Runtime(self.network_of(request.worker.index), request)
         use_threads(request.threads)
-        mechanism = Mechanism(runtime, examples, request, site_secret(request.state))
         # At a model of their choice, servers could ask about the examples by whether the checks fail.
         self.bridge.initial.write(request.result.flat)
-        mechanism.check(request, request.result, self.make_network)
-        return mechanism
+        runtime.network.load(request.result)
+        return WorkerState(runtime, examples, Mechanism(runtime.network, examples, request))
+
+    def may_reduce_batch(self, worker: WorkerState, request: GradientRequest) -> bool:
+        """Whether smaller batches train the same model."""
+        if worker.needs_whole_batch is None:
+            network = worker.runtime.network
+            network.load(request.parameters)
+            random = np.random.default_rng(request.site_seed())
+            worker.needs_whole_batch = needs_whole_batch(network, worker.examples, random, request.full_batch)
+        return not worker.needs_whole_batch
 
     def check_skipped(self, recent: deque[bool], losses: list[float]) -> None:
         """Limits the local steps that are skipped. The node itself notices steps of which all are."""
@@ -190,7 +218,7 @@ class Training:
 
     def validate(self, network: Network, request: GradientRequest) -> dict[str, Any] | None:
         # Loaded with the first gradient, so that errors appear at once.
-        held_out = self.examples_of(request.worker, "validate", f"validate(worker) for worker-{request.worker.index}")
+        held_out = self.examples_of(request.worker, "validate")
         if not request.validates or held_out is None:
             return None
         measured = network.measure(held_out, self.program.metrics, request.full_batch, self.bridge.seed)
@@ -224,16 +252,44 @@ class Training:
             self.networks[node] = self.make_network()
         return self.networks[node]
 
-    def examples_of(self, node: Worker | Server, function: str, origin: str) -> Any:
+    def examples_of(self, node: Worker | Server, function: str, is_private: bool = False) -> Any:
         """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
+        key = function, node.index if isinstance(node, Worker) else node.path
+        if key not in self.examples:
+            self.examples[key] = self.load(node, function, self.bridge.names, is_private)
+        return self.examples[key]
 
-        def load() -> Examples | None:
-            found = seeded(self.bridge.seed, getattr(self.program, function), node)
-            return None if found is None and function == "validate" else Examples(found, origin, self.program.collate)
+    def load(self, node: Worker | Server, function: str, names: Names | None, is_private: bool) -> Any:
+        origin = f"{function}(worker) for worker-{node.index}" if isinstance(node, Worker) else f"{function}(server)"
+        found = in_turn(
+            f"{function} {node.path}", lambda: seeded(self.bridge.seed, getattr(self.program, function), node)
+        )
+        if found is None and function == "validate":
+            return None
+        alignment = Alignment(origin, self.program.names, names, is_private, is_for_training=function == "data")
+        return Examples(found, origin, self.program.collate, alignment)
 
-        if origin not in self.examples:
-            self.examples[origin] = in_turn(f"{function} {node.path}", load)
-        return self.examples[origin]
+    def survey(self, request: SurveyRequest) -> Names:
+        """Finds the run's names. In a private run, it instead warns of sites with too much noise."""
+
+        def available(node: Worker | Server) -> Examples | None:
+            try:
+                return self.load(node, "data" if isinstance(node, Worker) else "test", None, bool(request.privacy))
+            except (Exception, SystemExit):
+                # The data may be on another host. If they are wrong, their node says so.
+                return None
+
+        if not request.privacy:
+            nodes: list[Worker | Server] = [*request.workers, *request.servers]
+            return common_names(self.program.names, filter(None, map(available, nodes)))
+        from .._privacy.plan import NoisePlan, declared_examples
+
+        dimension = sum(tensor.numel() for tensor in next(iter(self.networks.values())).trained.values())
+        for worker in request.workers:
+            if count := declared_examples(request.privacy) or len(available(worker) or ()):
+                # The command prints these warnings.
+                NoisePlan(request, count).warn_if_too_noisy(worker.index, dimension, prints=False)
+        return self.program.names
 
 
 def differentiate(runtime: Runtime, batches: Sequence[Batch | PrivateBatch], request: GradientRequest) -> list[float]:

@@ -1,0 +1,105 @@
+"""Calls the function with which a script evaluates its model."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import torch
+from torch.nn.modules.module import register_module_forward_pre_hook
+
+from .._errors import ProgramError, annotate, warn
+from .._model import generators
+from .._model.frozen import samples
+from .._model.network import Network
+from .._node.metrics import by_name, measurement
+
+
+def measure(network: Network, test: Callable[[], Any] | None, seed: int) -> dict[str, Any]:
+    """Calls a script's function that evaluates its module, and returns the result for the node.
+
+    The training continues in the same mode, and with the same random numbers.
+    """
+    modes = [(part, part.training) for part in network.module.modules()]
+    with generators.preserved():
+        result = generators.seeded(seed, test) if test else None
+    if test and result is None:
+        warn("the function that evaluates the model returns None: return the loss, (loss, accuracy) or a dictionary")
+    for part, mode in modes:
+        part.training = mode
+    return measurement(**by_name(result))
+
+
+class ServerTest:
+    """A script's `test` at a server.
+
+    A server does not run the script's loop. So a copy of the model that the loop updates, such as a moving average,
+    keeps its initial weights there. If `test` uses only such a copy, the copy gets the common model.
+    """
+
+    def __init__(self, network: Network, test: Callable[[], Any] | None, seed: int) -> None:
+        self._network = network
+        self._test = test
+        self._seed = seed
+        self._initial = self._fingerprints()
+        # Each copy with its original. None until a model that differs from the initial one has been tested.
+        self._copies: list[tuple[torch.nn.Module, torch.nn.Module]] | None = None
+
+    def measure(self) -> dict[str, Any]:
+        """Tests the network's current model, and returns the result for the node."""
+        if self._copies is None and self._fingerprints() != self._initial:
+            return self._measure_and_find_copies()
+        for copy, original in self._copies or ():
+            copy.load_state_dict(original.state_dict())
+        return self._call()
+
+    def _call(self) -> dict[str, Any]:
+        try:
+            return measure(self._network, self._test, self._seed)
+        except NameError as error:
+            annotate(error, "Servers run the script only until byzsgd.join, so define what test= uses before that")
+            raise
+
+    def _fingerprints(self) -> set[tuple[float, ...]]:
+        found = (tuple(samples(tensor)) for tensor in self._network.trained.values())
+        # Constants, such as the ones of a normalisation, occur in any module.
+        return {each for each in found if len(set(each)) > 1}
+
+    def _measure_and_find_copies(self) -> dict[str, Any]:
+        called: dict[int, torch.nn.Module] = {}
+        used: set[tuple[float, ...]] = set()
+
+        def record(module: torch.nn.Module, _: Any) -> None:
+            if id(module) not in called:
+                called[id(module)] = module
+                used.update(tuple(samples(tensor)) for tensor in module.parameters(recurse=False))
+
+        current = self._fingerprints()
+        with register_module_forward_pre_hook(record):
+            result = self._call()
+        self._copies = []
+        if not used & (self._initial - current):
+            return result
+        remedy = "To measure a moving average, pass the function as validate=, which workers call"
+        if used & (current - self._initial):
+            warn(f"test= also uses a copy of the model, which keeps its initial weights at servers. {remedy}")
+            return result
+        whole = self._network.module
+        originals = whole.children() if isinstance(whole, (torch.nn.ModuleList, torch.nn.ModuleDict)) else [whole]
+        own = set(map(id, whole.modules()))
+        others = [module for identity, module in called.items() if identity not in own]
+        self._copies = [(each, original) for original in originals for each in others if is_copy(each, original)]
+        if not self._copies or len({id(copy) for copy, _ in self._copies}) < len(self._copies):
+            raise ProgramError(
+                f"test= uses weights that only the script's loop updates, which servers do not run: test the model "
+                f"that has joined. {remedy}"
+            )
+        warn(f"test= uses a copy of the model that only workers update, so servers test the common model. {remedy}")
+        return self.measure()
+
+
+def is_copy(module: torch.nn.Module, original: torch.nn.Module) -> bool:
+    def shapes(each: torch.nn.Module) -> dict[str, torch.Size]:
+        return {name: tensor.shape for name, tensor in each.named_parameters()}
+
+    return type(module) is type(original) and shapes(module) == shapes(original)

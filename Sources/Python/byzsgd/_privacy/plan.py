@@ -1,0 +1,53 @@
+"""How a worker samples and how much noise it adds. Peers can measure both, so they must not reveal an example."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+from .._errors import warn
+from .._node.messages import GradientRequest, SurveyRequest
+from . import accounting
+from .ledger import Ledger
+
+# Above this `NoisePlan.noise_ratio`, a site is warned. Documentation/measurements/privacy.md has the measurements.
+MAX_NOISE_RATIO = 0.5
+
+
+def declared_examples(privacy: dict[str, Any]) -> int | None:
+    """The number of examples that the site has declared with its limit; None without a limit."""
+    limit = Ledger(privacy["ledger"]).read_limit()
+    return limit.examples if limit else None
+
+
+class NoisePlan:
+    """What follows from a topology and a site's number of examples.
+
+    Attributes:
+        rate: The probability with which each example is drawn.
+        batch: What the noisy sum is divided by. The number that was drawn would depend on the examples.
+        noise: The standard deviation of the noise, divided by `clip`.
+    """
+
+    def __init__(self, request: GradientRequest | SurveyRequest, examples: int) -> None:
+        settings = request.privacy["settings"]
+        self.examples = examples
+        self.steps = request.steps
+        self.clip = settings["clip"]
+        self.batch = min(request.full_batch, examples)
+        self.rate = self.batch / examples
+        self.noise = accounting.planned_noise(settings, self.rate, self.steps)
+
+    def noise_ratio(self, dimension: int) -> float:
+        """The length of the noise in the mean of all gradients of the run, divided by that of the longest gradient."""
+        return self.noise * math.sqrt(dimension / self.steps) / self.batch
+
+    def warn_if_too_noisy(self, worker: int, dimension: int, prints: bool = True) -> None:
+        ratio = self.noise_ratio(dimension)
+        if ratio > MAX_NOISE_RATIO:
+            warn(
+                f"with {self.examples} examples, worker-{worker} adds {ratio / MAX_NOISE_RATIO:.1f} times more noise "
+                f"than {dimension} parameters usually bear, so it may spoil the model: train without this site, or "
+                "with fewer parameters, a higher epsilon or larger batches",
+                prints,
+            )
