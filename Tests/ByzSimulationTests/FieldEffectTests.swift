@@ -91,6 +91,8 @@ import Testing
     "model.loop": "has to be what the program says",
     "model.tensors": "has to be what the program says",
     "model.statistics": "has to be what the program says",
+    "model.columns": "needs a program",
+    "model.classes": "needs a program",
     "training.balance": "needs data",
     "data.dataset": "needs data",
     "data.path": "needs data",

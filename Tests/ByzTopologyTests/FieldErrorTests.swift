@@ -54,7 +54,7 @@ struct Mistake: CustomTestStringConvertible {
       3, "model: mlp",
       """
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, loss, \
-      optimizer, loop, tensors, statistics, process, processes, arguments, last_arguments, not 'mlp'
+      optimizer, loop, tensors, statistics, process, processes, arguments, last_arguments, columns, classes, not 'mlp'
       """
     ),
     Mistake(

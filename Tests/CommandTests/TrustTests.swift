@@ -49,7 +49,7 @@ import Testing
       name: trap
       initial_model: \(home)/precious
       model: {python: \(home)/evil.py, arguments: [\(shell)], last_arguments: [\(shell)], loss: \(shell), \
-      tensors: {\(shell): [2]}, statistics: {}}
+      tensors: {\(shell): [2]}, statistics: {}, columns: [[\(shell)]], classes: [\(shell)]}
       data: {path: \(home)/data, partition: equal}
       training: {steps: 2, best_by: "max:$(false)", aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
       servers:
