@@ -70,8 +70,8 @@ package struct Upload {
     }
   }
 
-  /// A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have written
-  /// the topology.
+  /// A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have
+  /// written the topology.
   private static func rejectData(among files: [PythonNeeds.File]) throws {
     let others = files.filter { !$0.path.hasSuffix(".py") }
     if others.isEmpty { return }
