@@ -175,9 +175,8 @@ def view(name, count, directory, plant):
 
 
 def leaks(name, directory, plant=lambda: None):
-    (without, trained, printed), (having, _, other) = (
-        view(name, each, directory, plant) for each in (COUNT, COUNT + 1)
-    )
+    without, trained, printed = view(name, COUNT, directory, plant)
+    having, _, other = view(name, COUNT + 1, directory, plant)
     found = set() if printed == other else {"output"}
     for (one, answer), (another, other_answer) in zip(without, having):
         # The clipping norm is 1.
