@@ -102,6 +102,13 @@ def test_only_the_site_that_differs_ends(first, second, message):
             seen_example(node, 1)
 
 
+def test_a_test_set_does_not_number_its_own_categories():
+    with sites((TABLE, [2]), test=lambda _: (TABLE, categorical("gout", ["gout"]))) as node:
+        node.survey()
+        with pytest.raises(Failed, match="the targets are texts"):
+            node.evaluate(np.zeros(9))
+
+
 def test_declared_names_must_be_those_of_the_run():
     with sites((TABLE, [2]), classes=CLASSES) as node, pytest.raises(Failed, match="'asthma' is number 0 here and 2"):
         node.facts["names"] = {"columns": [], "classes": CLASSES[::-1]}

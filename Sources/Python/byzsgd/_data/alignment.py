@@ -45,6 +45,7 @@ class Alignment:
         self._declared = declared
         self._names = declared if is_private or run is None else run
         self._needs_names = is_private or (run is not None and is_for_training)
+        self._knows_run = run is not None
         self._numbers = {name: number for number, name in enumerate(self._names.classes)}
         # The names of a data set's own numbers, if these have to be replaced.
         self._renumbered: dict[int, str] = {}
@@ -106,6 +107,9 @@ class Alignment:
 
     def _numbered(self, targets: Any) -> Any:
         if isinstance(targets, NamedArray) and targets.categories:
+            # Numbers from the categories of a test set alone need not be those that the model has learnt.
+            if self._knows_run and not self._numbers and not self._needs_names:
+                return targets
             self._find_classes(targets.categories)
         if not self._numbers or not any(isinstance(target, str) for target in targets):
             return targets
