@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzProtocol
 
 /// A faulty node: an honest machine whose events and actions pass through one or more faults.
@@ -17,8 +18,14 @@ struct ByzantineMachine: Machine {
   }
 
   var id: NodeID { honest.id }
-
   var checkpoints: [Checkpoint] { honest.checkpoints }
+  var keptVectors: [Message] { honest.keptVectors }
+  var ruleMemory: RuleMemory { honest.ruleMemory }
+  func departure(of peer: NodeID) -> Int? { honest.departure(of: peer) }
+  func checkInvariants() -> String? { honest.checkInvariants() }
+  func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+    honest.holds(kind, of: step, by: author)
+  }
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     for index in faults.indices { faults[index].advance(to: time) }

@@ -29,26 +29,9 @@ extension Topology {
     of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
     in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil
   ) throws -> any Machine {
-    let workShare = nodes[id]?.workShare ?? 1
-    let start: GenerationMachine.Start = previous.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown)
-    let resumed: GenerationMachine.Factory = { checkpoints, state in
-      guard id.role == .server else {
-        return WorkerMachine(id.index, configuration, resuming: checkpoints, workShare: workShare)
-      }
-      // The server takes its model from a checkpoint, and does not need the file `initialModel`.
-      let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: configuration.dimension)
-      return ServerMachine(id.index, configuration, model: unused, resuming: checkpoints, inheriting: state)
-    }
-    var honest =
-      try id.role == .server && checkpoints == nil
-      ? ServerMachine(id.index, configuration, model: initialParameters(), inheriting: start.state)
-      : resumed(checkpoints ?? [], start.state)
-    // Fewer servers cannot agree on a generation.
-    if configuration.quorums.hasServerMajority {
-      honest = GenerationMachine(
-        honest, configuration, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
-    }
-    if let signing { honest = SigningMachine(honest, configuration, signing) }
+    let honest = try configuration.honestMachine(
+      of: id, resuming: checkpoints, after: previous, workShare: nodes[id]?.workShare ?? 1, signing: signing,
+      initialModel: initialParameters)
     guard let fault = faults[id] else { return honest }
     return FaultCatalogue.machine(honest, playing: fault, in: configuration, seed: seed, faultPlan: faultPlan)
   }

@@ -93,7 +93,7 @@ import Testing
 }
 
 /// A machine that follows its script at timers, and reports the sender of every other event.
-private struct Echo: Machine {
+private struct Echo: ScriptedMachine {
   let id: NodeID
   var script: [[Action]]
 

@@ -20,8 +20,20 @@ func configuration(
   )
 }
 
+/// A machine that keeps nothing but its script.
+protocol ScriptedMachine: Machine {}
+
+extension ScriptedMachine {
+  var checkpoints: [Checkpoint] { [] }
+  var keptVectors: [Message] { [] }
+  var ruleMemory: RuleMemory { RuleMemory() }
+  func departure(of peer: NodeID) -> Int? { nil }
+  func checkInvariants() -> String? { nil }
+  func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
+}
+
 /// A machine that returns the next actions of its script at every event.
-struct Puppet: Machine {
+struct Puppet: ScriptedMachine {
   let id: NodeID
   var script: [[Action]]
 

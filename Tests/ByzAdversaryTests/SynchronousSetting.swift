@@ -18,7 +18,7 @@ func synchronous(
 }
 
 /// A machine that returns the next actions of its script at every timer.
-struct Clockwork: Machine {
+struct Clockwork: ScriptedMachine {
   let id: NodeID
   var script: [[Action]]
 

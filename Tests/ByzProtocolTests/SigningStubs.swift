@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 import Synchronization
@@ -25,6 +26,11 @@ struct StubMachine: Machine {
   /// The steps whose vectors it keeps.
   var kept: ClosedRange<Int>?
 
+  var checkpoints: [Checkpoint] { [] }
+  var keptVectors: [Message] { [] }
+  var ruleMemory: RuleMemory { RuleMemory() }
+  func departure(of peer: NodeID) -> Int? { nil }
+  func checkInvariants() -> String? { nil }
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { kept?.contains(step) == true }
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {

@@ -1,3 +1,4 @@
+import ByzAggregation
 import ByzProtocol
 import ByzTopology
 import Testing
@@ -11,6 +12,13 @@ import Testing
     var machine: any Machine
     var id: NodeID { machine.id }
     var checkpoints: [Checkpoint] { machine.checkpoints }
+    var keptVectors: [Message] { machine.keptVectors }
+    var ruleMemory: RuleMemory { machine.ruleMemory }
+    func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
+    func checkInvariants() -> String? { machine.checkInvariants() }
+    func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+      machine.holds(kind, of: step, by: author)
+    }
 
     mutating func handle(_ event: Event, at time: Duration) -> [Action] {
       machine.handle(event, at: time).map { action in

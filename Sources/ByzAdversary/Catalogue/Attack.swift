@@ -58,6 +58,13 @@ private struct Sender: Machine {
   let id: NodeID
   let vector: Vector
 
+  var checkpoints: [Checkpoint] { [] }
+  var keptVectors: [Message] { [] }
+  var ruleMemory: RuleMemory { RuleMemory() }
+  func departure(of peer: NodeID) -> Int? { nil }
+  func checkInvariants() -> String? { nil }
+  func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
+
   func handle(_ event: Event, at time: Duration) -> [Action] {
     if case .start = event { [.send(.vector(.momentum, step: 0, vector), to: [.server(0)])] } else { [] }
   }

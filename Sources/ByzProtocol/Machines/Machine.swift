@@ -12,6 +12,17 @@ import ByzNumerics
 ///       for action in actions { perform(action) }   // in order
 ///       actions = machine.handle(nextEvent(), at: clock.now)
 ///     }
+///
+/// A node's machine has layers, each of which wraps the one before it. `ProtocolConfiguration.honestMachine` builds
+/// the first three.
+///
+/// 1. `ServerMachine` or `WorkerMachine` trains.
+/// 2. `GenerationMachine` replaces that machine when the run continues after restarts.
+/// 3. `SigningMachine` decides what the node may sign. It is outside, since what a node has signed outlives a
+///    generation.
+/// 4. The faults of a Byzantine node rewrite all of their actions.
+///
+/// No requirement has a default, so a wrapper that forgets to forward one does not compile.
 public protocol Machine: Sendable {
   var id: NodeID { get }
 
@@ -39,26 +50,6 @@ public protocol Machine: Sendable {
 
   /// A violated invariant; nil if all hold. The simulator checks this after every event.
   func checkInvariants() -> String?
-}
-
-extension Machine {
-  /// None by default.
-  public var checkpoints: [Checkpoint] { [] }
-
-  /// False by default.
-  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
-
-  /// None by default.
-  public var keptVectors: [Message] { [] }
-
-  /// Empty by default.
-  public var ruleMemory: RuleMemory { RuleMemory() }
-
-  /// Nil by default.
-  public func departure(of peer: NodeID) -> Int? { nil }
-
-  /// Nil by default.
-  public func checkInvariants() -> String? { nil }
 }
 
 /// What can happen to a node.

@@ -106,6 +106,12 @@ public struct WorkerMachine: Machine {
     kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.holds(step, from: author))
   }
 
+  /// Empty, since a worker applies no rule.
+  public var ruleMemory: RuleMemory { RuleMemory() }
+
+  /// Nil: only servers remember who has left.
+  public func departure(of peer: NodeID) -> Int? { nil }
+
   /// - Invariant: the worker collects or pulls models of the step that its inbox wants.
   /// - Invariant: the step in computation is not completed. The inbox wants the next step, or the same one if a filter
   ///   may still reject the candidate.

@@ -1,3 +1,5 @@
+import ByzAggregation
+
 /// Wraps a node's machine, so that the run continues however many nodes restart. The wrapped machine knows nothing of
 /// generations.
 ///
@@ -108,6 +110,10 @@ public struct GenerationMachine: Machine {
   }
 
   public var keptVectors: [Message] { machine.keptVectors }
+
+  public var ruleMemory: RuleMemory { machine.ruleMemory }
+
+  public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
 
   public func checkInvariants() -> String? { machine.checkInvariants() }
 

@@ -1,3 +1,5 @@
+import ByzAggregation
+
 /// Wraps a node's machine if vectors are signed. The wrapped machine knows nothing of signatures.
 ///
 /// A vector is sent only if the node may sign it (`SigningGuard`). Every few steps, the node reports to the servers
@@ -45,6 +47,16 @@ public struct SigningMachine: Machine {
   public var id: NodeID { machine.id }
 
   public var checkpoints: [Checkpoint] { machine.checkpoints }
+
+  public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
+    machine.holds(kind, of: step, by: author)
+  }
+
+  public var keptVectors: [Message] { machine.keptVectors }
+
+  public var ruleMemory: RuleMemory { machine.ruleMemory }
+
+  public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
 
   public func checkInvariants() -> String? { machine.checkInvariants() }
 

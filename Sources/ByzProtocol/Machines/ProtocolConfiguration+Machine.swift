@@ -1,0 +1,38 @@
+import ByzNumerics
+
+extension ProtocolConfiguration {
+  /// The state machine of an honest node, with its wrappers, before its first event.
+  ///
+  /// - Parameters:
+  ///   - id: the node.
+  ///   - checkpoints: its checkpoints of a run that was stopped; nil in a new run.
+  ///   - previous: what its previous process has promised; nil if it has no record of this run.
+  ///   - workShare: the largest share of the full work that a worker does, above 0 and at most 1.
+  ///   - signing: the node's signer and signing record; nil where vectors are not signed.
+  ///   - initialModel: makes theta_0, of d elements. Only a server without `checkpoints` calls it.
+  package func honestMachine(
+    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
+    workShare: Double = 1, signing: Signing? = nil, initialModel: () throws -> Vector
+  ) rethrows -> any Machine {
+    let start: GenerationMachine.Start = previous.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown)
+    let resumed: GenerationMachine.Factory = { checkpoints, state in
+      guard id.role == .server else {
+        return WorkerMachine(id.index, self, resuming: checkpoints, workShare: workShare)
+      }
+      // The server takes its model from a checkpoint.
+      let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: dimension)
+      return ServerMachine(id.index, self, model: unused, resuming: checkpoints, inheriting: state)
+    }
+    var machine =
+      try id.role == .server && checkpoints == nil
+      ? ServerMachine(id.index, self, model: initialModel(), inheriting: start.state)
+      : resumed(checkpoints ?? [], start.state)
+    // Fewer servers cannot agree on a generation.
+    if quorums.hasServerMajority {
+      machine = GenerationMachine(
+        machine, self, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
+    }
+    if let signing { machine = SigningMachine(machine, self, signing) }
+    return machine
+  }
+}
