@@ -126,7 +126,7 @@ public struct ServerMachine: Machine {
       }
     case .resuming, .lingering, .diverged: break
     }
-    return momentums.inbox.checkInvariants() ?? gatherModels.inbox.checkInvariants()
+    return momentums.inbox.checkInvariants() ?? gatherModels.inbox.checkInvariants() ?? resumption.checkInvariants()
   }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {

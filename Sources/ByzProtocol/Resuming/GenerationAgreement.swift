@@ -21,6 +21,8 @@ struct GenerationAgreement {
   }
 
   private(set) var record: GenerationRecord
+  /// The record with which this process began. Its reasons were known only to an earlier one.
+  private let inherited: GenerationRecord
   private let role: Role
   private let quorums: Quorums
   /// f_ps + 1.
@@ -33,6 +35,7 @@ struct GenerationAgreement {
 
   init(of role: Role, from record: GenerationRecord, in configuration: ProtocolConfiguration) {
     self.record = record
+    inherited = record
     self.role = role
     quorums = configuration.quorums
     withHonestServer = configuration.generationQuorum
@@ -99,6 +102,30 @@ struct GenerationAgreement {
     let agreed = Self.reached(by: withHonestServer + quorums.servers.byzantine, of: others + [record.ready])
     record.entered = max(record.entered, agreed)
   }
+
+  /// - Invariant: a node has entered a generation only if enough servers are in it or ready for it (rules 3 and 4).
+  /// - Invariant: a server is ready for at most the next generation, unless f_ps + 1 others are ready for more.
+  /// - Invariant: a node has followed each f_ps + 1 servers that are ahead of it (rules 2 and 4).
+  func checkInvariants() -> String? {
+    if record.ready < record.entered { return "is in generation \(record.entered), and ready only for \(record.ready)" }
+    if record.entered > inherited.entered {
+      let needed = role == .server ? withHonestServer + quorums.servers.byzantine : withHonestServer
+      let supporters = servers.count { followed($0.record) >= record.entered } + (role == .server ? 1 : 0)
+      if supporters < needed { return "has entered generation \(record.entered) with only \(supporters) servers" }
+    }
+    if servers.count(where: { followed($0.record) > followed(record) }) >= withHonestServer {
+      return "stays at generation \(followed(record)), although an honest server is further"
+    }
+    if record.ready > max(inherited.ready, record.entered + 1),
+      servers.count(where: { $0.record.ready >= record.ready }) < withHonestServer
+    {
+      return "is in generation \(record.entered), and ready for \(record.ready) without an honest server"
+    }
+    return nil
+  }
+
+  /// The number of a record that this node follows: servers follow readiness, and workers what servers have entered.
+  private func followed(_ record: GenerationRecord) -> Int { role == .server ? record.ready : record.entered }
 
   private subscript(peer: NodeID) -> Peer {
     get { quorums.position(of: peer).map { peer.role == .server ? servers[$0] : workers[$0] } ?? Peer() }

@@ -115,7 +115,15 @@ public struct GenerationMachine: Machine {
 
   public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
 
-  public func checkInvariants() -> String? { machine.checkInvariants() }
+  /// - Invariant: the node says of generations only what it has promised on its disk.
+  /// - Invariant: a node that claims a restart repeats its vote.
+  public func checkInvariants() -> String? {
+    if lasting.durable.generations != agreement.record {
+      return "votes \(agreement.record), and has promised \(lasting.durable.generations)"
+    }
+    if standing == .restarted, voting == .dormant { return "claims a restart, and does not repeat its vote" }
+    return agreement.checkInvariants() ?? machine.checkInvariants()
+  }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time

@@ -294,6 +294,34 @@ extension Resumption {
   private var hasWaited: Bool { retries >= retriesForFetching }
 }
 
+// MARK: - Invariants
+
+extension Resumption {
+  /// - Invariant: the server is ready for each step for which f_ps + 1 others are (rule 2), unless its vote is full.
+  /// - Invariant: it has the model of each step that it claims and has not passed, so that it can serve it.
+  /// - Invariant: it has a checkpoint of each step that it can forward, and has not passed that step.
+  /// - Invariant: it holds others' checkpoints only of steps that it has requested and not passed.
+  func checkInvariants() -> String? {
+    if own.ready.count < ResumeVote.maxSteps {
+      for vote in others.values {
+        for ready in vote.ready where !own.ready.contains(ready) && readyCount(of: ready) > byzantine {
+          return "is not ready for step \(ready), although \(readyCount(of: ready)) servers are"
+        }
+      }
+    }
+    for claimed in own.saved where claimed > step && self[claimed]?.model == nil {
+      return "claims a checkpoint of step \(claimed), and has none"
+    }
+    for offered in forwardable where offered <= step || self[offered] == nil {
+      return "is at step \(step), and would forward checkpoints of step \(offered) that it does not keep"
+    }
+    for held in fetched.steps(heldFrom: 1) where held <= step || !requested.contains(held) {
+      return "is at step \(step), and holds checkpoints of step \(held) that it does not want"
+    }
+    return nil
+  }
+}
+
 // MARK: - Warnings
 
 extension Resumption {

@@ -54,6 +54,8 @@ struct SigningGuard {
   private var state: State
   private var generation: Int
   private var reserved: SigningPosition
+  /// The lowest and the highest position at which this process has let a vector be signed.
+  private var signed: ClosedRange<SigningPosition>?
   private var reservedAt: Duration?
   private var reservedSteps = 1
   /// The vectors that wait for the partners' replies or votes.
@@ -108,6 +110,7 @@ struct SigningGuard {
       deferred = (deferred + [action]).suffix(Self.maxDeferred)
     case .signing(let first) where position >= first:
       if awaitsWorkers { return deferred = (deferred + [action]).suffix(Self.maxDeferred) }
+      signed = min(position, signed?.lowerBound ?? position)...max(position, signed?.upperBound ?? position)
       actions += reserve(position, at: time) + [action]
     case .signing, .lost:
       // The momentum would also have been the request for the next model.
@@ -160,6 +163,37 @@ struct SigningGuard {
       }
     }
     return performDeferred(at: time)
+  }
+}
+
+// MARK: - Invariants
+
+extension SigningGuard {
+  /// - Invariant: the node has signed nothing that an earlier process may have signed, and nothing that a later one may
+  ///   sign, since it is not reserved.
+  /// - Invariant: it waits for replies only while they can still show that it is new (rules 2 and 3).
+  /// - Invariant: after a loss of its records, it signs only from the position of rule 4 or 5 on.
+  /// - Invariant: only partners have replied, and only those that have replied count for rules 4 and 5.
+  func checkInvariants() -> String? {
+    switch state {
+    case .unconfirmed(let partners):
+      if partners.count >= needed || unable.count > byzantine || hasLostRecords {
+        return "waits for replies, although \(partners.count) confirm it and \(unable.count) cannot know"
+      }
+    case .lost:
+      if !deferred.isEmpty { return "has lost its records, and keeps vectors that it may never sign" }
+    case .signing(let first):
+      if hasLostRecords, first != safePosition { return "has lost its records, and signs from \(first) on" }
+      if let signed, signed.lowerBound < first || signed.upperBound >= reserved {
+        return "has signed in \(signed), but may sign only from \(first) on and below \(reserved)"
+      }
+    }
+    if signed != nil, !isSigning { return "has signed a vector before it knew that it may" }
+    for node in answered where node.role == id.role { return "has a reply of \(node), which is not a partner" }
+    guard seen.keys.allSatisfy(answered.contains), generationsSinceReply.keys.allSatisfy(answered.contains) else {
+      return "counts a partner that has not replied"
+    }
+    return nil
   }
 }
 

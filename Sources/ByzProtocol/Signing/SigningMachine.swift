@@ -58,7 +58,7 @@ public struct SigningMachine: Machine {
 
   public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
 
-  public func checkInvariants() -> String? { machine.checkInvariants() }
+  public func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     switch event {
