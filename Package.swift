@@ -117,24 +117,18 @@ let package = Package(
         "ByzFields", "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology",
         "ByzWorkload", argumentParser,
       ]),
-    .target(
-      name: "ByzBenchmark",
-      dependencies: [
-        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzRecord", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWorkload", "CZeroMQ", argumentParser,
-      ]),
     .executableTarget(
       name: "byzsgd",
       dependencies: [
-        "ByzAdversary", "ByzBenchmark", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics",
+        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics",
         "ByzProtocol", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText", "ByzTopology",
         "ByzWeb", "ByzWorkload", argumentParser, logging,
       ]),
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
-        "ByzAggregation", "ByzBenchmark", "ByzCommandLine", "ByzKeys", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzRecord", "ByzSimulation", "ByzTopology", "ByzWorkload", "CZeroMQ", argumentParser,
+        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzRecord", "ByzSystem", "ByzTopology", "ByzWorkload", "CZeroMQ", argumentParser,
       ]),
 
     .testTarget(name: "TestSupport"),
@@ -199,15 +193,13 @@ let package = Package(
       dependencies: ["ByzFields", "ByzRecord", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"]),
     .testTarget(
       name: "ByzBenchmarkTests",
-      dependencies: [
-        "ByzAggregation", "ByzBenchmark", "ByzNumerics", "ByzRecord", "ByzSystem", "ByzTopology", "byzsgd-bench",
-      ]),
+      dependencies: ["ByzAggregation", "ByzNumerics", "ByzRecord", "ByzSystem", "ByzTopology", "byzsgd-bench"]),
     .testTarget(name: "ByzWireTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzTransport"]),
     .testTarget(name: "FuzzingTests", dependencies: fuzzed, exclude: ["Fuzzer", "Corpus"]),
     .testTarget(
       name: "CommandTests",
       dependencies: [
-        "ByzBenchmark", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
+        "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
         "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CSodium", "CZeroMQ", "TestSupport",
         "byzsgd", "byzsgd-bench",
       ]),

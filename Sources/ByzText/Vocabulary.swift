@@ -7,7 +7,11 @@ package enum Vocabulary: String {
   private var retired: [String: String] {
     switch self {
     case .command:
-      ["fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'"]
+      [
+        "fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'",
+        "bench": "the summary of 'byzsgd launch' has a run's speed. For comparisons, run "
+          + "'swift build -c release' in a clone of the project, and then '.build/release/byzsgd-bench --help'",
+      ]
     case .field:
       [
         "figure": "in a grid, it is now 'metric'",

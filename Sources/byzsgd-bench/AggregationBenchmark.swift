@@ -3,34 +3,34 @@ import ByzNumerics
 import Foundation
 
 /// Measures aggregation rules against copying their inputs, with one thread and with all of the host's.
-public enum AggregationBenchmark {
+enum AggregationBenchmark {
   /// `byzantine` is f.
-  public typealias Setting = (rule: any AggregationRule, inputs: [Vector], byzantine: Int)
+  typealias Setting = (rule: any AggregationRule, inputs: [Vector], byzantine: Int)
 
   /// Times in seconds.
-  public struct Row: Codable, Sendable {
-    public let rule: String
+  struct Row: Codable, Sendable {
+    let rule: String
     /// n
-    public let inputs: Int
+    let inputs: Int
     /// f
-    public let byzantine: Int
+    let byzantine: Int
     /// d
-    public let dimension: Int
-    public let oneThread: Timing
+    let dimension: Int
+    let oneThread: Timing
     /// `oneThread` divided by the time in which one thread copies the inputs.
-    public let oneThreadRatio: Double
-    public let allThreads: Timing
+    let oneThreadRatio: Double
+    let allThreads: Timing
     /// `allThreads` divided by the time in which as many threads copy the inputs.
-    public let allThreadsRatio: Double
+    let allThreadsRatio: Double
   }
 
-  public struct Results: BenchmarkReport {
+  struct Results: BenchmarkReport {
     /// The number of threads in `allThreads`.
-    public let threads: Int
-    public let rows: [Row]
+    let threads: Int
+    let rows: [Row]
 
     /// A table.
-    public var text: String {
+    var text: String {
       let rows = rows.map { row in
         [
           row.rule, "\(row.inputs)", "\(row.byzantine)", "\(row.dimension)", milliseconds(row.oneThread.median),
@@ -45,7 +45,7 @@ public enum AggregationBenchmark {
   /// Measures each setting for so many seconds. Settings are created one at a time.
   ///
   /// - Throws: `Interrupted`.
-  public static func run(
+  static func run(
     _ settings: [() -> Setting], seconds: Double, showing progress: ProgressBar
   ) throws -> Results {
     let threads = ProcessInfo.processInfo.activeProcessorCount
@@ -74,7 +74,7 @@ public enum AggregationBenchmark {
 
 extension AggregationBenchmark {
   /// Every rule with its default parameters, and every pre-aggregation with the trimmed mean.
-  public static let defaultRules: [any AggregationRule] = {
+  static let defaultRules: [any AggregationRule] = {
     let rules = AggregationRules.all.compactMap { try? $0.make() }
     let steps = AggregationRules.preAggregations.compactMap { step in
       try? step.make(with: Dictionary(step.parameters.filter(\.isRequired).map { ($0.name, 1) }) { $1 })
@@ -84,7 +84,7 @@ extension AggregationBenchmark {
 
   /// Settings with random vectors for all dimensions and numbers of inputs, and all rules that permit them. f is the
   /// largest that the rule permits, up to a third of n.
-  public static func drawn(
+  static func drawn(
     _ rules: [any AggregationRule], inputs counts: [Int], dimensions: [Int]
   ) -> [() -> Setting] {
     dimensions.flatMap { dimension in
@@ -98,4 +98,9 @@ extension AggregationBenchmark {
       }
     }
   }
+}
+
+private func drawnVector(_ index: Int, dimension: Int) -> Vector {
+  var generator = SeededGenerator(seed: 1, path: [UInt64(index)])
+  return Vector((0..<dimension).map { _ in generator.normal() })
 }

@@ -6,51 +6,42 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-package struct BenchTopology: ParsableArguments {
+struct BenchTopology: ParsableArguments {
   @Argument(
     help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
-  package var topology: String
+  var topology: String
 
   @OptionGroup var fields: FieldOverrides
 
   @OptionGroup var code: CodeOption
 
-  package init() {}
-
-  package func read(withFaults: Bool = false) throws -> Topology {
-    if !withFaults { try fields.checkForRealRun() }
-    return try code.prepare(topology, overriding: (withFaults ? [] : ["faults={}"]) + fields.assignments)
-  }
-
   /// Reads the topology without its faults.
   ///
   /// - Throws: `UsageFailure` if there are too few steps to measure their time.
-  package func readSteps() throws -> Topology {
-    let topology = try read()
-    try require(
-      topology.training.steps > 1, "training.steps: must be at least 2 to measure a step")
+  func readSteps() throws -> Topology {
+    try fields.checkForRealRun()
+    let topology = try code.prepare(self.topology, overriding: ["faults={}"] + fields.assignments)
+    try require(topology.training.steps > 1, "training.steps: must be at least 2 to measure a step")
     return topology
   }
 }
 
-package struct BenchOutput: ParsableArguments {
+struct BenchOutput: ParsableArguments {
   @Flag(help: "Show no progress.")
-  package var quiet = false
+  var quiet = false
 
   @Flag(help: "Print the results as JSON. Times are in seconds, sizes in bytes.")
-  package var json = false
-
-  package init() {}
+  var json = false
 }
 
-package protocol Benchmark: Command {
+protocol Benchmark: Command {
   var output: BenchOutput { get }
 
   func measure(showing progress: ProgressBar) throws -> any BenchmarkReport
 }
 
 extension Benchmark {
-  package func perform() throws -> Int32 {
+  func perform() throws -> Int32 {
     let interruption = Interruption()
     defer { interruption.cancel() }
     do {
@@ -67,29 +58,27 @@ extension Benchmark {
 }
 
 /// The rules of a benchmark, and their inputs.
-package struct BenchSubjects: ParsableArguments {
+struct BenchSubjects: ParsableArguments {
   @Option(name: .customLong("rule"), help: "A rule, as in training.aggregation. Repeatable.")
-  package var rules: [String] = []
+  var rules: [String] = []
 
   @Option(name: .customLong("inputs"), help: "n, the number of vectors. Repeatable.")
-  package var counts: [Int] = []
+  var counts: [Int] = []
 
   @Option(name: .customLong("dimension"), help: "d, the number of elements of a vector. Repeatable.")
-  package var dimensions: [Int] = []
+  var dimensions: [Int] = []
 
-  package init() {}
-
-  package func chosenRules() throws -> [any AggregationRule] {
+  func chosenRules() throws -> [any AggregationRule] {
     try rules.isEmpty
       ? AggregationBenchmark.defaultRules
       : rules.map { rule in try checkingUsage { try AggregationRules.rule(spelled: rule, by: "--rule") } }
   }
 
-  package func counts(defaultValue: [Int], atMost limit: Int) throws -> [Int] {
+  func counts(defaultValue: [Int], atMost limit: Int) throws -> [Int] {
     try checked(counts.isEmpty ? defaultValue : counts, atMost: limit, option: "--inputs")
   }
 
-  package func dimensions(defaultValue: [Int], atMost limit: Int) throws -> [Int] {
+  func dimensions(defaultValue: [Int], atMost limit: Int) throws -> [Int] {
     try checked(dimensions.isEmpty ? defaultValue : dimensions, atMost: limit, option: "--dimension")
   }
 

@@ -1,4 +1,3 @@
-import ByzBenchmark
 import ByzKeys
 import ByzTopology
 import CZeroMQ

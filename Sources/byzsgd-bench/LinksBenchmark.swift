@@ -1,4 +1,3 @@
-import ByzBenchmark
 import ByzRecord
 import ByzTopology
 import Foundation

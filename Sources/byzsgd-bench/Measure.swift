@@ -11,7 +11,7 @@ import Foundation
 ///   - links: the kind of links between nodes.
 ///   - attack: starts an attack on the run with its addresses, and returns the function that stops it.
 /// - Throws: `Failure`, `Interrupted`, or errors of disk and sockets.
-package func measure(
+func measure(
   _ topology: Topology, over links: ModeReport.Links = .local, _ executable: String,
   attack: (Topology) -> () -> Void = { _ in {} }
 ) throws -> RunSummary {

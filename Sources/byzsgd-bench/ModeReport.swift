@@ -2,9 +2,9 @@ import ByzProtocol
 import ByzRecord
 
 /// Compares modes and kinds of links in runs without faults.
-public struct ModeReport: Codable, Sendable {
+struct ModeReport: Codable, Sendable {
   /// How workers get models.
-  public enum Mode: String, CaseIterable, Codable, Sendable {
+  enum Mode: String, CaseIterable, Codable, Sendable {
     case asynchronous
     case filtered = "synchronous, filtered"
     case certified = "synchronous, certified"
@@ -19,24 +19,24 @@ public struct ModeReport: Codable, Sendable {
   }
 
   /// The links between nodes.
-  public enum Links: String, CaseIterable, Codable, Sendable {
+  enum Links: String, CaseIterable, Codable, Sendable {
     case local = "on one host"
     case tcp = "over TCP"
     case protected = "over TCP, protected"
   }
 
-  public struct Row: Codable, Sendable {
-    public let links: Links
-    public let mode: Mode
-    public let stepsPerSecond: Timing
+  struct Row: Codable, Sendable {
+    let links: Links
+    let mode: Mode
+    let stepsPerSecond: Timing
     /// The median ratio of the steps per second to those of the asynchronous run before; nil if the bounds permit no
     /// asynchronous run.
-    public let ratio: Double?
+    let ratio: Double?
     /// Models that servers send per step, and bytes that honest nodes send.
-    public let modelsPerStep: Double
-    public let bytesPerStep: Int
+    let modelsPerStep: Double
+    let bytesPerStep: Int
     /// Per step, of all nodes together.
-    public let processorSeconds: Double
+    let processorSeconds: Double
 
     init(links: Links, mode: Mode, _ runs: [RunSummary], beside asynchronous: [RunSummary]) {
       self.links = links
@@ -49,7 +49,7 @@ public struct ModeReport: Codable, Sendable {
     }
   }
 
-  public let rows: [Row]
+  let rows: [Row]
 
   var text: String {
     let rows = rows.map { row in

@@ -1,13 +1,13 @@
 import ByzSystem
 
 /// Shows the progress of a benchmark on standard error, and handles interruptions.
-public struct ProgressBar {
+struct ProgressBar {
   private static let width = 20
 
   private let display: Display
-  package let isInterrupted: () -> Bool
+  let isInterrupted: () -> Bool
 
-  public init(on display: Display, unless isInterrupted: @escaping () -> Bool) {
+  init(on display: Display, unless isInterrupted: @escaping () -> Bool) {
     self.display = display
     self.isInterrupted = isInterrupted
   }
@@ -15,7 +15,7 @@ public struct ProgressBar {
   /// Measures all `items` in turn, `rounds` times. After the first round, an interruption keeps the results so far.
   ///
   /// - Throws: `Interrupted` in the first round, or errors of `measure`.
-  package func repeating<Item>(
+  func repeating<Item>(
     _ rounds: Int, _ items: [Item], name: (Item) -> String, _ measure: (Item) throws -> Void
   ) throws {
     let all = (0..<rounds).flatMap { _ in items }
@@ -27,7 +27,7 @@ public struct ProgressBar {
   /// Measures a row for each of `items`. An interruption keeps the finished rows.
   ///
   /// - Throws: `Interrupted` if no row is finished, or errors of `body`.
-  package func rows<Item, Result>(
+  func rows<Item, Result>(
     _ items: some Collection<Item>, name: (Item) -> String, _ body: (Item) throws -> Result
   ) throws -> [Result] {
     try results(of: items, atLeast: 1, name: name, body) { "with \($0) of \(items.count) rows measured" }

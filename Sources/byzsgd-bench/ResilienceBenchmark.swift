@@ -1,5 +1,4 @@
 import ByzAggregation
-import ByzBenchmark
 import Foundation
 import Synchronization
 

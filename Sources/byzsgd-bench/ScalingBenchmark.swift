@@ -1,5 +1,4 @@
 import ByzAggregation
-import ByzBenchmark
 import ByzProtocol
 import ByzRecord
 import ByzTopology

@@ -1,5 +1,4 @@
 import ByzAggregation
-import ByzBenchmark
 import ByzNumerics
 
 /// Measures the exact search of minimum-diameter averaging in its worst cases.

@@ -7,7 +7,7 @@ import ByzTopology
 /// Measures a step in real processes without faults. Compares it with its unavoidable cost, which is the transfer of
 /// its bytes by libzmq and its gradients; with the same workers under one trusted server that averages; and with other
 /// modes and links.
-public enum StepBenchmark {
+enum StepBenchmark {
   /// Measures everything.
   ///
   /// - Parameters:
@@ -16,11 +16,10 @@ public enum StepBenchmark {
   ///   - executable: the program `byzsgd`.
   ///   - progress: shows the progress.
   /// - Throws: `Interrupted`, `Failure`, or errors of disk, sockets or data.
-  public static func run(
+  static func run(
     _ topology: Topology, runs rounds: Int, executable: String, showing progress: ProgressBar
   ) throws -> StepReport {
     let topology = topology.varied(name: topology.name)
-    let gradient = PartBenchmark.gradient(of: topology)
     var bare: [Double] = []
     var gradients: [Double] = []
     var evaluations: [Double] = []
@@ -30,7 +29,7 @@ public enum StepBenchmark {
     func add(_ name: String, _ measure: @escaping () throws -> Void) { parts.append((name, measure)) }
     add("a bare libzmq loop") { bare.append(try topology.secondsPerByte(unless: progress.isInterrupted)) }
     add("a gradient and an evaluation") {
-      gradients.append(try gradient.run(1, progress.isInterrupted).seconds.median)
+      gradients.append(try topology.secondsOfGradient(unless: progress.isInterrupted))
       evaluations.append(try topology.secondsOfEvaluation(unless: progress.isInterrupted))
     }
     for links in [ModeReport.Links.local, .tcp] {
@@ -57,6 +56,17 @@ public enum StepBenchmark {
 }
 
 extension Topology {
+  fileprivate func secondsOfGradient(unless isInterrupted: () -> Bool) throws -> Double {
+    let source = try gradientSource(of: quorums.workerIDs[0])
+    let parameters = try model.initialParameters(seed: seed)
+    var step = 0
+    func compute() throws {
+      keep(try source.gradient(at: parameters, step: step, draw: 0))
+      step += 1
+    }
+    return try Timing.compare(for: 1, unless: isInterrupted, [compute])[0].median
+  }
+
   fileprivate func secondsOfEvaluation(unless isInterrupted: () -> Bool) throws -> Double {
     let evaluator = try evaluator(of: quorums.serverIDs[0])
     let parameters = try model.initialParameters(seed: seed)
@@ -104,7 +114,7 @@ extension Topology {
   }
 
   /// This run on one host, without faults, after `change`.
-  package func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
+  func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
     onOneHost.with {
       $0.name = name
       $0.faults = [:]

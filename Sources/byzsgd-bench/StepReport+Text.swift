@@ -3,7 +3,7 @@ import Foundation
 
 extension StepReport {
   /// Tables.
-  public var text: String {
+  var text: String {
     [stepText, processorText, undefendedText, modes.text, memoryText].joined(separator: "\n\n")
   }
 

@@ -3,51 +3,51 @@ import ByzTopology
 import Foundation
 
 /// The cost of a step and its lower bound. Times are in seconds, medians over the runs.
-public struct StepReport: BenchmarkReport {
-  public let topology: String
-  public let runs: Int
+struct StepReport: BenchmarkReport {
+  let topology: String
+  let runs: Int
   /// d
-  public let dimension: Int
-  public let servers: Int
-  public let workers: Int
-  public let cores: Int
+  let dimension: Int
+  let servers: Int
+  let workers: Int
+  let cores: Int
   /// A step of the slowest honest server, the mean over the run.
-  public let step: Timing
+  let step: Timing
   /// Bytes that all nodes send per step.
-  public let bytes: Int
+  let bytes: Int
   /// The speed of a bare libzmq loop.
-  public let bytesPerSecond: Double
+  let bytesPerSecond: Double
   /// A single gradient, without other load.
-  public let gradient: Timing
+  let gradient: Timing
   /// An evaluation on the whole test set, without other load. Servers evaluate in the background.
-  public let evaluation: Timing
+  let evaluation: Timing
   /// The time for `bytes` at `bytesPerSecond`.
-  public let bytesSeconds: Double
+  let bytesSeconds: Double
   /// The gradients of a step on all cores.
-  public let gradientsSeconds: Double
+  let gradientsSeconds: Double
   /// `step` divided by the sum of `bytesSeconds` and `gradientsSeconds`.
-  public let ratio: Double
+  let ratio: Double
   /// Processor time per step: all nodes together, and the costliest server and worker.
-  public let processor: [String: ProcessorTime]
+  let processor: [String: ProcessorTime]
   /// The cost of the defence on one host.
-  public let onOneMachine: Defence
+  let onOneMachine: Defence
   /// The cost of the defence over TCP, as between hosts.
-  public let acrossMachines: Defence
+  let acrossMachines: Defence
   /// Other modes and links.
-  public let modes: ModeReport
-  public let secondsToFirstStep: Timing
+  let modes: ModeReport
+  let secondsToFirstStep: Timing
   /// Proportional memory of all nodes together.
-  public let memory: [RunSummary.MemoryAtStep]
+  let memory: [RunSummary.MemoryAtStep]
 
   /// Compares the run with the same workers under one trusted server that averages.
-  public struct Defence: Codable, Sendable {
-    public let step: Timing
-    public let undefendedStep: Timing
+  struct Defence: Codable, Sendable {
+    let step: Timing
+    let undefendedStep: Timing
     /// The highest processor time per step of any node.
-    public let largest: Double
-    public let undefendedLargest: Double
+    let largest: Double
+    let undefendedLargest: Double
     /// `largest` divided by `undefendedLargest`.
-    public let ratio: Double
+    let ratio: Double
 
     init(_ runs: Runs) {
       step = stepTiming(runs.defended)

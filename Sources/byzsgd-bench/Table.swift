@@ -1,13 +1,13 @@
 import Foundation
 
-package func fixed(_ number: Double, digits: Int = 2) -> String { String(format: "%.\(digits)f", number) }
+func fixed(_ number: Double, digits: Int = 2) -> String { String(format: "%.\(digits)f", number) }
 
-package func milliseconds(_ seconds: Double) -> String {
+func milliseconds(_ seconds: Double) -> String {
   String(format: seconds < 1e-5 ? "%.5f" : "%.3f", 1e3 * seconds)
 }
 
 /// Aligns columns: the first one left, the others right.
-package func table(_ rows: [[String]]) -> String {
+func table(_ rows: [[String]]) -> String {
   let columns = rows.map(\.count).max() ?? 0
   let widths = (0..<columns).map { column in rows.map { $0.count > column ? $0[column].count : 0 }.max() ?? 0 }
   return rows.map { row in

@@ -32,10 +32,7 @@ struct ByzSGD: ParsableCommand {
           HostCommand.self, LinksCommand.self,
         ]),
       CommandGroup(
-        name: "Study",
-        subcommands: [
-          SimulateCommand.self, FaultsCommand.self, AttackCommand.self, SweepCommand.self, BenchCommand.self,
-        ]),
+        name: "Study", subcommands: [SimulateCommand.self, FaultsCommand.self, AttackCommand.self, SweepCommand.self]),
     ])
 
   static func main() {

@@ -1,7 +1,7 @@
 import ByzSystem
 import Testing
 
-@testable import ByzBenchmark
+@testable import byzsgd_bench
 
 @Suite struct ProgressBarTests {
   /// The rows that are measured if the user interrupts the part `last`.

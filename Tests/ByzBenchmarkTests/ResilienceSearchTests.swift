@@ -1,5 +1,4 @@
 import ByzAggregation
-import ByzBenchmark
 import ByzNumerics
 import Testing
 

@@ -1,8 +1,8 @@
 import ByzTopology
 import Testing
 
-@testable import ByzBenchmark
 @testable import ByzRecord
+@testable import byzsgd_bench
 
 @Suite struct StepReportTests {
   private func time(_ machine: Double, _ network: Double) -> ProcessorTime {

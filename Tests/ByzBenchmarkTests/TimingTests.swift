@@ -1,8 +1,7 @@
 import ByzSystem
-import ByzTopology
 import Testing
 
-@testable import ByzBenchmark
+@testable import byzsgd_bench
 
 @Suite struct TimingTests {
   @Test func medians() {
@@ -26,29 +25,13 @@ import Testing
     }
     #expect(calls == 5)
   }
-
-  @Test func ratioOfMedians() {
-    #expect(Comparison("x", bytes: 4, Timing([3]), beside: "y", Timing([2])).ratio == 1.5)
-    #expect(Comparison("x", bytes: 4, Timing([3])).ratio == nil)
-  }
 }
 
 @Suite(.timeLimit(.minutes(10))) struct BareLoopTests {
-  @Test(arguments: TransportBenchmark.Medium.allCases) func movesFrames(over medium: TransportBenchmark.Medium) throws {
+  @Test(arguments: LocalAddresses.Medium.allCases) func movesFrames(over medium: LocalAddresses.Medium) throws {
     let addresses = try LocalAddresses()
     defer { addresses.remove() }
     #expect(try BareLoop(address: try addresses.next(medium), frame: 100_000).secondsPerFrame(20) > 0)
-  }
-
-  /// On one host, vectors are sent as they are in memory.
-  @Test(arguments: [(TransportBenchmark.Medium.tcp, 20_000), (.ipc, 40_000)])
-  func countsTheBytesThatAreSent(medium: TransportBenchmark.Medium, bytes: Int) throws {
-    let topology = try Topology(
-      yaml: """
-        {model: {analytic: quadratic, dimension: 10000}, training: {precision: bfloat16},
-         servers: {count: 5, byzantine: 1}, workers: {count: 7, byzantine: 2}}
-        """, file: "x.yaml")
-    #expect(TransportBenchmark(topology: topology, medium: medium).frame == bytes)
   }
 
   @Test func saysWhatLibzmqRefuses() {

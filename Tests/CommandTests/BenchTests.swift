@@ -3,18 +3,14 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import ByzBenchmark
 @testable import byzsgd_bench
 
 /// Checks that the results of the benchmarks are consistent. Their values depend on the host.
 @Suite(.tier(.commands), .serialized) struct BenchTests {
   private let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
-  /// Runs a benchmark in the program that has it.
   private func bench(_ arguments: [String]) throws -> Program.Result {
-    let isShipped = ["parts", "step", "aggregation"].contains(arguments[0])
-    return try (isShipped ? Running(["bench"] + arguments) : Running(arguments, program: "\(Program.path)-bench"))
-      .wait()
+    try Running(arguments, program: "\(Program.path)-bench").wait()
   }
 
   private func bench(_ arguments: String...) throws -> Program.Result { try bench(arguments) }
@@ -25,26 +21,10 @@ import Testing
     return try decoder.decode(type, from: Data(text.utf8))
   }
 
-  @Test func parts() throws {
-    let result = try Program.run("bench", topology, "--seconds", "0.01", "--json", "--quiet")
-    #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
-    let report = try decode(PartsBenchmark.Results.self, result.output)
-    #expect(report.topology == "quadratic" && report.dimension == 10 && report.cores > 0)
-    for name in [
-      "median of 5 models", "guarded-mda of 7 momentums, f = 2", "a vector on one host", "a vector over TCP",
-    ] {
-      let part = try #require(report.parts.first { $0.name == name })
-      let reference = try #require(part.referenceSeconds)
-      #expect(part.seconds.count >= 3 && part.seconds.lowest > 0 && part.seconds.lowest <= part.seconds.median)
-      #expect(part.ratio == part.seconds.median / reference.median)
-    }
-    #expect(report.parts.last?.name == "a gradient" && report.parts.last?.ratio == nil)
-  }
-
   /// The timeouts are so long that no node continues without another, so the bytes can be counted.
   @Test func aStepAndItsParts() throws {
-    let result = try Program.run(
-      "bench", "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
+    let result = try bench(
+      "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
       "quorum.delta_ms=10000", "--set", "quorum.delta_floor_ms=10000", "--json", "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(StepReport.self, result.output)
@@ -95,8 +75,8 @@ import Testing
   }
 
   @Test func aggregation() throws {
-    let result = try Program.run(
-      "bench", "aggregation", "--rule", "mda", "--rule", "{rule: median, before: [nnm]}", "--inputs", "5", "--inputs",
+    let result = try bench(
+      "aggregation", "--rule", "mda", "--rule", "{rule: median, before: [nnm]}", "--inputs", "5", "--inputs",
       "7",
       "--dimension", "1000", "--seconds", "0.01", "--json", "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
@@ -122,15 +102,6 @@ import Testing
     #expect(mda.byzantine == 2 && mda.lambda == 4.0 / 3 && reached > 1.2 && reached <= 4.0 / 3 + 1e-4)
     #expect(average.lambda == nil && average.kappa == nil && average.worstLambda ?? .infinity > 1000)
     #expect(!report.isBroken)
-  }
-
-  @Test func simulate() throws {
-    let result = try bench(
-      "simulate", topology, "--runs", "1", "--set", "training.steps=20", "--json", "--quiet")
-    #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
-    let report = try decode(SimulationBenchmark.Results.self, result.output)
-    #expect(report.topology == "quadratic" && report.workers == 5 && report.dimension == 10)
-    #expect(report.ratio == report.step.median / (5 * report.gradient.median) && report.step.median > 0)
   }
 
   @Test func search() throws {
@@ -175,25 +146,24 @@ import Testing
   }
 
   @Test func tables() throws {
-    let parts = try Program.run("bench", topology, "--seconds", "0.01")
-    #expect(parts.status == 0 && parts.output.contains("median of 5 models") && parts.output.contains("ratio"))
-    #expect(parts.errors.contains("[....................] 0/9  median of 5 models"))
+    let result = try bench("aggregation", "--rule", "mda", "--inputs", "5", "--dimension", "10", "--seconds", "0.01")
+    #expect(result.status == 0, "\(result.errors)")
+    #expect(result.output.contains("x copy"))
+    #expect(result.errors.contains("[....................] 0/1  mda, n = 5"))
   }
 
   /// Benchmarks ignore the faults of the topology, which may name nodes that it no longer has.
   @Test func faultsAreIgnored() throws {
-    let result = try Program.run(
-      "bench", topology, "--seconds", "0.001", "--quiet", "--set", "workers={count: 4, byzantine: 1}")
-    #expect(result.status == 0 && result.output.contains("mda of 4 momentums, f = 1"), "\(result.errors)")
+    let options = try BenchTopology.parse([topology, "--set", "workers={count: 4, byzantine: 1}"])
+    #expect(try options.readSteps().faults.isEmpty)
   }
 
   @Test(arguments: [
-    ("parts TOPOLOGY --seconds 0", "--seconds must be greater than 0"),
     ("step TOPOLOGY --runs 0", "--runs must be from 1 to 1000"),
     ("step TOPOLOGY --set training.steps=1", "training.steps: must be at least 2 to measure a step"),
     ("links TOPOLOGY --set training.steps=1", "training.steps: must be at least 2 to measure a step"),
     ("step nowhere.yaml", "nowhere.yaml"),
-    ("simulate TOPOLOGY --set training.steps=1000000000", "a simulated run has at most 1000000 steps"),
+    ("step TOPOLOGY --set simulation.gradient_ms=5", "simulation.gradient_ms=5: this is for simulated runs"),
     ("step TOPOLOGY --fault worker-0=reversed", "Unknown option '--fault'"),
   ])
   func wrongUsageIsExplained(arguments: String, message: String) throws {
@@ -204,7 +174,7 @@ import Testing
 
   /// Before the first launch, and in the middle of it.
   @Test(.timeLimit(.minutes(10)), arguments: [false, true]) func canBeInterrupted(inALaunch: Bool) throws {
-    let run = try Running(["bench", "step", topology, "--set", "training.steps=1000000"])
+    let run = try Running(["step", topology, "--set", "training.steps=1000000"], program: "\(Program.path)-bench")
     #expect(run.waits(for: "0/45"))
     while inALaunch && !isListening("server-0", of: run.process.processIdentifier) { sched_yield() }
     run.process.interrupt()

@@ -25,7 +25,7 @@ import Testing
       "TRAINING SUBCOMMANDS:": ["launch", "resume", "follow"],
       "RESULT SUBCOMMANDS:": ["report", "evaluate", "export", "verify"],
       "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
-      "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep", "bench"],
+      "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
     ]
     #expect(try commands() == groups)
   }
@@ -53,5 +53,11 @@ import Testing
     let result = try Program.run(name)
     #expect(result.status == 64)
     #expect(result.errors == "byzsgd: there is no command '\(name)'; it is now 'byzsgd \(successor)'\n")
+  }
+
+  @Test func theRetiredBenchmarksNameTheirProgram() throws {
+    let result = try Program.run("bench", "step")
+    #expect(result.status == 64)
+    #expect(result.errors.contains("'.build/release/byzsgd-bench --help'"), "\(result.errors)")
   }
 }

@@ -8,7 +8,6 @@ import Testing
   @Test(arguments: [
     ("launch TOPOLOGY --set simulation.gradient_ms=5", "simulation.gradient_ms=5: this is for simulated runs"),
     ("node server-0 TOPOLOGY --set simulation={}", "simulation={}: this is for simulated runs"),
-    ("bench TOPOLOGY --set simulation.gradient_ms=5", "simulation.gradient_ms=5: this is for simulated runs"),
     ("launch TOPOLOGY --keys keys", "are not protected by keys"),
     ("simulate TOPOLOGY --code PROGRAM", "digits.py: \(topology) does not name a Python file with this name"),
     ("verify proof.json TOPOLOGY --fault worker-1=silent", "--fault: a proof does not depend on"),

@@ -121,7 +121,6 @@ import Testing
     for command in [
       ["simulate", topology], ["launch", topology], ["node", "server-0", topology], ["node", "worker-0", topology],
       ["describe", topology], ["sweep", grid, "--directory", "\(directory.path)/sweep"],
-      ["bench", "step", topology],
       ["launch", topology, "--over", "ssh", "--ssh", ssh],
       ["launch", topology, "--over", "slurm", "--hosts", "2", "--script"],
     ] {
