@@ -2,11 +2,11 @@ import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 
-/// A test scenario as text: events of one node, and its actions.
+/// A test scenario as text: events of one node, and its actions. `Cluster` has those of several nodes.
 ///
 /// The first line that is neither empty nor a comment describes the node. Each line `> EVENT` is an event for the
 /// machine. The lines `< ACTION` below it are the expected actions. A line `+ 20 ms` lets time pass. Vectors have one
-/// element.
+/// element. The machine's invariants are checked after each event.
 struct Transcript {
   struct Malformed: Error, CustomStringConvertible {
     let line: String
@@ -33,6 +33,7 @@ struct Transcript {
           event = .received(message, from: sender, signed: signed)
         }
         guard let actions = machine?.handle(event, at: time) else { throw Malformed(line: line, reason: "no node yet") }
+        if let flaw = machine?.checkInvariants() { throw Malformed(line: line, reason: "the node \(flaw)") }
         lines += actions.map { "< \(describe($0))" }
       } else if line.hasPrefix("+") {
         time += try parse(pause: line)
@@ -46,13 +47,29 @@ struct Transcript {
 
 // MARK: - Reading
 
-private struct Words {
+struct Words {
   let line: String
   private var rest: [String]
 
   init(_ line: String) {
     self.line = line
     rest = line.split(separator: " ").map(String.init).filter { $0 != ">" }
+  }
+
+  var isEmpty: Bool { rest.isEmpty }
+
+  /// Whether `word` comes next. It is then skipped.
+  mutating func skip(_ word: String) -> Bool {
+    guard rest.first == word else { return false }
+    rest.removeFirst()
+    return true
+  }
+
+  /// The words before the next of `keywords`, or all.
+  mutating func next(before keywords: String...) -> [String] {
+    let words = Array(rest.prefix { !keywords.contains($0) })
+    rest.removeFirst(words.count)
+    return words
   }
 
   mutating func next() throws -> String {
@@ -98,12 +115,7 @@ extension Transcript {
     guard parts.count == 2, parts[0].hasPrefix("node "), let id = NodeID(parts[0].dropFirst(5)) else {
       throw Malformed(line: line, reason: "expected 'node ID: settings'")
     }
-    var settings: [String: String] = [:]
-    for setting in parts[1].split(separator: " ") {
-      let pair = setting.split(separator: "=").map(String.init)
-      guard pair.count == 2 else { throw Malformed(line: line, reason: "cannot read '\(setting)'") }
-      settings[pair[0]] = pair[1]
-    }
+    let settings = try parse(settings: parts[1], line: line)
     let configuration = try configuration(settings, line: line)
     var stub: any Machine = StubMachine(id: id)
     if let numbers = settings["generations"]?.split(separator: "/").compactMap({ Int($0) }) {
@@ -133,7 +145,18 @@ extension Transcript {
       : WorkerMachine(id.index, configuration, resuming: saved ?? [])
   }
 
-  private static func configuration(_ settings: [String: String], line: String) throws -> ProtocolConfiguration {
+  /// `servers=5/1 workers=7/2`.
+  static func parse(settings text: String, line: String) throws -> [String: String] {
+    var settings: [String: String] = [:]
+    for setting in text.split(separator: " ") {
+      let pair = setting.split(separator: "=").map(String.init)
+      guard pair.count == 2 else { throw Malformed(line: line, reason: "cannot read '\(setting)'") }
+      settings[pair[0]] = pair[1]
+    }
+    return settings
+  }
+
+  static func configuration(_ settings: [String: String], line: String) throws -> ProtocolConfiguration {
     func pair(_ name: String, _ text: String?) throws -> (Int, Int)? {
       guard let text else { return nil }
       let numbers = text.split(separator: "/").compactMap { Int($0) }
@@ -171,7 +194,7 @@ extension Transcript {
     settings["pull"].flatMap(ModelPull.init).map(TrainingMode.synchronous) ?? .asynchronous
   }
 
-  private static func parse(event words: Words) throws -> Event {
+  static func parse(event words: Words) throws -> Event {
     var words = words
     switch try words.next() {
     case "start": return .start
@@ -224,7 +247,7 @@ extension Transcript {
     }
   }
 
-  private static func parse(pause line: String) throws -> Duration {
+  static func parse(pause line: String) throws -> Duration {
     let words = line.split(separator: " ")
     guard words.count == 3, words[2] == "ms", let milliseconds = Int(words[1]) else {
       throw Malformed(line: line, reason: "expected '+ 20 ms'")
@@ -249,7 +272,7 @@ extension Transcript {
   }
 
   /// `[1]` or `[1,2]`.
-  private static func vector(_ text: String) -> Vector? {
+  static func vector(_ text: String) -> Vector? {
     let elements = text.dropFirst().dropLast().split(separator: ",").map { Float($0) }
     guard text.hasPrefix("["), text.hasSuffix("]"), !elements.contains(nil) else { return nil }
     return Vector(elements.compactMap { $0 })
@@ -302,7 +325,7 @@ extension Transcript {
     }
   }
 
-  private static func describe(_ message: Message) -> String {
+  static func describe(_ message: Message) -> String {
     switch message {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
@@ -330,7 +353,7 @@ extension Transcript {
     return (fates.map { "\($0.0) \($0.1)" } + ["of \(counts.steps)"]).joined(separator: " ")
   }
 
-  private static func describe(_ timer: Timer) -> String {
+  static func describe(_ timer: Timer) -> String {
     switch timer {
     case .grace(let kind, let step): "grace \(kind) \(step)"
     case .retry(let kind, let step): "retry \(kind) \(step)"
@@ -344,7 +367,7 @@ extension Transcript {
 
   private static func steps(_ steps: Set<Int>) -> String { steps.sorted().map { "\($0)" }.joined(separator: ",") }
 
-  private static func list(_ nodes: [NodeID]) -> String {
+  static func list(_ nodes: [NodeID]) -> String {
     nodes.isEmpty ? "none" : nodes.map(\.description).joined(separator: " ")
   }
 }

@@ -18,7 +18,7 @@ import Testing
   @Test(arguments: names) func replays(name: String) throws {
     let file = Self.directory.appending(path: name)
     let written = try String(contentsOf: file, encoding: .utf8)
-    let replayed = try Transcript.replay(written)
+    let replayed = try name.hasPrefix("cluster-") ? Cluster.replay(written) : Transcript.replay(written)
     if ProcessInfo.processInfo.environment["BYZSGD_UPDATE_TRANSCRIPTS"] != nil {
       try replayed.write(to: file, atomically: true, encoding: .utf8)
       return
