@@ -125,7 +125,7 @@ public struct ReportPage {
     let figures = charts.map(\.element)
     fragments.append(Fragment(id: "figures", content: "<div class=\"figures\">\(figures)</div>"))
     if let summary = subject?.summary {
-      let tables = [siteTable(summary), nodeTable(summary), deviationTable(summary)]
+      let tables = [siteTable(summary), nodeTable(summary)]
       fragments.append(Fragment(id: "summary", content: "\(tables)"))
     }
     if sweep != nil || baseline != nil { fragments.append(Fragment(id: "runs", content: comparison)) }
@@ -164,29 +164,6 @@ public struct ReportPage {
         """
     }
     return "<h2>Each node</h2>\(htmlTable(["node", "steps", "injected fault", "result", ""], rows))"
-  }
-
-  /// Empty without two workers to compare.
-  private func deviationTable(_ summary: RunSummary) -> Markup {
-    let workers = summary.workers
-    if workers.count(where: { $0.deviation != nil }) < 2 { return "" }
-    let rows = workers.map { worker -> Markup in
-      // A huge vector overflows the measurement, which must not hide its sender.
-      let deviation = worker.deviation.map { readable($0, digits: 2) } ?? "unknown"
-      let same = worker.sameAs ?? workers.filter { $0.sameAs == worker.id }.map(\.id).joined(separator: ", ")
-      return """
-        <tr><th scope="row">\(worker.id)</th><td>\(deviation)</td><td>\(same)</td></tr>
-
-        """
-    }
-    return """
-      <h2>Lasting deviations</h2><p>How far each worker's momentums were from the aggregate on average over time, in \
-      multiples of the aggregate's norm. Noise averages out, and a shift in one direction does not. An honest site \
-      with other data has such a shift, and an attacker that pulls the aggregate along can have the smallest. Workers \
-      send the same vectors if they collude, if they compute on the same examples, or if an attacker copies an honest \
-      worker. Servers sample every eighth step, so a careful attacker can hide from this table.</p>\
-      \(htmlTable(["worker", "lasting deviation", "same vectors as"], rows))
-      """
   }
 
   // MARK: - Several runs

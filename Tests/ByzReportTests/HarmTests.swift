@@ -17,9 +17,11 @@ import Testing
   /// - Parameters:
   ///   - evaluations: after steps 10, 20, 30 and 40.
   ///   - inputs: the momentums that arrive in a step, from worker-0 on.
+  ///   - weights: those that the rule gives these momentums in a step.
   private func run(
     _ settings: [String] = [], evaluations: [Evaluation] = [], aggregate: Vector = Vector([1, 1, 1, 1]),
-    inputs: (Int) -> [[Float]] = { _ in [[1, 1, 1, 1], [1, 1, 1, 2], [1, 1, 2, 1]] }
+    inputs: (Int) -> [[Float]] = { _ in [[1, 1, 1, 1], [1, 1, 1, 2], [1, 1, 2, 1]] },
+    weights: (Int) -> [Double] = { _ in [] }
   ) throws -> (summary: RunSummary, page: String) {
     let yaml = """
       model: {analytic: quadratic, dimension: 4}
@@ -34,7 +36,7 @@ import Testing
     for step in 1...40 {
       let vectors = inputs(step).map { Vector($0) }
       let workers = vectors.indices.map { NodeID.worker($0) }
-      let sample = AggregationSample(of: vectors, tolerating: 1, aggregate: aggregate)
+      let sample = AggregationSample(of: vectors, tolerating: 1, aggregate: aggregate, weights: weights(step))
       record.note(.updated(step: step, parameters: aggregate, contributors: workers, selected: workers, sample: sample))
       if step.isMultiple(of: 10), !evaluations.isEmpty { record.note(evaluations[step / 10 - 1], step: step) }
     }
@@ -79,15 +81,9 @@ import Testing
     #expect(summary.warnings.contains { $0.hasPrefix("the attack of worker-3 arrived in time in only 10 %") } == warns)
   }
 
-  @Test func aShiftLastsAndNoiseDoesNot() throws {
-    let (summary, page) = try run(inputs: { step in
-      [[1, 1, 1, 1], [1, 1, 1, step.isMultiple(of: 2) ? 9 : -7], [5, 1, 1, 1], [5, 1, 1, 1]]
-    })
-    let deviations = summary.workers.compactMap(\.deviation)
-    #expect(deviations.count == 4 && zip(deviations, [0, 0, 2, 2]).allSatisfy { abs($0 - $1) < 1e-6 })
-    #expect(summary.workers.map(\.sameAs) == [nil, nil, nil, "worker-2"])
-    #expect(page.contains("worker-2</th><td>2</td><td>worker-3</td>"))
-    #expect(page.contains("worker-3</th><td>2</td><td>worker-2</td>"))
+  @Test func theSummaryHasTheMeanWeights() throws {
+    let summary = try run(weights: { [1, 0.5, $0.isMultiple(of: 2) ? 0.5 : 0] }).summary
+    #expect(summary.workers.map(\.weight) == [1, 0.5, 0.25, nil])
   }
 
   /// One worker with a coordinate of its own may be an attacker that wants a weaker rule.

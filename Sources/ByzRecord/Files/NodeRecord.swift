@@ -12,7 +12,7 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  /// Owns `metrics`, `comparison` and `suppressed`.
+  /// Owns `metrics`, `weights` and `suppressed`.
   private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
@@ -30,7 +30,7 @@ package final class NodeRecord {
   /// The last step at which each kind of event was counted. Simulated nodes repeat steps after an outage, which must
   /// not count twice.
   private var countedSteps: [String: Int] = [:]
-  private var comparison: WorkerComparison
+  private var weights = WorkerWeights()
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
   /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
@@ -69,7 +69,6 @@ package final class NodeRecord {
     self.clock = clock
     self.logger = logger
     milestones = ResourceUsage.milestones(of: topology.training.steps)[...]
-    comparison = WorkerComparison(seed: topology.seed)
     suppressed = SuppressedUpdates(in: topology.model.tensors)
     let startedAt = clock.time()
     try directory.makeDirectory(of: id)
@@ -230,7 +229,7 @@ package final class NodeRecord {
     // The previous sample is several steps old, so this hardly ever waits. It bounds the vectors in the queue.
     queue.wait()
     queue.perform(isHeavy: true) { [self] in
-      comparison.add(sample, from: workers)
+      weights.add(sample, from: workers)
       suppressed.add(sample)
     }
   }
@@ -335,9 +334,7 @@ package final class NodeRecord {
       if omittedWork > 0 { summary.work = 1 - omittedWork / Double(quorumsUsed) }
       if id.role == .server {
         summary.selected = shares(selections)
-        summary.deviations = comparison.deviations
-        summary.sameAs = comparison.sameAs
-        summary.weights = comparison.weights
+        summary.weights = weights.means
         summary.suppressed = suppressed.shares
       }
     }

@@ -47,11 +47,6 @@ extension NodeSummary {
         Plausible.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Plausible.isMetric)
       ),
       ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
-      (
-        "its deviations",
-        (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value >= 0 && Plausible.isMetric($0.value) }
-      ),
-      ("its equal workers", (sameAs ?? [:]).allSatisfy { ids.contains($0.key) && ids.contains($0.value) }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
       ("its work", 0...1 ~= work ?? 1),

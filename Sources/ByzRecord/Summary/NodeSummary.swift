@@ -78,10 +78,8 @@ public struct NodeSummary: Codable, Sendable {
   /// The user's metrics at the last evaluation, by name.
   public var metrics: [String: Double]?
   public var evaluatedStep: Int?
-  /// Servers only, by worker: its `deviation`, `weight` and `sameAs` of `RunSummary.Node`, as measured here.
-  public var deviations: [String: Double]?
+  /// Servers only, by worker: its `weight` of `RunSummary.Node`, as measured here.
   public var weights: [String: Double]?
-  public var sameAs: [String: String]?
   /// Servers only, by tensor: the share of momentums that the rule discarded because few workers changed a coordinate,
   /// if it was large in most samples.
   public var suppressed: [String: Double]?

@@ -38,14 +38,9 @@ public struct RunSummary: Codable, Sendable {
     public var work: Double?
     /// Its last measurement of the common model on its own data.
     public var validation: Validation?
-    /// A worker's lasting deviation: the norm of its momentums' mean difference from the aggregate, divided by the
-    /// aggregate's mean norm. An estimate from every eighth step, and the median of the honest servers.
-    public var deviation: Double?
-    /// How much the rule lets the worker count in the long run, from 0 to 1, measured like `deviation`; nil unless the
-    /// rule has such weights.
+    /// How much the rule lets the worker count in the long run, from 0 to 1; nil unless the rule has such weights. The
+    /// mean of every eighth step, and the median of the honest servers.
     public var weight: Double?
-    /// The first worker that sent the same vector in most of these steps, according to most honest servers.
-    public var sameAs: String?
   }
 
   public struct Memory: Codable, Sendable {
@@ -265,10 +260,7 @@ struct SummaryBuilder {
     }
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
-      worker.deviation = median(of: servers.compactMap { $0.deviations?["\(id)"] })
       worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
-      let matches = servers.compactMap { $0.sameAs?["\(id)"] }
-      worker.sameAs = matches.first { match in 2 * matches.count { $0 == match } > servers.count }
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
