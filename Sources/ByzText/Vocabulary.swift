@@ -20,6 +20,9 @@ package enum Vocabulary: String {
       ]
     case .fault, .attack:
       [
+        "constant": "use 'smoothed-fang:window=0,disguise=1', which also keeps to one direction",
+        "dead-units": "use 'lock-out', a stronger attack on hidden units",
+        "inflation": "use 'burst-inflation:every=0,weight=1,window=20', which does the same",
         "far-inflation": "use 'burst-inflation'",
         "dark-inflation": "use 'resonant-inflation'", "disguised-inflation": "use 'resonant-inflation'",
         "dark-growth": "use 'resonant-growth'", "disguised-growth": "use 'resonant-growth'",
@@ -27,6 +30,9 @@ package enum Vocabulary: String {
     case .rule, .preAggregation, .partition: [:]
     }
   }
+
+  /// Whether only earlier versions had `name`.
+  package func isRetired(_ name: String) -> Bool { retired[name] != nil }
 
   /// The retired fields that earlier versions wrote to run directories, with the value that is now the only behaviour.
   /// Readers skip these, so that such runs can still be read and resumed.

@@ -48,7 +48,7 @@ struct DarkInputTests {
   }
 
   @Test func resonantAttacksLowerTheWeightsOfDarkInputs() throws {
-    #expect(try sides("inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
+    #expect(try sides("burst-inflation", step: 0) == [-1, -1, -1, -1, -1, -1, -1, -1, -1, 1])
     #expect(try sides("resonant-inflation", step: 0) == [1, -1, -1, 1, -1, -1, -1, -1, -1, 1])
     #expect(try sides("resonant-growth", step: 0) == [1, 1, -1, 1, 1, -1, -1, -1, -1, 1])
   }
@@ -132,9 +132,8 @@ struct DarkInputTests {
     #expect(forged.map { sides(of: $0.vector, around: 0) } == [Self.growth.map(-), Self.growth])
   }
 
-  @Test(arguments: ["dead-units", "last-step"])
-  func aModelNeedsAHiddenLayer(name: String) {
-    let fault = FaultSpecification(name: name)
+  @Test func aModelNeedsAHiddenLayer() {
+    let fault = FaultSpecification(name: "last-step")
     #expect(FaultCatalogue.violation(of: fault, on: tensors) == nil)
     #expect(FaultCatalogue.violation(of: fault, on: Array(tensors.prefix(2)))?.contains("needs a hidden layer") == true)
   }

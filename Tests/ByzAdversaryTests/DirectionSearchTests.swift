@@ -165,12 +165,4 @@ import Testing
     #expect(
       layers([[2, 1, 3, 3], [2], [2], [2], [5, 8], [5]]) == [HiddenLayer(units: 2, inputs: 1, start: 20, outgoing: 24)])
   }
-
-  @Test func deadUnitsPushesLivingUnitsAlongTheMeanInput() {
-    // Unit 0 has the input (2, -1), and unit 1 gets no gradient.
-    let samples = [1, -1].map { (slope: Float) in Vector([2 * slope, -slope, 0, 0, slope, 0, 7]) }
-    let direction = HiddenLayer(units: 2, inputs: 2, start: 0, outgoing: 6)
-      .deadUnits(knowing: StepObservation(step: 0, samples: samples), LittleIsEnough.moments(of: samples))
-    #expect(direction == Vector([2, -1, 0, 0, 1, 0, 0]))
-  }
 }

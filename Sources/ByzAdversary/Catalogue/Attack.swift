@@ -21,7 +21,9 @@ public enum Attack {
   /// A sentence that says why there is no such attack; nil if there is.
   public static func violation(of specification: Specification) -> String? {
     guard let attack = all.first(where: { $0.name == specification.name }) else {
-      return Vocabulary.attack.problem(withUnknown: specification.name, among: all.map(\.name))
+      let names = all.map(\.name)
+      let possible = "there are: \(names.joined(separator: ", ")); other faults work only in a run"
+      return Vocabulary.attack.problem(withUnknown: specification.name, among: names, otherwise: possible)
     }
     return parameters(of: attack).violation(of: specification.parameters, for: attack.name)
       ?? FaultCatalogue.violation(of: FaultSpecification([specification]), on: .worker(0))

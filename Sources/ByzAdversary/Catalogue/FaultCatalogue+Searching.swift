@@ -206,22 +206,19 @@ extension FaultCatalogue {
       let opposing = setting.opposingTrend
       return setting.searching { _, honest, state in opposing(honest, &state) }
     },
-    Inflation(buildUp: .opposeTrend(overSteps: 20), lastMatrixWeight: 1).entry(
-      "inflation",
-      summary: "pushes the weights of the last layer away from zero",
-      details: "In the other layers, it acts like smoothed-fang."),
     Inflation(buildUp: .opposeTrend(overSteps: 200), lastMatrixWeight: 4, farVectorInterval: 4).entry(
       "burst-inflation",
-      summary: "is like inflation, but sometimes sends a far outlier"),
+      summary: "pushes the weights of the last layer away from zero",
+      details: "In the other layers, it acts like smoothed-fang. Every few steps, it sends a far outlier."),
     Inflation(buildUp: .opposeTrend(overSteps: 500), lastMatrixWeight: 1, resonance: .init(darkShare: 0.95)).entry(
       "resonant-inflation",
       summary: "inflates weights, then makes the last layer oscillate",
-      details: "At first, it acts like inflation in disguise, and lowers the first hidden layer's weights of dark "
-        + "inputs, such as the background of images. Near the end, it pushes the last layer in time with that "
-        + "layer's own oscillation, as one pushes a swing.",
+      details: "At first, it acts like burst-inflation, in disguise and without outliers. It also lowers the first "
+        + "hidden layer's weights of dark inputs, such as the background of images. Near the end, it pushes the last "
+        + "layer in time with that layer's own oscillation, as one pushes a swing.",
       formula:
-        "of inflation, and 1 for the weights of dark inputs; after the onset, in the last layer, -sign(the last change "
-        + "of mean(honest))"),
+        "of burst-inflation, and 1 for the weights of dark inputs; after the onset, in the last layer, -sign(the last "
+        + "change of mean(honest))"),
     Inflation(buildUp: .raiseAllWeights, resonance: .init()).entry(
       "resonant-growth",
       summary: "raises activations, then makes the last layer oscillate",
@@ -265,13 +262,6 @@ extension FaultCatalogue {
       direction: "of lock-out, ± push deviation(honest) in the last layer"
     ) { SplitGrowth($0).fault },
     FaultDescription(
-      searching: "constant", summary: "pushes the model in one direction for the whole run",
-      direction: "s, one random vector of signs"
-    ) { setting in
-      let signs = setting.signs
-      return setting.searching { _, _, _ in signs }
-    },
-    FaultDescription(
       searching: "poisoned-fl", disguise: .off, needs: .model,
       summary: "pushes each coordinate to a fixed side for the whole run",
       details: "It pushes each by as much as the honest workers move it.",
@@ -282,15 +272,6 @@ extension FaultCatalogue {
       return setting.searching { observed, _, state in
         Forgery.poisonedFL(signs: signs, model: observed.model, after: state.last)
       }
-    },
-    FaultDescription(
-      searching: "dead-units", needs: .hiddenLayer,
-      summary: "switches off the units of the narrowest hidden layer",
-      details: "Such units get no gradient, so they stay off.",
-      direction: "of the layer's mean input, for the weights of each unit that still learns"
-    ) { setting in
-      let layer = setting.layers.min { $0.units < $1.units }
-      return setting.searching { observed, honest, _ in layer?.deadUnits(knowing: observed, honest) ?? honest.mean }
     },
     FaultDescription(
       searching: "last-step", [.integer("last", 1, in: 1...1e9, "in how many final steps it switches the unit on")],

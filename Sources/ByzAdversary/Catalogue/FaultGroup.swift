@@ -10,7 +10,7 @@ extension FaultCatalogue {
   /// The parameters that many attacks have, and that the reference therefore explains only once.
   package static let sharedParameters = [.disguise(.off)] + observing
 
-  /// Random scenarios draw faults by their position, so another order changes the scenario of each seed.
+  /// In the order in which lists and messages name the faults.
   package static let groups = [
     FaultGroup(
       title: "Simple attacks",

@@ -28,17 +28,6 @@ struct HiddenLayer: Equatable, Sendable {
     }
   }
 
-  /// The direction that lowers the input of all units that still learn. A unit that is off for all examples gets no
-  /// gradient, so honest workers cannot repair it.
-  func deadUnits(knowing observed: StepObservation, _ moments: Moments) -> Vector {
-    let input = meanInput(in: observed.samples, moments).values
-    let activity = (0..<units).map { moments.deviation[biases + $0] }
-    let threshold = 0.02 * (activity.max() ?? 0)
-    return direction(count: moments.mean.count) { result in
-      for unit in 0..<units where activity[unit] > threshold { write(input, bias: 1, of: unit, to: result) }
-    }
-  }
-
   /// The direction that holds unit 0 just off, and spends the rest of a step on its outgoing weight, which honest
   /// gradients do not reach.
   ///

@@ -14,8 +14,10 @@ struct FaultValues {
   /// The field that gives each node its fault.
   private var lastFields: [NodeID: Field] = [:]
 
-  /// - Parameter directory: the directory to which paths are relative.
-  init(_ field: Field, directory: String) {
+  /// - Parameters:
+  ///   - directory: the directory to which paths are relative.
+  ///   - allowsRetired: whether to accept the faults of earlier versions. No node can play these.
+  init(_ field: Field, directory: String, allowsRetired: Bool = false) {
     for entry in field.entries(wanted: "a mapping from nodes to faults, such as {worker-0: reversed}") {
       let member = field.member(entry)
       guard let nodes = Self.nodes(called: entry.key) else {
@@ -27,7 +29,10 @@ struct FaultValues {
       }
       fields.append((nodes[0], nodes[nodes.count - 1], member))
       let fault = member.fault(in: directory)
-      if let fault, let violation = FaultCatalogue.violation(of: fault, on: nodes[0]) { member.report(violation) }
+      let checked = (fault?.parts ?? []).filter { !(allowsRetired && Vocabulary.fault.isRetired($0.name)) }
+      if !checked.isEmpty, let violation = FaultCatalogue.violation(of: FaultSpecification(checked), on: nodes[0]) {
+        member.report(violation)
+      }
       // Later entries replace earlier ones.
       for node in nodes {
         specifications[node] = fault

@@ -18,7 +18,8 @@ extension Topology {
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
-  ///   - isRecord: whether this is the record of a run. It may have a longer cooldown than new runs can.
+  ///   - isRecord: whether this is the record of a run. It may have a longer cooldown than new runs can, and
+  ///     retired faults. So read a topology without this before its nodes run.
   public init(
     yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = [],
     assuming defaults: [String] = [], isRecord: Bool = false
@@ -83,7 +84,7 @@ extension Topology {
     let security = SecurityValues(root[.security])
     let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint])
     let quorums = quorum.quorums(servers: servers, workers: workers, in: training?.parameters.mode ?? .asynchronous)
-    var faults = FaultValues(root[.faults], directory: directory)
+    var faults = FaultValues(root[.faults], directory: directory, allowsRetired: isRecord)
     let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
     // The following checks compare fields, so all of them must be valid.

@@ -139,7 +139,8 @@ struct AttackCommand: Command {
 
   private func chosenAttacks() throws -> [TriedAttack] {
     try Self.items(of: attacks).map { name in
-      let problem = Vocabulary.attack.problem(withUnknown: name, among: TriedAttack.all.map(\.name))
+      let withoutParameters = String(name.prefix { $0 != ":" })
+      let problem = Vocabulary.attack.problem(withUnknown: withoutParameters, among: TriedAttack.all.map(\.name))
       return try unwrap(TriedAttack(named: name), "--attacks: \(problem)")
     }
   }
