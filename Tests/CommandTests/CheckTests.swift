@@ -174,7 +174,7 @@ import Testing
   }
 
   @Test func listsTheFaults() throws {
-    let result = try Program.run("faults")
+    let result = try Program.run("faults", "--all")
     #expect(result.status == 0)
     #expect(result.output.hasPrefix("Simple attacks:\n  reversed  "))
     #expect(result.output.split(separator: "\n").filter { $0.count > 80 } == [])
@@ -186,6 +186,15 @@ import Testing
     let unknown = try Program.run("faults", "mimick")
     #expect(
       unknown.status == 64 && unknown.errors.contains("there is no fault 'mimick'; did you mean 'mimic'?"))
+  }
+
+  @Test func theShortListOfFaultsSaysHowManyItOmits() throws {
+    let short = try Program.run("faults").output.split(separator: "\n")
+    let all = try Program.run("faults", "--all").output.split(separator: "\n")
+    let omitted = all.filter { $0.hasPrefix("  ") && !short.contains($0) }
+    #expect(omitted.contains { $0.hasPrefix("  buried-equivocation ") })
+    #expect(short.last == "To list \(omitted.count) more:    byzsgd faults --all")
+    #expect(!short.contains("Attacks on recovery after restarts:"))
   }
 
   /// After a deliberate change: `byzsgd faults --markdown > Documentation/reference/faults.md`, and the same with

@@ -16,6 +16,7 @@ import Testing
     ("report run --port 8000", "--port is only for --page"),
     ("report run --page --format csv", "--page writes no file"),
     ("faults mimic --markdown", "--markdown prints all faults"),
+    ("faults mimic --all", "--all lists all faults"),
   ])
   func isRefused(arguments: String, message: String) throws {
     let words = arguments.split(separator: " ").map { word in

@@ -37,7 +37,8 @@ extension FaultsCommand {
 
     A *fault* is an attack or a failure that you give to a node on purpose, to see how a run copes with it. This page
     is for anyone who sets up such an experiment: it shows how to inject a fault, and describes each one. In a
-    terminal, `byzsgd faults` lists them, and `byzsgd faults NAME` explains one.
+    terminal, `byzsgd faults` lists the common ones, `byzsgd faults --all` lists all, and `byzsgd faults NAME`
+    explains one.
 
     ## Inject a fault
 

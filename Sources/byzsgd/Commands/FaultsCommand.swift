@@ -17,37 +17,52 @@ struct FaultsCommand: Command {
 
   private static let width = 80
 
-  @Argument(help: "The faults to explain in full. Without a name, all are listed in brief.")
+  /// The faults of the short list: the baselines of papers, the strongest attacks, and everyday failures. The others
+  /// probe a detail of the protocol, or are variants of these.
+  private static let common: Set<String> = [
+    "reversed", "sign-flip", "random", "nan", "label-flip", "equivocation",
+    "little-is-enough", "fall-of-empires", "min-max", "min-sum", "mimic",
+    "fang", "lock-out", "split-growth", "backdoor", "relabel", "python",
+    "silent", "slow", "drop", "partition", "crash", "hang", "restart",
+  ]
+
+  @Argument(help: "The faults to explain in full. Without a name, the common ones are listed in brief.")
   var names: [String] = []
+
+  @Flag(help: "Also list the faults that probe details of the protocol, and the variants of attacks.")
+  var all = false
 
   @Flag(help: "Print the reference of all faults as Markdown.")
   var markdown = false
 
   func perform() throws -> Int32 {
-    try require(!markdown || names.isEmpty, "--markdown prints all faults; omit their names")
+    try require(!markdown || (names.isEmpty && !all), "--markdown prints all faults; omit their names and --all")
+    try require(!all || names.isEmpty, "--all lists all faults; omit their names")
     if markdown { return try finish(printing: "\(Self.reference)\n") }
-    let paragraphs = try names.isEmpty ? Self.list : names.map(Self.explanation)
+    let paragraphs = try names.isEmpty ? list : names.map(Self.explanation)
     return try finish(printing: paragraphs.joined(separator: "\n\n") + "\n")
   }
 
-  private static var list: [String] {
+  private var list: [String] {
     let nameWidth = FaultCatalogue.all.map(\.name.count).max() ?? 0
-    let groups = FaultCatalogue.groups.map { group in
-      let lines = group.faults.map { fault in
+    let groups = FaultCatalogue.groups.compactMap { group -> String? in
+      let listed = group.faults.filter { all || Self.common.contains($0.name) }
+      let lines = listed.map { fault in
         "  \(fault.name)\(String(repeating: " ", count: nameWidth - fault.name.count))  \(fault.summary)"
       }
-      return (["\(group.title):"] + lines).joined(separator: "\n")
+      return lines.isEmpty ? nil : (["\(group.title):"] + lines).joined(separator: "\n")
     }
     let next = """
       To read about one:  byzsgd faults reversed
       To inject one:      byzsgd simulate TOPOLOGY --fault worker-3=reversed:scale=10
       """
-    return groups + [next]
+    let more = "To list \(FaultCatalogue.all.count - Self.common.count) more:    byzsgd faults --all"
+    return groups + [all ? next : "\(next)\n\(more)"]
   }
 
   private static func explanation(of name: String) throws -> String {
     let problem = Vocabulary.fault.problem(
-      withUnknown: name, among: FaultCatalogue.all.map(\.name), otherwise: "byzsgd faults lists all")
+      withUnknown: name, among: FaultCatalogue.all.map(\.name), otherwise: "byzsgd faults --all lists them")
     let fault = try unwrap(FaultCatalogue.named(name), problem)
     let facts = [
       fault.sentences.wrapped(to: width, after: "  "),
