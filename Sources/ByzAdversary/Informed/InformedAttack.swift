@@ -1,32 +1,43 @@
 import ByzNumerics
 import ByzProtocol
 
-/// An attack of workers that computes one vector from the honest momentums of a step.
+/// An attack of workers that computes one vector from the honest momentums of a step. It learns them in three ways:
 ///
-/// If accomplices forward honest momentums, an attacker sends its vector as soon as it knows enough of them, even
-/// before its own gradient is ready. It uses the first that arrive, so that all attackers with the same source send the
-/// same vector. While it waits, it requests the next model, to keep up with the run. After a timeout it uses those that
-/// it has.
-///
-/// If it receives no momentums for `retainedSteps` steps, it estimates them: it simulates several honest workers,
-/// each on mini-batches of its own data and with its own momentum.
-///
-/// In the simulator, momentums always arrive. There, attackers compute no gradients, unless they use their own data.
+/// 1. Accomplices forward them (`OverheardMomentums`). An attacker sends its vector as soon as it knows enough of them,
+///    even before its own gradient is ready. It uses the first that arrive, so that all attackers with the same source
+///    send the same vector. While it waits, it requests the next model, to keep up with the run. After a timeout it
+///    uses those that it has.
+/// 2. If it receives none for `retainedSteps` steps, it estimates them until they return (`EstimatedMomentums`).
+/// 3. In the simulator, they always arrive. There, attackers compute no gradients, unless they use their own data
+///    (`OwnGradients.skipped`).
 struct InformedAttack: Fault {
-  enum Need {
-    case any(Int)
-    case of(NodeID)
-  }
-
   /// Computes the vector to send: one for all servers, or one for each.
   typealias Forge = @Sendable (StepObservation, inout AttackState) -> [Vector]
 
-  /// The honest momentums to wait for; nil if no accomplice forwards any.
-  private let need: Need?
-  /// Zeros in place of the honest machine's gradients; nil if honest momentums may fail to arrive.
-  private let zeroGradient: Vector?
-  /// The step for which the machine will receive `zeroGradient`.
-  private var skippedStep: Int?
+  /// What becomes of the gradients that the honest machine requests.
+  private enum OwnGradients {
+    /// They are computed. These are the newest results, for `StepObservation`.
+    case computed(momentum: Vector?, gradient: Vector?)
+    /// The machine receives `zeros` in their place. `dueStep` is the step for which it is waiting.
+    case skipped(zeros: Vector, dueStep: Int?)
+
+    var areSkipped: Bool { if case .skipped = self { true } else { false } }
+  }
+
+  /// How far the node has come in a generation.
+  private struct Progress {
+    /// The newest step for which the honest machine has returned a momentum.
+    var newestOwn = -1
+    /// That momentum, while the node waits for honest ones.
+    var pending: (step: Int, own: Vector)?
+    /// The newest step for which a forged vector has been sent. It may be ahead of `newestOwn`.
+    var newestForged = -1
+    /// Forged vectors of recent steps, for servers that request them again.
+    var forgeries: [Int: [Vector]] = [:]
+  }
+
+  private let node: NodeID
+  private let configuration: ProtocolConfiguration
   private let forge: Forge
   /// How the node changes the examples of its own momentum.
   var poison: Poison?
@@ -34,78 +45,65 @@ struct InformedAttack: Fault {
   var ownWork: WorkSize?
   /// The servers that get no vector from the node in a step.
   var omittedServers: @Sendable (_ step: Int) -> [NodeID] = { _ in [] }
-  private let node: NodeID
-  private let configuration: ProtocolConfiguration
-  /// Honest momentums of steps for which no forged vector has been sent yet, in order of arrival.
-  private var overheard: [Int: [(sender: NodeID, vector: Vector)]] = [:]
-  private var newestOverheard = -1
-  /// The node's own momentum, while it waits for honest ones.
-  private var pending: (step: Int, own: Vector)?
 
-  /// The simulated honest workers besides the node itself.
-  private var estimators: [MomentumEstimator]
-  private var estimates: [Vector?]
-  private var parameters: Vector?
-  private var isEstimating = false
-
-  /// Forged vectors of recent steps, for servers that request them again.
-  private var sentForgeries: [Int: [Vector]] = [:]
-  /// The newest steps of a forged momentum and of an honest machine's momentum.
-  private var newestForged = -1
-  private var newestOwn = -1
-  private var ownMomentum: Vector?
-  private var ownGradient: Vector?
+  private var overheard: OverheardMomentums
+  private var estimated: EstimatedMomentums
+  private var ownGradients: OwnGradients
+  private var progress = Progress()
+  /// The newest model at which the honest machine has requested a gradient.
+  private var model: Vector?
   private var state = AttackState()
   private var clock = StepClock()
 
+  /// - Parameters:
+  ///   - zeroGradient: zeros in place of the honest machine's gradients; nil if the node needs the true ones.
+  ///   - batches: from how many batches it estimates honest momentums, including its own.
   init(
-    need: Need?, zeroGradient: Vector? = nil, batches: Int, node: NodeID, configuration: ProtocolConfiguration,
-    forge: @escaping Forge
+    need: OverheardMomentums.Need?, zeroGradient: Vector? = nil, batches: Int, node: NodeID,
+    configuration: ProtocolConfiguration, forge: @escaping Forge
   ) {
-    self.zeroGradient = zeroGradient
     self.node = node
-    self.need = need
-    self.forge = forge
     self.configuration = configuration
-    estimators = Array(
-      repeating: MomentumEstimator(configuration.training, statistics: configuration.statistics), count: batches - 1)
-    estimates = Array(repeating: nil, count: batches - 1)
+    self.forge = forge
+    overheard = OverheardMomentums(need: need, retainedSteps: configuration.settings.retainedSteps)
+    estimated = EstimatedMomentums(count: batches - 1, in: configuration)
+    if let zeroGradient {
+      ownGradients = .skipped(zeros: zeroGradient, dueStep: nil)
+    } else {
+      ownGradients = .computed(momentum: nil, gradient: nil)
+    }
   }
 
   mutating func advance(to time: Duration) { clock.now = time }
 
   mutating func enterGeneration() {
-    overheard = [:]
-    sentForgeries = [:]
-    pending = nil
-    skippedStep = nil
-    newestOverheard = -1
-    newestForged = -1
-    newestOwn = -1
+    overheard = OverheardMomentums(need: overheard.need, retainedSteps: overheard.retainedSteps)
+    progress = Progress()
+    if case .skipped(let zeros, _) = ownGradients { ownGradients = .skipped(zeros: zeros, dueStep: nil) }
   }
 
   mutating func rewrite(_ action: Action) -> [Action] {
     switch action {
     case .computeGradient(let step, draw: 0, let poison, let work, let parameters):
       clock.reach(step)
-      self.parameters = parameters
-      isEstimating = receivesNoMomentums(of: step)
+      model = parameters
+      estimated.areInUse = !overheard.areExpected(at: step)
       let action = Action.computeGradient(
         step: step, draw: 0, poison: self.poison ?? poison, work: ownWork ?? work, at: parameters)
-      guard isEstimating else {
-        guard zeroGradient != nil else { return [action] }
-        skippedStep = step
-        // 1 ms is the simulator's default duration of a gradient.
-        return [.schedule(.fault(step), afterMilliseconds: 1)]
+      if estimated.areInUse {
+        // The node's own batch comes last, when the estimates are ready.
+        return estimated.draws.map {
+          Action.computeGradient(step: step, draw: $0, poison: poison, work: work, at: parameters)
+        } + [action]
       }
-      // The node's own batch comes last, when the estimates are ready.
-      return estimators.indices.map {
-        .computeGradient(step: step, draw: $0 + 1, poison: poison, work: work, at: parameters)
-      } + [action]
+      guard case .skipped(let zeros, _) = ownGradients else { return [action] }
+      ownGradients = .skipped(zeros: zeros, dueStep: step)
+      // 1 ms is the simulator's default duration of a gradient.
+      return [.schedule(.fault(step), afterMilliseconds: 1)]
     case .send(.vector(.momentum, let step, let momentum), let receivers):
       return send(step: step, own: momentum, to: receivers)
-    // The honest machine reports the NaN loss that comes with `zeroGradient`.
-    case .report(.nonFinite) where zeroGradient != nil:
+    // The honest machine reports the NaN loss that comes with the zeros.
+    case .report(.nonFinite) where ownGradients.areSkipped:
       return []
     default:
       return [action]
@@ -115,25 +113,28 @@ struct InformedAttack: Fault {
   mutating func intercept(_ event: Event) -> Interception {
     switch event {
     case .gradient(_, let draw, let gradient, _) where draw > 0:
-      guard let parameters, estimators.indices.contains(draw - 1) else { return Interception() }
-      // Honest workers skip non-finite gradients, too.
-      if gradient.isFinite { estimates[draw - 1] = estimators[draw - 1].update(gradient: gradient, at: parameters) }
+      if let model { estimated.update(draw: draw, gradient: gradient, at: model) }
       return Interception()
     case .gradient(_, _, let gradient, _) where ownWork != nil && gradient.isFinite:
-      ownGradient = gradient
+      if case .computed(let momentum, _) = ownGradients {
+        ownGradients = .computed(momentum: momentum, gradient: gradient)
+      }
       return Interception(events: [event])
     case .overheard(.vector(.momentum, let step, let momentum), let sender):
-      record(momentum, of: sender, step: step)
-      guard pending?.step == step || step > newestOwn, isComplete(of: step) else { return Interception() }
+      if momentum.count == configuration.dimension, momentum.isFinite {
+        overheard.record(momentum, of: sender, step: step, newestForged: progress.newestForged)
+      }
+      let isDue = progress.pending?.step == step || step > progress.newestOwn
+      guard isDue, overheard.areComplete(at: step) else { return Interception() }
       return Interception(actions: sendForgery(step: step))
-    case .timer(.fault(let step)) where skippedStep == step:
-      skippedStep = nil
-      guard let zeroGradient else { return Interception() }
-      return Interception(events: [.gradient(step: step, draw: 0, zeroGradient, loss: .nan)])
     case .timer(.fault(let step)):
-      guard let pending, pending.step == step else { return Interception() }
-      let isUninformed = overheard[step] == nil
-      if isUninformed && zeroGradient != nil {
+      if case .skipped(let zeros, let dueStep) = ownGradients, dueStep == step {
+        ownGradients = .skipped(zeros: zeros, dueStep: nil)
+        return Interception(events: [.gradient(step: step, draw: 0, zeros, loss: .nan)])
+      }
+      guard let pending = progress.pending, pending.step == step else { return Interception() }
+      let isUninformed = overheard.byStep[step] == nil
+      if isUninformed && ownGradients.areSkipped {
         return Interception(actions: [.schedule(.fault(step), afterMilliseconds: timeoutMilliseconds)])
       }
       return Interception(actions: sendForgery(step: step, estimating: isUninformed ? [pending.own] : nil))
@@ -145,11 +146,9 @@ struct InformedAttack: Fault {
   }
 }
 
-// MARK: - Honest momentums
+// MARK: - Sending
 
 extension InformedAttack {
-  private var retainedSteps: Int { configuration.settings.retainedSteps }
-
   /// Half of the time that servers wait for this node, or half of the retry interval if they do not wait.
   private var timeoutMilliseconds: Int {
     let settings = configuration.settings
@@ -158,46 +157,22 @@ extension InformedAttack {
     return max(1, (wait > 0 ? wait : settings.retryMilliseconds) / 2)
   }
 
-  private func receivesNoMomentums(of step: Int) -> Bool { need == nil || step > newestOverheard + retainedSteps }
-
-  private mutating func record(_ momentum: Vector, of sender: NodeID, step: Int) {
-    guard momentum.count == configuration.dimension, momentum.isFinite else { return }
-    newestOverheard = max(newestOverheard, step)
-    guard step > newestForged, !isComplete(of: step) else { return }
-    if overheard[step]?.contains(where: { $0.sender == sender }) ?? false { return }
-    if case .of(let worker) = need, sender != worker { return }
-    overheard[step, default: []].append((sender, momentum))
-    // A node that is further behind than this skips the steps.
-    let oldest = newestOverheard - 2 * retainedSteps
-    for step in overheard.keys where step <= oldest { overheard[step] = nil }
-  }
-
-  private func isComplete(of step: Int) -> Bool {
-    guard let count = overheard[step]?.count else { return false }
-    if case .any(let needed) = need { return count >= needed }
-    return true
-  }
-}
-
-// MARK: - Sending
-
-extension InformedAttack {
   /// - Parameter own: the momentum that the honest machine would send.
   private mutating func send(step: Int, own: Vector, to receivers: [NodeID]) -> [Action] {
-    guard step > newestOwn else {
+    guard step > progress.newestOwn else {
       // A server requests the vector again.
-      return sentForgeries[step].map { transmissions(of: $0, step: step, to: receivers) } ?? []
+      return progress.forgeries[step].map { transmissions(of: $0, step: step, to: receivers) } ?? []
     }
-    newestOwn = step
-    if zeroGradient == nil { ownMomentum = own }
-    pending = nil
-    if step > newestForged {
-      if isComplete(of: step) { return sendForgery(step: step) }
-      if isEstimating { return sendForgery(step: step, estimating: [own] + estimates.compactMap(\.self)) }
-      pending = (step, own)
+    progress.newestOwn = step
+    if case .computed(_, let gradient) = ownGradients { ownGradients = .computed(momentum: own, gradient: gradient) }
+    progress.pending = nil
+    if step > progress.newestForged {
+      if overheard.areComplete(at: step) { return sendForgery(step: step) }
+      if estimated.areInUse { return sendForgery(step: step, estimating: [own] + estimated.vectors) }
+      progress.pending = (step, own)
     }
     let timer = Action.schedule(.fault(step), afterMilliseconds: timeoutMilliseconds)
-    return (pending == nil ? [] : [timer]) + requestModel(of: step + 1)
+    return (progress.pending == nil ? [] : [timer]) + requestModel(of: step + 1)
   }
 
   /// Requests the next model. An honest momentum does so, but the forged one is sent at another time.
@@ -208,16 +183,20 @@ extension InformedAttack {
 
   /// - Parameter estimates: nil to use the momentums that were overheard.
   private mutating func sendForgery(step: Int, estimating estimates: [Vector]? = nil) -> [Action] {
-    let known = estimates == nil ? overheard[step] ?? [] : []
-    let observed = StepObservation(
-      step: step, samples: estimates ?? known.map(\.vector), senders: known.map(\.sender), model: parameters,
-      own: ownMomentum, gradient: ownGradient)
+    let known = estimates == nil ? overheard.byStep[step] ?? [] : []
+    var observed = StepObservation(
+      step: step, samples: estimates ?? known.map(\.vector), senders: known.map(\.sender), model: model)
+    if case .computed(let momentum, let gradient) = ownGradients {
+      observed.own = momentum
+      observed.gradient = gradient
+    }
     let vectors = forge(observed, &state)
-    newestForged = step
-    if let waiting = pending?.step, waiting <= step { pending = nil }
-    overheard = overheard.filter { $0.key > step }
-    sentForgeries[step] = vectors
-    sentForgeries = sentForgeries.filter { $0.key > step - retainedSteps }
+    overheard.forget(through: step)
+    progress.newestForged = step
+    if let waiting = progress.pending?.step, waiting <= step { progress.pending = nil }
+    progress.forgeries[step] = vectors
+    let expired = step - configuration.settings.retainedSteps
+    progress.forgeries = progress.forgeries.filter { $0.key > expired }
     return transmissions(of: vectors, step: step, to: configuration.quorums.serverIDs)
       + [.report(.forged(step: step, samples: observed.samples.count, areOverheard: estimates == nil))]
   }
