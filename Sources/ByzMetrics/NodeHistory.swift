@@ -20,6 +20,12 @@ package struct NodeHistory: Sendable {
     package let metrics: [String: Double]
   }
 
+  /// The seconds from sending a model to the arrival of a worker's momentum, and those that the server waits.
+  package struct StepTime: Sendable {
+    package let needed: Double
+    package let allowed: Double
+  }
+
   /// How a node entered a generation.
   package struct Entry: Sendable {
     package let step: Int
@@ -48,8 +54,8 @@ package struct NodeHistory: Sendable {
   /// The times of the last steps that have a line, in seconds since the run's start.
   package private(set) var lastSteps: [(step: Int, time: Double)] = []
   package private(set) var evaluations: Downsampled<Evaluation>
-  /// By step and worker: the seconds from sending a model to the arrival of the worker's momentum; nil if unknown.
-  package private(set) var needed: Downsampled<[Double?]>
+  /// By step and worker; nil if unknown.
+  package private(set) var times: Downsampled<[StepTime?]>
   /// The highest accuracy in a long run, which `evaluations` may lack.
   package private(set) var bestAccuracy: Double?
   /// The last generations since the run was started or resumed, by number.
@@ -79,7 +85,7 @@ package struct NodeHistory: Sendable {
     let gatherEvery = training.gatherEvery
     steps = Downsampled(maxCount: maxCount)
     evaluations = Downsampled(unit: evaluateEvery)
-    needed = Downsampled(unit: gatherEvery, maxCount: maxCount)
+    times = Downsampled(unit: gatherEvery, maxCount: maxCount)
     losses = Downsampled(maxCount: maxCount)
     distances = Downsampled(unit: gatherEvery, maxCount: maxCount)
     tallies = Downsampled(maxCount: maxCount)
@@ -95,7 +101,7 @@ package struct NodeHistory: Sendable {
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {
     switch (role, topic) {
     case (_, .step), (_, .omitted): true
-    case (.server, .counted): needed.keeps(step)
+    case (.server, .counted): times.keeps(step)
     // The last step need not be a multiple of the interval.
     case (.server, .evaluated): evaluations.keeps(step) || !step.isMultiple(of: evaluateEvery)
     default: false
@@ -116,7 +122,7 @@ package struct NodeHistory: Sendable {
       steps.removeSteps(after: step)
       tallies.removeSteps(after: step)
       evaluations.removeSteps(after: step)
-      needed.removeSteps(after: step)
+      times.removeSteps(after: step)
     case .omitted(let step, let omitted, let accuracy) where metrics.steps ~= step && omitted.isPossible(at: step):
       var tally = noSteps
       tally.add(omitted)
@@ -141,11 +147,13 @@ package struct NodeHistory: Sendable {
       if spending.count >= 2048 { spending.removeFirst(1024) }
       spending.append((step, epsilon))
     case .counted(let step, let workers) where metrics.steps ~= step:
-      needed[step] = quorums.workerIDs.map { worker in
-        workers[worker].flatMap { counts in
-          counts.isPossible(in: metrics.steps.upperBound) && counts.neededMicroseconds > 0
-            ? Double(counts.neededMicroseconds) * 1e-6 : nil
+      let lastStep = metrics.steps.upperBound
+      times[step] = quorums.workerIDs.map { worker -> StepTime? in
+        guard let counts = workers[worker], counts.isPossible(in: lastStep), counts.neededMicroseconds > 0 else {
+          return nil
         }
+        return StepTime(
+          needed: Double(counts.neededMicroseconds) / 1e6, allowed: Double(counts.allowedMicroseconds) / 1e6)
       }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
       count(event, at: step)

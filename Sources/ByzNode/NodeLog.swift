@@ -10,7 +10,7 @@ final class NodeLog {
   private let id: NodeID
   private let directory: RunDirectory
   private var throttle = LogThrottle()
-  private var influence = InfluenceWatch()
+  private var influence: InfluenceWatch
   private var hasCompletedStep = false
   private var trimmedAt = MonotonicTime.now
 
@@ -20,6 +20,7 @@ final class NodeLog {
     self.logger = logger
     self.id = id
     self.directory = directory
+    influence = InfluenceWatch(of: id)
   }
 
   /// Logs an event that a peer can cause at will (`LogThrottle`).

@@ -104,20 +104,21 @@ public struct ReportPage {
     }
     add("view", "One site's view", runs.compactMap(\.site).map { "\(viewSentence(of: $0))" })
     if let run = subject {
-      add("warnings", "Warnings", warnings(of: run).map { "\($0.asSentence)" })
+      let findings = RunFindings(of: run)
+      add("warnings", "Warnings", findings.warnings.map { "\($0.asSentence)" })
       let convictions: [Markup] = run.convictions.map { "<strong>\($0.sentence).</strong> \($0.whereProven)" }
       add("convicted", "Nodes that equivocated", convictions)
       let changes: [Markup] = run.memberRecords.map {
         "After step \($0.step): \($0.changes.joined(separator: "; "))."
       }
       add("members", "Changes of the members", changes)
-      if let recovery = Recovery(of: run) {
+      if let recovery = findings.recovery {
         let meaning =
           "When a run stalls after a restart, all nodes continue from their checkpoints in a new generation."
         let details = recovery.details.map { text -> Markup in "\(text.asSentence)" }
         add("restarts", "Restarts", ["<strong>\(recovery.headline).</strong> \(meaning)"] + details)
       }
-      add("outliers", "Nodes that stand out", Outliers(run).sentences.map { "\($0)" })
+      add("outliers", "Nodes that stand out", (findings.outliers?.paragraphs ?? []).map { "\($0)" })
     }
     let problems = runs.flatMap { run in run.problems { run.name + $0.dropFirst(run.directory.path.count) } }
     add("unread", "Files that were not read", problems.map { "\($0)" })
@@ -133,14 +134,6 @@ public struct ReportPage {
   }
 
   // MARK: - One run
-
-  /// Without those about single workers, which are in "Nodes that stand out".
-  private func warnings(of run: RunHistory) -> [String] {
-    let underused = UnderusedWorkers(run).findings.map(\.sentence)
-    // The summary may be from a partner who has removed the warnings about the topology.
-    let own = run.topology.warnings
-    return own + (run.summary?.warnings ?? []).filter { !own.contains($0) && !underused.contains($0) }
-  }
 
   private func siteTable(_ summary: RunSummary) -> Markup {
     let rows = summary.validations.map { worker, result -> Markup in

@@ -90,12 +90,9 @@ extension SiteVerdict.Worker {
   /// How much of its work the rule has used.
   var usage: String {
     guard let momentums else { return "The servers have not told \(id) how much of its work they used." }
-    func share(_ count: Int) -> String { percent(Double(count) / Double(momentums.steps)) }
     // A full weight says nothing: a worker that the rule always leaves out has one, too.
     let reducedWeight = relativeWeight.flatMap { $0 < 0.9 ? $0 : nil }
-    return "In \(momentums.steps) counted steps, the work of \(id) was in time in "
-      + "\(share(momentums.inTime)), and was used in "
-      + "\(share(momentums.used)) (the median worker's in \(share(momentums.medianUsed)))."
+    return momentums.sentence(about: id).asSentence
       + (reducedWeight.map { " When it was used, it had \(percent($0)) of the median weight." } ?? "")
   }
 

@@ -5,7 +5,7 @@ import Testing
 
 /// Warnings in a worker's log that its momentums hardly count.
 @Suite struct InfluenceWatchTests {
-  private var watch = InfluenceWatch()
+  private var watch = InfluenceWatch(of: .worker(2))
 
   private static func counts(_ steps: Int, inTime: Int, used: Int, usual: Int) -> MomentumCounts {
     var counts = MomentumCounts()
@@ -31,19 +31,20 @@ import Testing
     #expect(found.map(\.step) == [110, 310, 710, 1510])
     #expect(
       found.first?.text
-        == "this worker's momentums arrived in time in 2 of the last 100 steps: it needs 240 ms from a model to its "
-        + "momentum, and servers wait for 9.9 ms")
+        == "worker-2 arrived in time in 2 % of the last 100 steps: it needs 240 ms for a step, and servers wait for "
+        + "9.9 ms")
     #expect(
-      watch.conclusion == "this worker's momentums arrived in time in 2 % of the steps, and the rule used them in 1 %")
+      watch.conclusion
+        == "in 2000 counted steps, the work of worker-2 was in time in 2 %, and was used in 1 % (the median worker's "
+        + "in 50 %)")
   }
 
   @Test mutating func oneWhoseDataDifferIsToldToo() {
     let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: $0 / 10, usual: $0 / 2) }
-    #expect(
-      found.count == 1
-        && found[0].text.hasPrefix(
-          "the rule used 10 of this worker's last 100 momentums, and 50 of the median worker's: ")
-    )
+    let expected =
+      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 10 % of these, but the median "
+      + "worker in 50 %: its momentums differ from the others', as they do if a site has other data"
+    #expect(found.map(\.text) == [expected])
   }
 
   /// If late momentums explain why the rule used few, there is no warning about the data.
@@ -56,7 +57,7 @@ import Testing
     #expect(watch.conclusion == nil)
     #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0 * 9 / 10, used: $0 / 3, usual: $0 / 2) }.isEmpty)
     // A rule that uses one momentum of many in a step.
-    watch = InfluenceWatch()
+    watch = InfluenceWatch(of: .worker(2))
     #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0, used: $0 / 30, usual: $0 / 20) }.isEmpty)
   }
 

@@ -61,17 +61,17 @@ import Testing
 
   @Test func attackersStandOutAndThoseTheyAccuseDoNot() throws {
     let history = try TemporaryRunDirectory.withAttackers().history()
-    let outliers = Outliers(history)
-    #expect(
-      outliers.outlyingWorkers.map(\.worker) == [.worker(6)] && outliers.outlyingServers.map(\.name) == ["server-4"])
-    let text = outliers.sentences.joined(separator: " ")
+    let outliers = try #require(RunFindings(of: history).outliers)
+    #expect(outliers.workers.map(\.worker) == [.worker(6)])
+    #expect(outliers.servers.map { $0.id } == [NodeID.server(4)])
+    let text = outliers.paragraphs.joined(separator: " ")
     #expect(
       text.contains(
         "server-4 sent models far from the others: they differ from the median model by 7.5 times its norm"))
     #expect(
       text.contains(
-        "worker-6 arrived in time in 100 % of the steps, and the rule used it in 0 % of these, the others in 80 % to "
-          + "100 %: its momentums differ from the others', as they do if a site has other data."
+        "worker-6 arrived in time in 100 % of the steps, and the rule used it in 0 % of these, but the median worker "
+          + "in 80 %: its momentums differ from the others'."
       ))
   }
 
@@ -88,7 +88,9 @@ import Testing
       }
       try fixture.write(text: lines.joined(), of: attacker)
     }
-    #expect(Outliers(try fixture.history()).outlyingServers.map(\.name) == ["server-4"])
+    let history = try fixture.history()
+    let outliers = try #require(RunFindings(of: history).outliers)
+    #expect(outliers.servers.map { $0.id } == [NodeID.server(4)])
   }
 
   @Test func falseNumbersDoNotFlattenCurves() throws {

@@ -12,7 +12,7 @@ import Testing
 @Suite struct UnderusedWorkersTests {
   /// The directory of a run in which worker-3 arrives in time in one step of 100, and worker-5 is used in one of 25.
   ///
-  /// - Parameter needed: the seconds that worker-3 needs for a step; all others need 0.1 to 0.106 s.
+  /// - Parameter needed: the seconds that worker-3 needs for a step; servers wait for 0.13 s.
   private func fixture(steps: Int = 400, needed: Double = 0.24, faults: String = "") throws -> TemporaryRunDirectory {
     let fixture = try TemporaryRunDirectory(
       Topology(yaml: TemporaryRunDirectory.text(steps: steps) + faults, file: "drawn.yaml"))
@@ -29,6 +29,7 @@ import Testing
           // One server reports false times.
           let seconds = server.index == 4 ? 7 : worker.index == 3 ? needed : 0.1 + 0.001 * Double(worker.index)
           counts.neededMicroseconds = Int((seconds * 1e6).rounded())
+          counts.allowedMicroseconds = 130_000
           return (worker, counts)
         }
         events.append(.counted(step: step, Dictionary(uniqueKeysWithValues: counts)))
@@ -49,16 +50,26 @@ import Testing
     return summary
   }
 
-  private let slow = "worker-3 arrived in time in 1 % of the steps: it needs 240 ms for a step, the others 100 to 106"
-  private let other =
-    "worker-5 arrived in time in 100 % of the steps, and the rule used it in 4 % of these, the others in 100 %: its "
-    + "momentums differ from the others', as they do if a site has other data"
+  private func outliers(in fixture: TemporaryRunDirectory) throws -> Outliers {
+    let history = try fixture.history()
+    return try #require(RunFindings(of: history).outliers)
+  }
 
-  @Test func theSummaryWarnsOfThemWithTheReason() throws {
+  private let slow =
+    "worker-3 arrived in time in 1 % of the steps: it needs 240 ms for a step, and servers wait for 130 ms"
+  private let other =
+    "worker-5 arrived in time in 100 % of the steps, and the rule used it in 4 % of these, but the median worker in "
+    + "100 %: its momentums differ from the others'"
+  private let advice =
+    "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out; the model "
+    + "may not have learned what only the data of worker-5 contain, such as a rare class or category, so measure it on "
+    + "these data"
+
+  @Test func theSummaryHasOneWarningForEachWithTheReason() throws {
     let fixture = try fixture()
     let summary = try summary(in: fixture)
-    #expect(summary.warnings.filter { $0.hasPrefix("worker-") } == [slow, other])
-    #expect(summary.text(directory: fixture.directory).contains("warning: \(slow)\nwarning: \(other)\n"))
+    #expect(summary.warnings.filter { $0.contains("worker-") } == [slow, "\(other); \(advice)"])
+    #expect(summary.text(directory: fixture.directory).contains("warning: \(slow)\nwarning: \(other); \(advice)\n"))
   }
 
   @Test func thePageNamesThemOnce() throws {
@@ -66,28 +77,41 @@ import Testing
     #expect(ReportPage([try fixture.history()]).page.contains("<p>\(slow).</p>"))
     _ = try summary(in: fixture)
     let page = ReportPage([try fixture.history()]).page
-    #expect(page.components(separatedBy: slow).count == 2)
-    #expect(
-      !page.contains("No node stands out") && page.contains("selected in 1 % of the steps, arrived in time in 1 %"))
+    for text in [slow, "worker-5 arrived in time", "only the data of worker-5", "look the same"] {
+      #expect(page.components(separatedBy: text).count == 2, "\(text)")
+    }
+    #expect(!page.contains("No node stands out"))
+    #expect(page.contains("selected in 1 % of the steps, arrived in time in 1 %"))
+  }
+
+  /// Earlier versions wrote more fields, and other words.
+  @Test func anOlderSummaryIsRead() throws {
+    let fixture = try fixture()
+    let written = try JSON.text(of: summary(in: fixture))
+    let older = String(decoding: written, as: UTF8.self)
+      .replacing(#""honest""#, with: #""deviation": 2, "same_as": "worker-0", "honest""#)
+      .replacing("and servers wait for 130 ms", with: "the others 100 to 106")
+    try older.write(toFile: fixture.directory.summary, atomically: true, encoding: .utf8)
+    let history = try fixture.history()
+    #expect(history.summary?.workers.count == 7)
+    #expect(ReportPage([history]).page.components(separatedBy: "worker-3 arrived in time").count == 2)
   }
 
   /// A node with an injected fault needs no warning, but the page shows what servers observed.
   @Test func attackersOfTheTopologyGetNoWarning() throws {
     let fixture = try fixture(faults: "\nfaults: {worker-3: silent, worker-5: random}")
     #expect(try summary(in: fixture).warnings.allSatisfy { !$0.hasPrefix("worker-") })
-    #expect(Outliers(try fixture.history()).outlyingWorkers.map(\.worker) == [.worker(3), .worker(5)])
+    #expect(try outliers(in: fixture).workers.map(\.worker) == [.worker(3), .worker(5)])
   }
 
-  /// A worker that is as fast as the others was missing for a while.
+  /// A worker that is fast enough was missing for a while.
   @Test func absenceIsNotTakenForSlowness() throws {
-    let findings = UnderusedWorkers(try fixture(needed: 0.104).history()).findings
-    #expect(
-      findings.first?.sentence
-        == "worker-3 arrived in time in 1 % of the steps, the others in 100 %: nothing arrived from it for a while")
+    let sentence = try outliers(in: fixture(needed: 0.104)).workers.first?.sentence
+    #expect(sentence == "worker-3 arrived in time in 1 % of the steps: nothing arrived from it for a while")
   }
 
   @Test func shortRunsHaveNoWarnings() throws {
-    #expect(UnderusedWorkers(try fixture(steps: 10).history()).findings.isEmpty)
+    #expect(try outliers(in: fixture(steps: 10)).workers.isEmpty)
   }
 
   /// worker-3 is late, which says nothing about its data.
@@ -96,10 +120,12 @@ import Testing
     let fixture = try fixture()
     var workers = try summary(in: fixture).workers
     for index in workers.indices { workers[index].weight = index == 0 ? weight : 1 }
-    let text = IgnoredWorkers(run: try fixture.history(), workers: workers, lost: [], classifies: false).sentences
-      .joined()
-    #expect(text.contains("the rule gave worker-0 only 20 % of the median worker's weight") == (weight == 0.2))
-    #expect(text.contains("may not have learned what only the data of \(names) contain"))
-    #expect(text.contains("an attacker looks the same"))
+    let history = try fixture.history()
+    let warnings = Outliers(of: history, summaries: workers, lost: [])?.warnings ?? []
+    let light =
+      "worker-0 arrived in time in 100 % of the steps, and the rule gave it only 20 % of the median worker's weight: "
+      + "its momentums differ from the others'"
+    #expect(warnings.contains(light) == (weight == 0.2))
+    #expect(warnings.filter { $0.contains("what only the data of \(names) contain") }.count == 1)
   }
 }

@@ -31,7 +31,8 @@ import Testing
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     let warnings = summary.warnings.filter { $0.hasPrefix("worker-") }
-    #expect(warnings.count == 1 && warnings[0].contains(" ms for a step, the others "), "\(summary.warnings)")
+    try #require(warnings.count == 1, "\(summary.warnings)")
+    #expect(warnings[0].contains(" ms for a step, and servers wait for "))
     #expect(result.output.contains("warning: worker-2 arrived in time in "))
     #expect(try Program.run("report", files.path, "--output", "\(directory.path)/report.html").status == 0)
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
@@ -42,9 +43,10 @@ import Testing
     #expect(momentums.neededMicroseconds > 200_000 && momentums.allowedMicroseconds < 200_000, "\(momentums)")
     let log = files.log(of: "worker-2")
     #expect(log.contains(" steps: it needs 2"), "\(log)")
-    #expect(log.contains("the steps, and the rule used them in "), "\(log)")
+    #expect(log.contains("counted steps, the work of worker-2 was in time in "), "\(log)")
     // Workers that are in time get no warning.
     let other = files.log(of: "worker-0")
-    #expect(other.contains("this worker's momentums arrived in time in ") && !other.contains("of the last"), "\(other)")
+    #expect(other.contains("counted steps, the work of worker-0 was in time in "), "\(other)")
+    #expect(!other.contains("of the last"), "\(other)")
   }
 }

@@ -1,91 +1,128 @@
 import ByzProtocol
 import Foundation
 
-/// The workers whose momentums are rarely used, unlike most others', with the reason. Based on the median of the
-/// servers' observations.
-package struct UnderusedWorkers {
-  package struct Finding {
-    package let worker: NodeID
-    /// Whether its momentums came too late. Otherwise the rule left them out.
-    let isLate: Bool
-    /// Without a full stop.
-    package let sentence: String
+/// The finding that a worker's momentums hardly count, with its cause. Summaries, reports and the worker's own log all
+/// take the decision and the words from here.
+package struct Underuse {
+  enum Cause {
+    /// It needs more seconds for a step than servers wait.
+    case slow(needed: Double, allowed: Double)
+    /// It is fast enough, so it was missing for a while.
+    case absent
+    /// The rule used this share of its momentums that arrived, and the `usual` share of the median worker's.
+    case leftOut(used: Double, usual: Double)
+    /// The rule gave it this share of the median worker's weight.
+    case lowWeight(Double)
   }
 
-  package let findings: [Finding]
+  /// What servers have observed of a worker in some steps. The usual values are those of the median worker.
+  struct Observation {
+    let steps: Int
+    /// The share of `steps` in which its momentum arrived in time.
+    let inTime: Double
+    let usualInTime: Double
+    /// The share of these momentums that the rule used.
+    let used: Double
+    let usualUsed: Double
+    /// The seconds that it needs for a step, and those that servers wait; 0 if unknown.
+    let needed: Double
+    let allowed: Double
+    /// Its weight, divided by the median worker's; nil if unknown.
+    let weight: Double?
+  }
+
+  package let worker: NodeID
+  private let inTime: Double
+  let cause: Cause
 
   /// After fewer steps, a short pause of a worker would look like a fault.
-  static let fewestSteps = 50
+  private static let minSteps = 50
+  /// With equal data, chance leads below this share of the usual weight only if the model has very few parameters.
+  private static let minWeight = 0.4
 
-  package init(_ run: RunHistory) {
-    let workers = run.topology.quorums.workerIDs
-    let shares = zip(workers, run.momentumShares).compactMap { worker, share in share.map { (id: worker, share: $0) } }
-    let arrived = shares.map(\.share.arrived)
-    func used(_ share: MomentumShare) -> Double? { share.arrived > 0 ? share.used / share.arrived : nil }
-    let late = Set(
-      shares.filter { _, share in
-        share.steps >= Self.fewestSteps && Self.isFar(share.arrived, below: arrived, in: Double(share.steps))
-      }.map(\.id))
-    let unused = Set(
-      shares.filter { id, share in
-        guard !late.contains(id), let own = used(share) else { return false }
-        return Self.isFar(own, below: shares.compactMap { used($0.share) }, in: Double(share.steps) * share.arrived)
-      }.map(\.id))
-    let others = shares.filter { !late.contains($0.id) && !unused.contains($0.id) }
-    let needed = Dictionary(uniqueKeysWithValues: zip(workers, Self.needed(in: run))).compactMapValues(\.self)
-    findings = shares.compactMap { id, share in
-      if late.contains(id) {
-        let seconds = needed[id]
-        let usual = others.compactMap { needed[$0.id] }
-        let start = "\(id) arrived in time in \(percent(share.arrived)) of the steps"
-        // A worker that is as fast as the others was missing for a while.
-        guard let seconds, let middle = median(of: usual), seconds > 1.1 * middle else {
-          let range = range(of: others.map(\.share.arrived), percent)
-          return Finding(
-            worker: id, isLate: true, sentence: "\(start), the others in \(range): nothing arrived from it for a while")
-        }
-        let range = range(of: usual, Self.milliseconds)
-        return Finding(
-          worker: id, isLate: true,
-          sentence: "\(start): it needs \(Self.milliseconds(seconds)) ms for a step, the others \(range)")
-      }
-      guard unused.contains(id), let own = used(share) else { return nil }
-      return Finding(
-        worker: id, isLate: false,
-        sentence:
-          "\(id) arrived in time in \(percent(share.arrived)) of the steps, and the rule used it in \(percent(own)) of "
-          + "these, the others in \(range(of: others.compactMap { used($0.share) }, percent)): its momentums differ "
-          + "from the others'\(run.attackAsCause == nil ? ", as they do if a site has other data" : "")")
+  /// Nil if `worker` counts about as much as the others.
+  init?(of worker: NodeID, _ seen: Observation) {
+    let steps = Double(seen.steps)
+    let isLongEnough = seen.steps >= Self.minSteps
+    if isLongEnough, Self.isFar(seen.inTime, below: seen.usualInTime, in: steps) {
+      cause = seen.needed > seen.allowed ? .slow(needed: seen.needed, allowed: seen.allowed) : .absent
+    } else if Self.isFar(seen.used, below: seen.usualUsed, in: steps * seen.inTime) {
+      cause = .leftOut(used: seen.used, usual: seen.usualUsed)
+    } else if isLongEnough, let weight = seen.weight, weight < Self.minWeight {
+      cause = .lowWeight(weight)
+    } else {
+      return nil
     }
+    self.worker = worker
+    inTime = seen.inTime
   }
 
-  /// Whether `share` is less than half of the median worker's, and less than chance explains: rules exclude some
-  /// momentums in every step.
-  private static func isFar(_ share: Double, below all: [Double], in steps: Double) -> Bool {
-    let expected = (median(of: all) ?? 0) * steps
+  /// The finding for the steps between two counts that servers have sent to `worker`; `end` must have more steps.
+  package init?(of worker: NodeID, from start: MomentumCounts, to end: MomentumCounts) {
+    func added(_ count: KeyPath<MomentumCounts, Int>) -> Double {
+      Double(max(0, end[keyPath: count] - start[keyPath: count]))
+    }
+    // A worker does not learn how often others arrive. But most of them do in each step, since they form the quorum.
+    let seen = Observation(
+      steps: end.steps - start.steps, inTime: added(\.inTime) / added(\.steps), usualInTime: 1,
+      used: added(\.used) / max(1, added(\.inTime)), usualUsed: added(\.medianUsed) / added(\.steps),
+      needed: Double(end.neededMicroseconds) / 1e6, allowed: Double(end.allowedMicroseconds) / 1e6, weight: nil)
+    self.init(of: worker, seen)
+  }
+
+  /// Whether `share` is less than half of `usual`, and less than chance explains: rules exclude some momentums in every
+  /// step.
+  private static func isFar(_ share: Double, below usual: Double, in steps: Double) -> Bool {
+    let expected = usual * steps
     return share * steps < min(expected / 2, expected - 3 * expected.squareRoot())
   }
 
-  /// By worker: the median of the seconds that it needs for a step; nil if unknown.
-  private static func needed(in run: RunHistory) -> [Double?] {
-    run.topology.quorums.workerIDs.enumerated().map { position, worker in
-      let joinedAt = run.nodes[worker]?.joinedAt ?? 0
-      return median(
-        of: run.honestServers.compactMap { server in
-          median(of: server.history.needed.values.compactMap { $0.key >= joinedAt ? $0.value[position] : nil })
-        })
+  /// Whether the rule has filtered its momentums out. Otherwise they came too late, which says nothing about its data.
+  var isFiltered: Bool {
+    switch cause {
+    case .slow, .absent: false
+    case .leftOut, .lowWeight: true
     }
-  }
-
-  private static func milliseconds(_ seconds: Double) -> String {
-    String(format: seconds < 0.01 ? "%.1f" : "%.0f", 1000 * seconds)
   }
 }
 
-/// The range of `values`, for example `60 % to 75 %`.
-package func range(of values: [Double], _ text: (Double) -> String) -> String {
-  guard let minimum = values.min(), let maximum = values.max() else { return "none" }
-  let low = text(minimum)
-  let high = text(maximum)
-  return low == high ? low : "\(low) to \(high)"
+// MARK: - Words
+
+extension Underuse {
+  /// The finding about a whole run, without a full stop.
+  package var sentence: String { wording(period: "the steps") }
+
+  /// The finding about the last `steps`, for the worker's own log.
+  package func logLine(steps: Int) -> String {
+    wording(period: "the last \(steps) steps") + (isFiltered ? ", as they do if a site has other data" : "")
+  }
+
+  /// How each sentence about this worker begins, whatever its numbers are.
+  var opening: String { "\(worker) arrived in time in " }
+
+  private func wording(period: String) -> String {
+    func time(_ seconds: Double) -> String { String(format: seconds < 0.01 ? "%.1f ms" : "%.0f ms", 1000 * seconds) }
+    let start = "\(opening)\(percent(inTime)) of \(period)"
+    let reason = "its momentums differ from the others'"
+    switch cause {
+    case .slow(let needed, let allowed):
+      return "\(start): it needs \(time(needed)) for a step, and servers wait for \(time(allowed))"
+    case .absent:
+      return "\(start): nothing arrived from it for a while"
+    case .leftOut(let used, let usual):
+      return "\(start), and the rule used it in \(percent(used)) of these, but the median worker in "
+        + "\(percent(usual)): \(reason)"
+    case .lowWeight(let weight):
+      return "\(start), and the rule gave it only \(percent(weight)) of the median worker's weight: \(reason)"
+    }
+  }
+}
+
+extension MomentumCounts {
+  /// What has become of the momentums of `worker`, without a judgement or a full stop. `steps` must not be 0.
+  package func sentence(about worker: NodeID) -> String {
+    func share(_ count: Int) -> String { percent(Double(count) / Double(steps)) }
+    return "in \(steps) counted steps, the work of \(worker) was in time in \(share(inTime)), and was used in "
+      + "\(share(used)) (the median worker's in \(share(medianUsed)))"
+  }
 }

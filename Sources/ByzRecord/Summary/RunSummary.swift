@@ -264,13 +264,11 @@ struct SummaryBuilder {
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
-    let ignored = IgnoredWorkers(
-      run: history, workers: workerNodes, lost: result.lost.union(foreign),
-      classifies: servers.contains { $0.accuracy != nil })
+    let underused = Outliers(of: history, summaries: workerNodes, lost: result.lost)?.warnings ?? []
     let recovery = Recovery(of: history)
     return RunSummary(
       name: topology.name, outcome: result.outcome, reasons: result.reasons,
-      warnings: topology.warnings + harm.sentences + ignored.sentences + (servers + workers).programWarnings
+      warnings: topology.warnings + harm.sentences + underused + (servers + workers).programWarnings
         + [recovery?.warning].compactMap(\.self),
       steps: steps, seconds: seconds, timedSteps: typical.flatMap { stepsSinceRestart(of: $0, history) },
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
