@@ -22,7 +22,7 @@ struct InitialModelCheck {
   mutating func check(_ model: Vector, of server: NodeID, at step: Int, using gradients: Gradients) {
     if topology.initialModel != nil {
       compareWithFirst(model, of: server)
-    } else if step == 0, !topology.model.sources.isEmpty, gradients.canTellInitialModel {
+    } else if step == 0, topology.model.python != nil, gradients.canTellInitialModel {
       compareWithProgram(model, of: server, on: gradients.thread)
     }
   }

@@ -97,7 +97,7 @@ public final class Node {
     if resumption == .none { unlink(directory.summary(of: id)) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
-    let hasProgram = id.role == .worker && !topology.model.sources.isEmpty
+    let hasProgram = id.role == .worker && topology.model.python != nil
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
       let advice = "to use them, move them back and pass --resume"

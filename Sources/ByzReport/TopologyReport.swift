@@ -25,7 +25,7 @@ public struct TopologyReport {
   /// Everything that is known of the topology.
   public var text: String {
     // A program must be started to learn its examples.
-    let shares = topology.model.sources.isEmpty ? shares : nil
+    let shares = topology.model.python == nil ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
     let parts = [bounds, gaps, leaving] + sized + [waiting, sites, shares, privacy, code, warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
@@ -299,7 +299,7 @@ public struct TopologyReport {
       return "  \(worker): \(total) examples, \(named.joined(separator: ", "))\(others)"
     }
     // Only a user's program may have no lines. Otherwise the data files cannot be read.
-    if lines.isEmpty { return (topology.model.sources.isEmpty ? nil : problem.map { "training data: \($0)" }, []) }
+    if lines.isEmpty { return (topology.model.python == nil ? nil : problem.map { "training data: \($0)" }, []) }
     let hidden = workers.count - shown.count
     let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
     return ((["training data:"] + lines + more + balanceHint(for: counts)).joined(separator: "\n"), counts)
@@ -411,7 +411,7 @@ public struct TopologyReport {
 extension TopologyReport {
   /// What fits a screen. It omits most fields, so it is not enough to judge another organisation's topology.
   public var overview: String {
-    let hint = topology.model.sources.isEmpty ? balanceHint(for: trainingData.counts).first : nil
+    let hint = topology.model.python == nil ? balanceHint(for: trainingData.counts).first : nil
     let more = "--all adds every field, guarantee and cost; read it if others wrote this file"
     let parts = [briefTolerance, briefTraining, briefCosts, code, warnings, hint, digest, more]
     return parts.compactMap(\.self).joined(separator: "\n\n")

@@ -10,9 +10,7 @@ package enum ScriptLength {
   /// Runs the script of `topology` up to its first step. Nil if the model has no training loop of its own.
   package init?(in topology: Topology) {
     let worker = topology.quorums.workerIDs[0]
-    guard topology.model.loop.mayEndEarly, let model = topology.model(of: worker) as? PythonModel else {
-      return nil
-    }
+    guard topology.model.loop.mayEndEarly, let model = topology.model(of: worker).python else { return nil }
     do {
       let localSteps = topology.training.localSteps
       self =

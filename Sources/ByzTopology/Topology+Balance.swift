@@ -8,7 +8,7 @@ extension Topology {
   /// How to balance the classes of this run, as a sentence; nil if they are balanced, or cannot be.
   package var balanceAdvice: String? {
     guard training.balance == .none, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
-    let field = "'training.balance: classes'" + (model is PythonModel ? " with byzsgd.train" : "")
+    let field = "'training.balance: classes'" + (model.python == nil ? "" : " with byzsgd.train")
     let remedy = model.loop.drawsOwnBatches ? "a WeightedRandomSampler in the script" : field
     return "\(remedy) makes their momentums more alike, but changes what the model's probabilities mean; see "
       + Self.balanceGuide

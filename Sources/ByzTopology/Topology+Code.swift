@@ -45,7 +45,7 @@ extension Topology {
   /// The same run with the path of each Python file replaced by `relocate(path)`.
   package func movingCode(_ relocate: (String) -> String) -> Topology {
     with { topology in
-      if let own = model as? PythonModel, let program = own.sources.first {
+      if let own = model.python, let program = own.sources.first {
         topology.model = own.running(relocate(program))
       }
       let moved = AggregationSpecification(

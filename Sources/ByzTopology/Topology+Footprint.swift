@@ -68,7 +68,7 @@ extension Topology {
     counts.copies += counts.lasting + (isReachable ? counts.received : 0)
     var footprint = Footprint()
     for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
-    let runsPython = !model.sources.isEmpty || (role == .server && CustomFunction(aggregation.rule) != nil)
+    let runsPython = model.python != nil || (role == .server && CustomFunction(aggregation.rule) != nil)
     footprint.processes = Self.nodeBytes + (runsPython ? Self.pythonBytes : 0)
     return footprint
   }
@@ -123,7 +123,7 @@ extension Topology {
 
   private func countProgram(of role: Role, in counts: inout Footprint) {
     if role == .server, CustomFunction(aggregation.rule) != nil { counts.tensors += Double(quorums.workers.count + 1) }
-    guard !model.sources.isEmpty else { return }
+    guard model.python != nil else { return }
     counts.tensors += role == .server ? 1 : 2
     counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0
     // A program keeps its initial model.

@@ -8,7 +8,7 @@ extension Topology {
   ///
   /// - Parameter node: nil for a process that belongs to no node, such as the one that describes the model.
   package func programOptions(of node: NodeID?) -> ProgramOptions {
-    guard let model = model as? PythonModel else { return ProgramOptions() }
+    guard let model = model.python else { return ProgramOptions() }
     let own = node.flatMap { nodes[$0]?.program } ?? ProgramOptions()
     let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
     // A script for torchrun needs a process group even if it is the only rank.
@@ -19,12 +19,12 @@ extension Topology {
 
   /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
   package func model(of node: NodeID?) -> any Workload {
-    (model as? PythonModel)?.started(with: programOptions(of: node)) ?? model
+    model.python?.started(with: programOptions(of: node)) ?? model
   }
 
   /// A field that states a number of processes; nil if none does.
   private var fieldOfProcesses: String? {
-    if (model as? PythonModel)?.options.processes != nil { return "model.processes" }
+    if model.python?.options.processes != nil { return "model.processes" }
     return nodes.filter { $0.value.program.processes != nil }.keys.min().map { "the field processes of \($0)" }
   }
 
@@ -33,7 +33,7 @@ extension Topology {
     let isPrivate = training.privacy != nil
     // With arguments of its own, a node may have data that this process does not know of.
     guard training.bestBy != .loss, nodes.values.allSatisfy(\.program.arguments.isEmpty),
-      (model as? PythonModel)?.measuresNothing(isPrivate: isPrivate) == true
+      model.python?.measuresNothing(isPrivate: isPrivate) == true
     else { return nil }
     let remedy = isPrivate ? "test=, since private workers do not validate during a run" : "test= or validate="
     return "training.best_by: the program has no data to judge a model by; leave the field out, or give it \(remedy)"

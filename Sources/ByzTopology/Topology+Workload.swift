@@ -47,7 +47,7 @@ extension Topology {
   package func surveyed(at nodes: [NodeID]) throws -> (topology: Topology, warnings: [String]) {
     let workers = nodes.filter { $0.role == .worker }
     let servers = nodes.filter { $0.role == .server }
-    guard let model = model as? PythonModel, !workers.isEmpty else { return (self, []) }
+    guard let model = model.python, !workers.isEmpty else { return (self, []) }
     let survey = try model.survey(
       workers: workers.map { ($0.index, run(of: $0)) }, servers: servers.map { run(of: $0) })
     return (computing(with: survey.model), survey.warnings)
@@ -107,7 +107,7 @@ extension Topology {
       }
     }
     let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"
-    let problems = poisoning + (loop.needsOwnProcess && (model as? PythonModel)?.isShared == true ? [shared] : [])
+    let problems = poisoning + (loop.needsOwnProcess && model.python?.isShared == true ? [shared] : [])
     if !problems.isEmpty { throw TopologyError(problems: problems) }
   }
 }

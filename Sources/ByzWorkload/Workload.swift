@@ -26,8 +26,8 @@ public protocol Workload: Hashable, Sendable {
   /// Who runs a worker's training loop.
   var loop: TrainingLoop { get }
 
-  /// The paths of the user's programs that compute the gradients.
-  var sources: [String] { get }
+  /// This workload as a user's Python program, with its arguments, data and description; nil if it is built in.
+  var python: PythonModel? { get }
 
   /// Whether the tensors are known.
   var isDescribed: Bool { get }
@@ -80,6 +80,9 @@ extension Workload {
   /// The number d of parameters.
   public var dimension: Int { tensors.dimension }
 
+  /// The path of the user's program; empty if the workload is built in.
+  public var sources: [String] { python.map { [$0.program.path] } ?? [] }
+
   /// The tensors without those of statistics.
   public var trainedTensors: [ParameterShape] {
     var rest = dimension - statistics
@@ -106,9 +109,6 @@ extension Workload {
 
   /// The node by default.
   public var loop: TrainingLoop { .node }
-
-  /// Empty by default.
-  public var sources: [String] { [] }
 
   /// True by default.
   public var isDescribed: Bool { true }

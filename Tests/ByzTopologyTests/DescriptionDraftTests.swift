@@ -12,8 +12,7 @@ import Testing
   /// A model with known tensors.
   private func described() throws -> PythonModel {
     try #require(
-      Topology(yaml: "model: {python: my model.py, \(Self.fields)}\n\(Self.rest)", file: "/t/x.yaml").model
-        as? PythonModel)
+      Topology(yaml: "model: {python: my model.py, \(Self.fields)}\n\(Self.rest)", file: "/t/x.yaml").model.python)
   }
 
   @Test(arguments: [
@@ -52,8 +51,7 @@ import Testing
       let first = try TopologyDraft(yaml: model + Self.rest, file: "/t/x.yaml").inserting(described())
       let other = try #require(
         Topology(yaml: "model: {python: my model.py, loss: l1, tensors: {v: [7]}}\n\(Self.rest)", file: "/t/x.yaml")
-          .model
-          as? PythonModel)
+          .model.python)
       let second = try TopologyDraft(yaml: first, file: "/t/x.yaml").inserting(other)
       #expect(second.contains(["loss: l1", "tensors: {v: [7]}", "statistics: {}"].joined(separator: separator)))
       // Adding and removing an optimizer.
@@ -61,7 +59,7 @@ import Testing
         Topology(
           yaml: "model: {python: my model.py, optimizer: own, loss: l1, tensors: {v: [7]}}\n\(Self.rest)",
           file: "/t/x.yaml"
-        ).model as? PythonModel)
+        ).model.python)
       let third = try TopologyDraft(yaml: second, file: "/t/x.yaml").inserting(moving)
       #expect(third.contains("optimizer: own\(separator)loss: l1"))
       #expect(try TopologyDraft(yaml: third, file: "/t/x.yaml").inserting(other) == second)

@@ -127,7 +127,7 @@ extension Topology {
   }
 
   private func dataPath(inPodOf node: NodeID, _ settings: PodSettings) throws(Failure) -> String? {
-    guard let common = (model as? PythonModel)?.dataPath ?? (model as? NeuralNetwork)?.dataPath else { return nil }
+    guard let common = model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath else { return nil }
     if settings.dataClaim(of: node) != nil { return Pod.data }
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common

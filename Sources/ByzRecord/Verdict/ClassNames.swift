@@ -6,7 +6,7 @@ import ByzWorkload
 package struct ClassNames {
   private let names: [String]
 
-  package init(in topology: Topology? = nil) { names = (topology?.model as? PythonModel)?.classNames ?? [] }
+  package init(in topology: Topology? = nil) { names = topology?.model.python?.classNames ?? [] }
 
   /// For example `class 'ill'`, or `class 1` if the program does not name its classes.
   package subscript(label: Int) -> String {

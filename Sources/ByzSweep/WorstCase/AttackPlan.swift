@@ -112,7 +112,7 @@ public struct AttackPlan {
   /// classes, and a text no corner for the trigger.
   private mutating func canPoison(for attack: TriedAttack) -> Bool {
     let model = topology.model
-    guard !model.sources.isEmpty, let run = try? topology(of: Experiment(defence: defences[0], attack: attack)) else {
+    guard model.python != nil, let run = try? topology(of: Experiment(defence: defences[0], attack: attack)) else {
       return true
     }
     defer { model.release() }

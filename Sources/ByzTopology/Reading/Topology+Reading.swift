@@ -102,7 +102,7 @@ extension Topology {
     if !type(of: model.workload).hasData {
       for node in listing where node.placement.dataPath != nil { Workloads.reportUnusedData(node.section[.data]) }
     }
-    if !(model.workload is PythonModel) {
+    if model.workload.python == nil {
       for field in listing.flatMap({ [$0.section[.arguments], $0.section[.processes]] }) where field.value != nil {
         field.report("applies only to a model with 'python'")
       }

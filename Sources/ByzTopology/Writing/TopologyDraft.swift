@@ -98,7 +98,7 @@ extension TopologyDraft {
   /// - Throws: if the section `model` is written in a way that permits no insertion.
   public func inserting(_ described: PythonModel) throws(TopologyError) -> String {
     // The program may have run from another path, or with other arguments.
-    let described = (topology.model as? PythonModel)?.described(as: described) ?? described
+    let described = topology.model.python?.described(as: described) ?? described
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
     let read = try? Topology.draft(yaml: result, file: path)
     var expected = topology.computing(with: described)
@@ -112,7 +112,7 @@ extension TopologyDraft {
   }
 
   private func replacing(with described: PythonModel) -> String {
-    let previous = (topology.model as? PythonModel)?.descriptionFields ?? []
+    let previous = topology.model.python?.descriptionFields ?? []
     guard previous.count > 1, let first = text.range(of: previous[0]),
       let second = text.range(of: previous[1], range: first.upperBound..<text.endIndex)
     else { return text }

@@ -65,7 +65,7 @@ public struct PythonModel: Hashable, Sendable {
 
   /// The same model with the columns and classes with which `previous` was trained, if it has any.
   package func keepingNames(of previous: any Workload) -> PythonModel {
-    guard let names = (previous as? PythonModel)?.description?.names, names != DataNames() else { return self }
+    guard let names = previous.python?.description?.names, names != DataNames() else { return self }
     return named(names)
   }
 
@@ -160,8 +160,8 @@ extension PythonModel: Workload {
   /// Starts the program, unless the tensors are known.
   public func described(seed: UInt64) throws -> PythonModel { try isDescribed ? self : redescribed(seed: seed) }
 
-  /// The program.
-  public var sources: [String] { [program.path] }
+  /// This model.
+  public var python: PythonModel? { self }
 
   /// Ends the program's process.
   public func release() { program.stop() }

@@ -33,10 +33,10 @@ struct DescribeCommand: Command {
     }
     announceArguments(of: [running], at: \.quorums.nodeIDs)
     let model = try unwrap(
-      running.model as? PythonModel,
+      running.model.python,
       "\(topology): model: there is no program to describe; what this model trains follows from the topology")
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
-    let described = whole.model as? PythonModel ?? model
+    let described = whole.model.python ?? model
     let text = try checkingUsage { try draft.inserting(described) }
     let trained = described.trainedText + (ScriptLength(in: whole).map { "\n\($0.sentence)" } ?? "")
     if text == draft.text {

@@ -60,7 +60,7 @@ struct EvaluateCommand: Command {
     let directory = RunDirectory(path: RunDirectory.absolute(model))
     var topology = try checkingUsage { try directory.readTopology() }
     let found = try choice.model(in: directory, of: topology)
-    if let own = topology.model as? PythonModel {
+    if let own = topology.model.python {
       let path = try unwrap(program, "name the Python program of this model")
       announceArguments(of: [topology])
       topology = topology.computing(with: own.running(permitted: RunDirectory.absolute(path)))
@@ -125,7 +125,7 @@ struct EvaluateCommand: Command {
     }
     // A site asks how good the model is on its own data.
     let result =
-      try own != nil || (isFile && topology.model is PythonModel) ? validated() ?? tested() : tested() ?? validated()
+      try own != nil || (isFile && topology.model.python != nil) ? validated() ?? tested() : tested() ?? validated()
     return try unwrap(
       result,
       "there are no \(kind.map { "\($0)" } ?? "test or validation") data, or they give no finite result. "
@@ -149,7 +149,7 @@ struct EvaluateCommand: Command {
     // A script would take the model as the end of its loop, and then replace the files that it has saved.
     if topology.model.loop.outlivesTraining { return nil }
     // The state has the worker's local layers.
-    let state = try topology.model.sources.isEmpty ? nil : site?.makeProgramState(of: worker, isKept: true)
+    let state = try topology.model.python == nil ? nil : site?.makeProgramState(of: worker, isKept: true)
     let here = topology.with { if let data { $0.nodes[worker]?.dataPath = RunDirectory.absolute(data) } }
     let source = try checkingUsage { try here.gradientSource(of: worker, keepingIn: state, staysAtSite: true) }
     return try source.finish(with: parameters)

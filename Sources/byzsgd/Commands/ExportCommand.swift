@@ -61,8 +61,7 @@ struct ExportCommand: Command {
     }
     let model = try choice.model(in: directory, of: topology)
     if let program {
-      let own = try unwrap(
-        topology.model as? PythonModel, "\(program): the model of this run is not a Python model")
+      let own = try unwrap(topology.model.python, "\(program): the model of this run is not a Python model")
       announceArguments(of: [topology])
       try own.running(permitted: RunDirectory.absolute(program)).save(
         model.parameters, seed: topology.seed, to: RunDirectory.absolute(file))

@@ -130,7 +130,7 @@ struct NodeCommand: Command {
       withOthers || !directory.isOver(topology),
       "the other nodes have already completed the run; to train for more steps: byzsgd resume "
         + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
-    if node.role == .worker, (topology.model as? PythonModel)?.isShared == true {
+    if node.role == .worker, topology.model.python?.isShared == true {
       // Programs that start from now on share a process with those that have the same value.
       topology.model.release()
       let key =

@@ -27,7 +27,7 @@ extension RunLaunch {
           + "byzsgd describe on one of them, and launch the topology that it has completed")
     }
     do {
-      _ = try (topology.model as? PythonModel)?.redescribed(seed: topology.seed)
+      _ = try topology.model.python?.redescribed(seed: topology.seed)
     } catch  where topology.launch.files == nil {
       // It may lack a module or data here, and still work on the hosts.
       note(

@@ -74,7 +74,7 @@ struct RunLaunch {
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
       assuming: defaults)
     if site == nil { topology = topology.withNewRunName() }
-    if let previous, site == nil, let model = topology.model as? PythonModel {
+    if let previous, site == nil, let model = topology.model.python {
       topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
     }
     if let previous { try checkChanges(from: previous, to: topology) }

@@ -58,7 +58,7 @@ package struct Preflight {
         if node.role == .server, topology.initialModel != nil, !order.policy.isResuming {
           try topology.checkInitialModel()
         }
-        guard model is PythonModel else { continue }
+        guard model.python != nil else { continue }
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
         let start = try model.initialParameters(seed: topology.seed)

@@ -49,7 +49,7 @@ package struct RemoteShellSettings: Codable, Equatable {
       .map { [$0?.resolvedHost, $0?.dataPath, $0?.publicKey?.description] }
     let parts: [any Encodable] =
       [topology.launch]
-      + (shell == .ssh ? [nodes, [(topology.model as? PythonModel)?.dataPath, "\(topology.security)"]] : [])
+      + (shell == .ssh ? [nodes, [topology.model.python?.dataPath, "\(topology.security)"]] : [])
     // Encoding texts and integers cannot fail.
     return sha256(of: parts.flatMap { Array((try? JSON.text(of: $0)) ?? Data()) }).hexadecimal
   }

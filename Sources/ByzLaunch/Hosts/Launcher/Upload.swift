@@ -38,7 +38,7 @@ package struct Upload {
       throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
     }
     let sources = topology.code().map(\.path)
-    let data = [(topology.model as? PythonModel)?.dataPath] + topology.nodes.values.map(\.dataPath)
+    let data = [topology.model.python?.dataPath] + topology.nodes.values.map(\.dataPath)
     let request = PythonNeeds.Request(
       sources: sources, patterns: isCopied ? settings.files : [], opened: opened, excluded: data.compactMap(\.self),
       withData: topology.dataInProgramDirectory != nil && topology.nodes.values.contains { $0.dataPath == nil })
@@ -90,7 +90,7 @@ package struct Upload {
   func requests(for host: RemoteHost, of record: LaunchRecord, withPreflight: Bool) throws -> [Data] {
     let relocate = { (path: String) in isCopied ? HostPaths.programFiles + path : path }
     var moved = topology.movingCode(relocate)
-    if var model = moved.model as? PythonModel, let directory = topology.dataInProgramDirectory {
+    if var model = moved.model.python, let directory = topology.dataInProgramDirectory {
       model.dataPath = relocate(directory)
       moved.model = model
     }
@@ -140,7 +140,7 @@ private func size(_ bytes: Int) -> String { byteSize(Double(bytes)) }
 extension Topology {
   /// The data directory if it is that of the program, as it is by default. Any other is each host's own.
   fileprivate var dataInProgramDirectory: String? {
-    guard let model = model as? PythonModel else { return nil }
+    guard let model = model.python else { return nil }
     return model.sources.map(parentDirectory).first { $0 == model.dataPath }
   }
 }
