@@ -56,7 +56,7 @@ package struct CodeOption: ParsableArguments {
   ) throws -> Topology {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     return try consent.prepare(path, running: here) {
-      let topology = try Topology(file: path, overriding: assignments, faults: faults, assuming: defaults)
+      let topology = try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
       try consent.checkNeed(in: [topology], from: path)
       return topology
     }
@@ -84,10 +84,10 @@ extension CodeConsent {
     let topology = try checkingUsage(read)
     let nodes = here(topology)
     let served = nodes.isEmpty ? topology.quorums.nodeIDs : nodes
-    let running = try checkingUsage { try topology.running(by: self, for: served, from: path) }
+    let running = try checkingUsage { try permit(topology, for: served, from: path) }
     announceArguments(of: [running]) { _ in served }
-    let missingData = running.missingData(for: nodes)
-    let problems = (missingData + running.problemsOfCode(for: nodes)).map { "\(path): \($0)" }
+    let missingData = Preflight.missingData(for: nodes, in: running)
+    let problems = (missingData + Preflight.problemsOfCode(for: nodes, in: running)).map { "\(path): \($0)" }
     guard problems.isEmpty else {
       let nodeStatus = missingData.isEmpty ? ExitStatus.failed : ExitStatus.temporary
       throw UsageFailure(description: problems.joined(separator: "\n"), nodeStatus: nodeStatus)
@@ -112,7 +112,11 @@ extension CodeConsent {
 /// - Parameter nodes: the nodes whose data are meant; nil for all.
 /// - Throws: `UsageFailure` for an error in the program.
 package func survey(_ topology: Topology, at nodes: [NodeID]? = nil) throws -> Topology {
-  let result = try checkingUsage { try topology.surveyed(at: nodes ?? topology.quorums.nodeIDs) }
+  let nodes = nodes ?? topology.quorums.nodeIDs
+  let workers = nodes.filter { $0.role == .worker }.map { (index: $0.index, run: WorkloadRun(of: $0, in: topology)) }
+  let servers = nodes.filter { $0.role == .server }.map { WorkloadRun(of: $0, in: topology) }
+  guard let model = topology.model.python, !workers.isEmpty else { return topology }
+  let result = try checkingUsage { try model.survey(workers: workers, servers: servers) }
   for warning in result.warnings { note("warning: \(warning.harmless(atMost: 500))") }
-  return result.topology
+  return topology.computing(with: result.model)
 }

@@ -21,7 +21,8 @@ final class Evaluations {
     self.mailbox = mailbox
     best = BestModelWriter(BestModels(of: node, in: topology, directory: directory), logger: logger)
     thread = WorkThread(
-      name: "evaluations", niceness: 10, prepare: { try topology.evaluator(of: node) }, failed: failed)
+      name: "evaluations", niceness: 10,
+      prepare: { try topology.model(of: node).evaluator(in: WorkloadRun(of: node, in: topology)) }, failed: failed)
   }
 
   var isIdle: Bool { !isBusy && waiting == nil }

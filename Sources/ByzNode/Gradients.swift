@@ -32,7 +32,7 @@ final class Gradients {
     thread = WorkThread(
       name: "gradients",
       prepare: {
-        let source = try topology.gradientSource(of: worker, keepingIn: state)
+        let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state)
         mailbox.post(.ready)
         return source
       }, failed: failed)

@@ -1,6 +1,29 @@
 import ByzNumerics
 import ByzProtocol
+import ByzTopology
 import ByzWorkload
+
+extension GradientPlan {
+  /// The source of `worker`'s gradients, on its share of the examples. Loads them, or starts the user's program.
+  ///
+  /// - Parameters:
+  ///   - state: the directory in which the user's program keeps the worker's state; nil for none.
+  ///   - common: examples that workers of this process share.
+  ///   - staysAtSite: whether the results serve only the site's verdict. They have no noise, and must not be sent.
+  package static func source(
+    of worker: NodeID, in topology: Topology, keepingIn state: String? = nil, sharing common: CommonExamples? = nil,
+    staysAtSite: Bool = false
+  ) throws -> any GradientSource {
+    let applied = topology.with { if staysAtSite { $0.training.privacy = nil } }
+    var run = WorkloadRun(of: worker, in: applied, keepingIn: state, sharing: common)
+    run.staysAtSite = staysAtSite
+    // Under a limit, the worker has trained on all of its examples, whatever the partition is.
+    if staysAtSite && Ledger.isCurrentLimited { run.usesAllExamples = true }
+    let source = try topology.model(of: worker).gradientSource(of: worker.index, in: run)
+    return GradientPlan(topology.training, on: topology.model).calls == 1
+      ? source : LocalSteps(source: source, training: topology.training, statistics: topology.model.statistics)
+  }
+}
 
 /// Local steps: a worker takes H gradients for each step, and sends their mean u.
 ///

@@ -10,7 +10,7 @@ import Foundation
 extension Topology {
   /// Whether the sockets of `node` are in a process of their own, as they are where strangers can connect.
   /// A faulty node has them in its own process, since `LinkHost` sends only what honest nodes send.
-  private func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
+  fileprivate func hasLinkProcess(_ node: NodeID) -> Bool { isReachable && faults[node] == nil }
 
   /// Divides the budget of `node` between its own process and that for its links, which stores the vectors that arrive.
   func divide(_ store: VectorStore.Settings, of node: NodeID) -> (
@@ -25,51 +25,11 @@ extension Topology {
     return (own, links)
   }
 
-  /// Opens the links of `node`.
-  ///
-  /// - Parameters:
-  ///   - secretKey: the node's secret key; nil where links are not protected.
-  ///   - store: that of the process with the sockets; nil if vectors are ordinary memory.
-  ///   - log: the file to which the process with the sockets appends its errors.
-  func openLinks(of node: NodeID, _ secretKey: SecretKey?, store: VectorStore.Settings?, log: String) throws
-    -> any Links
-  {
-    guard hasLinkProcess(node) else { return try transport(of: node, secretKey) }
-    return try RemoteLinks(
-      codec(of: node),
-      start: { try LinkChild(of: node, on: $0, log: log) },
-      setUp: { isAgain in
-        Array(
-          try JSONEncoder().encode(
-            LinkSetUp(node: node, topology: yaml, secretKey: secretKey?.text, isAgain: isAgain, store: store)))
-      })
-  }
-
-  fileprivate func transport(of node: NodeID, _ secretKey: SecretKey?, host: HostedLinks? = nil) throws -> Transport {
-    let keys = secretKey.map { LinkKeys(secretKey: $0, publicKeys: publicKeys) }
-    return try Transport(
-      codec(of: node), endpoints: endpoints(for: node), keys: keys, bus: bus(of: node), isHonest: faults[node] == nil,
-      host: host)
-  }
-
-  /// The signer and the records of a node with `secretKey`; nil where vectors are not signed.
-  func signing(with secretKey: SecretKey, _ record: RestartRecord, proofs: [Evidence]) -> Signing? {
-    guard settings.areVectorsSigned else { return nil }
-    let keys = LinkKeys(secretKey: secretKey, publicKeys: publicKeys)
-    return Signing(
-      by: KeySigner(keys, run: digest), in: record.previous?.generations.entered ?? 0, reserved: record.reserved,
-      incarnation: record.incarnation,
-      persistedStatements: record.persistedStatements(in: quorums, steps: protocolConfiguration.modelSteps),
-      proofs: proofs)
-  }
-
   /// The message format of the run, for `node`.
   package func codec(of node: NodeID) -> Codec {
     Codec(node: node, digest: digest, configuration: protocolConfiguration)
   }
-}
 
-extension Topology {
   /// The servers' endpoints; empty if the topology has no addresses.
   package var endpoints: [NodeID: Endpoint] {
     nodes.filter { $0.key.role == .server }.compactMapValues { placement in
@@ -89,10 +49,19 @@ extension Topology {
     return result
   }
 
+  fileprivate func bus(of node: NodeID) -> AdversaryBus {
+    let buses = buses
+    if let address = buses[node] { return .publishing(at: address) }
+    return faultPlan.usesHonestMomentums(node) && !buses.isEmpty
+      ? .subscribing(to: buses, proxy: nodes[node]?.proxy) : .none
+  }
+}
+
+extension Node {
   /// Checks that `node` can create its sockets and overwrites no file there: libzmq removes whatever is at a socket's
   /// path.
-  func checkSocketPaths(of node: NodeID) throws {
-    for address in [endpoints[node].map { $0.bind ?? $0.address }, buses[node]].compactMap(\.self) {
+  static func checkSocketPaths(of node: NodeID, in topology: Topology) throws {
+    for address in [topology.endpoints[node].map { $0.bind ?? $0.address }, topology.buses[node]].compactMap(\.self) {
       guard address.hasPrefix("ipc:///") else { continue }
       let path = String(address.dropFirst("ipc://".count))
       let directory = URL(filePath: path).deletingLastPathComponent().path
@@ -108,11 +77,47 @@ extension Topology {
     }
   }
 
-  fileprivate func bus(of node: NodeID) -> AdversaryBus {
-    let buses = buses
-    if let address = buses[node] { return .publishing(at: address) }
-    return faultPlan.usesHonestMomentums(node) && !buses.isEmpty
-      ? .subscribing(to: buses, proxy: nodes[node]?.proxy) : .none
+  /// Opens the links of `node`.
+  ///
+  /// - Parameters:
+  ///   - secretKey: the node's secret key; nil where links are not protected.
+  ///   - store: that of the process with the sockets; nil if vectors are ordinary memory.
+  ///   - log: the file to which the process with the sockets appends its errors.
+  static func openLinks(
+    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, store: VectorStore.Settings?, log: String
+  ) throws -> any Links {
+    guard topology.hasLinkProcess(node) else { return try Transport(of: node, in: topology, secretKey) }
+    return try RemoteLinks(
+      topology.codec(of: node),
+      start: { try LinkChild(of: node, on: $0, log: log) },
+      setUp: { isAgain in
+        Array(
+          try JSONEncoder().encode(
+            LinkSetUp(node: node, topology: topology.yaml, secretKey: secretKey?.text, isAgain: isAgain, store: store)))
+      })
+  }
+}
+
+extension Transport {
+  fileprivate convenience init(
+    of node: NodeID, in topology: Topology, _ secretKey: SecretKey?, host: HostedLinks? = nil
+  ) throws {
+    let keys = secretKey.map { LinkKeys(secretKey: $0, publicKeys: topology.publicKeys) }
+    try self.init(
+      topology.codec(of: node), endpoints: topology.endpoints(for: node), keys: keys, bus: topology.bus(of: node),
+      isHonest: topology.faults[node] == nil, host: host)
+  }
+}
+
+extension RestartRecord {
+  /// The signer and the records of a node with `secretKey`; nil where vectors are not signed.
+  func signing(with secretKey: SecretKey, in topology: Topology, proofs: [Evidence]) -> Signing? {
+    guard topology.settings.areVectorsSigned else { return nil }
+    let keys = LinkKeys(secretKey: secretKey, publicKeys: topology.publicKeys)
+    let statements = persistedStatements(in: topology.quorums, steps: topology.protocolConfiguration.modelSteps)
+    return Signing(
+      by: KeySigner(keys, run: topology.digest), in: previous?.generations.entered ?? 0, reserved: reserved,
+      incarnation: incarnation, persistedStatements: statements, proofs: proofs)
   }
 }
 
@@ -154,8 +159,9 @@ public func hostLinks() {
     let setUp = try JSONDecoder().decode(LinkSetUp.self, from: Data(bytes))
     let topology = try Topology(yaml: setUp.topology, file: "the topology of \(setUp.node)")
     VectorStore.current = setUp.store.map(VectorPlacement.makeStore)
-    return try topology.transport(
-      of: setUp.node, setUp.secretKey.flatMap { SecretKey($0) }, host: HostedLinks(isRestart: setUp.isAgain))
+    return try Transport(
+      of: setUp.node, in: topology, setUp.secretKey.flatMap { SecretKey($0) },
+      host: HostedLinks(isRestart: setUp.isAgain))
   }
   // Exits without waiting for libzmq, so that peers see immediately that the links are closed.
   if !hasEndedNormally { exitAsCrashed() }

@@ -84,10 +84,10 @@ public final class Node {
     log = NodeLog(logger, of: id, in: directory)
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
-    try topology.checkSocketPaths(of: id)
+    try Self.checkSocketPaths(of: id, in: topology)
     let stores = VectorPlacement(topology).storeSettings(of: id, in: directory).map { topology.divide($0, of: id) }
     if let stores { VectorStore.current = VectorPlacement.makeStore(stores.own) }
-    links = try topology.openLinks(of: id, secretKey, store: stores?.links, log: directory.log(of: id))
+    links = try Self.openLinks(of: id, in: topology, secretKey, store: stores?.links, log: directory.log(of: id))
     let mailbox = Mailbox(waking: links.waker)
     self.mailbox = mailbox
     let health = Health(checkpointBytes: topology.footprint(of: id.role).checkpoint)
@@ -112,7 +112,7 @@ public final class Node {
     links.enter(generation: generation)
     let found = resumption == .none ? nil : try Self.checkpoints(of: id, in: topology, directory, logger: logger)
     let signing = secretKey.flatMap {
-      topology.signing(with: $0, restartRecord, proofs: directory.proofs(of: id, in: topology).map(\.evidence))
+      restartRecord.signing(with: $0, in: topology, proofs: directory.proofs(of: id, in: topology).map(\.evidence))
     }
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
@@ -126,7 +126,7 @@ public final class Node {
     }
     machine = try topology.machine(
       of: id, resuming: found, after: restartRecord.previous, in: configuration,
-      faultPlan: topology.faultPlan, signing: signing)
+      faultPlan: topology.faultPlan, signing: signing, initialParameters: InitialModel(of: topology).parameters)
     fileList = FileListWriter(
       of: id, in: topology, directory: directory, key: secretKey, generation: generation, logger: logger)
     checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, fileList: fileList, logger: logger) {
@@ -135,7 +135,9 @@ public final class Node {
     watchdog = Watchdog(
       of: id, in: topology, links: links, health: health, log: log, wasRestarted: restartRecord.previous != nil)
     // A resumed server may lack the file of the initial model.
-    if id.role == .server, let initial = try? topology.initialParameters() { record.watchModel(from: initial) }
+    if id.role == .server, let initial = try? InitialModel(of: topology).parameters() {
+      record.watchModel(from: initial)
+    }
   }
 
   static func checkpoints(

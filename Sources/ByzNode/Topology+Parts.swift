@@ -1,7 +1,6 @@
 import ByzAdversary
 import ByzNumerics
 import ByzProtocol
-import ByzRecord
 import ByzTopology
 import ByzWorkload
 
@@ -25,42 +24,16 @@ extension Topology {
   ///   - configuration: the protocol settings of the run.
   ///   - faultPlan: all faulty nodes, and how they collude.
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
+  ///   - initialParameters: returns theta_0. Only a server without checkpoints calls it.
   package func machine(
     of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
-    in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil
+    in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil,
+    initialParameters: () throws -> Vector
   ) throws -> any Machine {
     let honest = try configuration.honestMachine(
       of: id, resuming: checkpoints, after: previous, workShare: nodes[id]?.workShare ?? 1, signing: signing,
       initialModel: initialParameters)
     guard let fault = faults[id] else { return honest }
     return FaultCatalogue.machine(honest, playing: fault, in: configuration, seed: seed, faultPlan: faultPlan)
-  }
-
-  /// The source of `worker`'s gradients, on its share of the examples.
-  ///
-  /// - Parameters:
-  ///   - worker: the node.
-  ///   - state: the directory in which the user's program keeps the worker's state; nil for none.
-  ///   - common: examples that workers of this process share.
-  ///   - staysAtSite: whether the results serve only the site's verdict. They have no noise, and must not be sent.
-  public func gradientSource(
-    of worker: NodeID, keepingIn state: String? = nil, sharing common: CommonExamples? = nil, staysAtSite: Bool = false
-  ) throws -> any GradientSource {
-    var run = with { if staysAtSite { $0.training.privacy = nil } }.run(of: worker, keepingIn: state, sharing: common)
-    run.staysAtSite = staysAtSite
-    // Under a limit, the worker has trained on all of its examples, whatever the partition is.
-    if staysAtSite && Ledger.isCurrentLimited { run.usesAllExamples = true }
-    let source = try model(of: worker).gradientSource(of: worker.index, in: run)
-    return GradientPlan(training, on: model).calls == 1
-      ? source : LocalSteps(source: source, training: training, statistics: model.statistics)
-  }
-
-  /// The evaluator of `server`'s models.
-  ///
-  /// - Parameters:
-  ///   - server: the node.
-  ///   - common: examples that nodes of this process share.
-  public func evaluator(of server: NodeID, sharing common: CommonExamples? = nil) throws -> any Evaluator {
-    try model(of: server).evaluator(in: run(of: server, sharing: common))
   }
 }

@@ -284,7 +284,8 @@ public struct TopologyReport {
     var counts: [[Int]] = []
     let lines = shown.compactMap { worker -> String? in
       var known: [Int]?
-      do { known = try topology.model(of: worker).examples(of: worker.index, in: topology.run(of: worker)) } catch {
+      let run = WorkloadRun(of: worker, in: topology)
+      do { known = try topology.model(of: worker).examples(of: worker.index, in: run) } catch {
         problem = problem ?? error
       }
       guard let classes = known else { return nil }

@@ -74,7 +74,7 @@ public final class SimulatedRun {
         try note(event)
       }, threads: threads,
       gradients: { [unowned self] node in
-        let source = try topology.gradientSource(of: node, sharing: common)
+        let source = try GradientPlan.source(of: node, in: topology, sharing: common)
         sources.append((node, source))
         return ObservedSource(source: source) { step, model, sample in
           self.records[node]?.note(fallbacksOf: sample)
@@ -88,7 +88,7 @@ public final class SimulatedRun {
           self.validated[node] = ValidatedModel(result, of: model, step: step)
         }
       })
-    let initial = try topology.initialParameters()
+    let initial = try InitialModel(of: topology).parameters()
     for server in topology.quorums.serverIDs { records[server]?.watchModel(from: initial) }
     for record in records.values { record.noteReadiness() }
     do {
@@ -286,7 +286,8 @@ extension SimulatedRun {
   private func evaluation(of parameters: Vector, by server: NodeID) throws -> Evaluation {
     let data = [topology.nodes[server]?.dataPath] + (topology.nodes[server]?.program.arguments ?? [])
     if let last = lastEvaluated[data], last.parameters == parameters { return last.result }
-    let evaluator = try evaluators[data] ?? topology.evaluator(of: server, sharing: common)
+    let run = WorkloadRun(of: server, in: topology, sharing: common)
+    let evaluator = try evaluators[data] ?? topology.model(of: server).evaluator(in: run)
     evaluators[data] = evaluator
     let result = try evaluator.evaluate(parameters)
     lastEvaluated[data] = (parameters, result)

@@ -37,7 +37,7 @@ package struct TrainingAlone {
   /// - Parameter progress: gets the number of completed steps. If it throws an error, the training ends.
   package func run(progress: @escaping (Int) throws -> Void = { _ in }) throws -> [NodeID: Evaluation] {
     let common = CommonExamples()
-    let sources = try workers.map { try joint.gradientSource(of: $0, sharing: common, staysAtSite: true) }
+    let sources = try workers.map { try GradientPlan.source(of: $0, in: joint, sharing: common, staysAtSite: true) }
     let simulation = try Simulation(
       of: alone,
       observer: { event in

@@ -14,7 +14,7 @@ package enum ScriptLength {
     do {
       let localSteps = topology.training.localSteps
       self =
-        try model.stepsAlone(of: worker.index, in: topology.run(of: worker)).map {
+        try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology)).map {
           .known(optimizerSteps: $0, steps: ($0 + localSteps - 1) / localSteps)
         } ?? .unknown(reason: "the script does not say how many epochs it has, or its data have no length")
     } catch {

@@ -123,7 +123,7 @@ public struct CodeConsent: Sendable {
     return consent
   }
 
-  fileprivate func runningFiles(for paths: Set<String>) -> [String: String] {
+  private func runningFiles(for paths: Set<String>) -> [String: String] {
     let others = Dictionary(grouping: paths.subtracting(files), by: CodeFile.name(of:))
     var running: [String: String] = [:]
     for path in paths {
@@ -199,7 +199,7 @@ public struct CodeConsent: Sendable {
     return names(in: directory).sorted().filter { $0 != file.name && (CodeFile.isModule($0) || isPackage($0)) }
   }
 
-  fileprivate func objection(to file: CodeFile) -> String {
+  private func objection(to file: CodeFile) -> String {
     let path = file.path.shown(atMost: 1000)
     let sentence =
       switch location {
@@ -209,27 +209,26 @@ public struct CodeConsent: Sendable {
       }
     return "\(file.field): \(sentence), then add --code \(file.path.shellQuoted)"
   }
-}
 
-extension Topology {
-  /// The same run with the Python files that may run. From now on, this process can execute them (`PermittedCode`).
+  /// `topology` with the Python files that may run. From now on, this process can execute them (`PermittedCode`).
   ///
   /// - Parameters:
-  ///   - consent: what may run here.
-  ///   - nodes: the nodes that run here, or get their files from here.
+  ///   - nodes: the nodes that run here, or get their files from here; nil for all.
   ///   - path: the topology's path, for errors.
   /// - Throws: a line for each file that may not run.
-  public func running(
-    by consent: CodeConsent, for nodes: [NodeID], from path: String
+  public func permit(
+    _ topology: Topology, for nodes: [NodeID]? = nil, from path: String
   ) throws(TopologyError) -> Topology {
-    let running = consent.runningFiles(for: Set(code().map(\.path)))
-    let refused = code(of: nodes).filter { running[$0.path] == nil }
+    let nodes = nodes ?? topology.quorums.nodeIDs
+    let running = runningFiles(for: Set(topology.code().map(\.path)))
+    let refused = topology.code(of: nodes).filter { running[$0.path] == nil }
     guard refused.isEmpty else {
-      let arguments = refused.contains { model.sources.contains($0.path) } ? argumentLines(of: nodes) : []
-      throw TopologyError(problems: (refused.map(consent.objection) + arguments).map { "\(path): \($0)" })
+      let isProgramRefused = refused.contains { topology.model.sources.contains($0.path) }
+      let arguments = isProgramRefused ? topology.argumentLines(of: nodes) : []
+      throw TopologyError(problems: (refused.map(objection) + arguments).map { "\(path): \($0)" })
     }
     PermittedCode.add(running.values)
-    return movingCode { running[$0] ?? $0 }
+    return topology.movingCode { running[$0] ?? $0 }
   }
 }
 

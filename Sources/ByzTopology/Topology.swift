@@ -9,8 +9,12 @@ import ByzWorkload
 /// Every value can run: all fields are valid and complete, paths are absolute, the protocol's inequalities hold, and
 /// every fault is possible for its node. The existence of files is checked when they are opened.
 ///
+/// A topology is a value, and does no input or output: none of its members opens a file or a socket, starts a process
+/// or prints. Parsing one only asks for the current directory, to make paths absolute. What acts takes a topology as an
+/// argument, and belongs to the type that uses it.
+///
 /// ```swift
-/// let topology = try Topology(file: "topologies/mnist.yaml", overriding: ["training.steps=200"])
+/// let topology = try TopologyFile(path: "topologies/mnist.yaml").read(overriding: ["training.steps=200"])
 /// for warning in topology.warnings { print(warning) }
 /// ```
 public struct Topology: Sendable, Equatable {
@@ -181,12 +185,6 @@ extension Topology {
       $0.nodes.merge(placements) { $1 }
       $0.security = security
     }
-  }
-
-  /// The same run for a new execution: if vectors are signed, it gets a new name.
-  package func withNewRunName() -> Topology {
-    guard settings.areVectorsSigned else { return self }
-    return with { $0.settings.signatures = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))" }
   }
 
   /// The same run for processes on one host, without hosts, addresses and keys.

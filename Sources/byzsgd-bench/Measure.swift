@@ -17,7 +17,7 @@ func measure(
 ) throws -> RunSummary {
   let addresses = try LocalAddresses()
   defer { addresses.remove() }
-  let linked = try topology.linked(links, in: addresses)
+  let linked = try addresses.link(topology, by: links)
   let stopAttack = attack(linked)
   defer { stopAttack() }
   let path = FileManager.default.temporaryDirectory.appending(path: "byzsgd-bench-\(UUID().uuidString)").path
@@ -39,15 +39,15 @@ func measure(
   }
 }
 
-extension Topology {
-  /// This run with links of the kind `links`. If they are protected, `addresses` gets the secret keys.
-  fileprivate func linked(_ links: ModeReport.Links, in addresses: LocalAddresses) throws -> Topology {
-    guard links != .local else { return self }
-    var nodes = nodes
-    for node in quorums.nodeIDs {
-      if node.role == .server { nodes[node]?.address = try addresses.next(.tcp) }
-      if links == .protected { nodes[node]?.publicKey = try addresses.keys.makeSecretKey(of: "\(node)").publicKey }
+extension LocalAddresses {
+  /// `topology` with links of the kind `links`. If they are protected, `keys` gets the secret keys.
+  fileprivate func link(_ topology: Topology, by links: ModeReport.Links) throws -> Topology {
+    guard links != .local else { return topology }
+    var nodes = topology.nodes
+    for node in topology.quorums.nodeIDs {
+      if node.role == .server { nodes[node]?.address = try next(.tcp) }
+      if links == .protected { nodes[node]?.publicKey = try keys.makeSecretKey(of: "\(node)").publicKey }
     }
-    return placing(nodes, security: links == .protected ? .curve : .none)
+    return topology.placing(nodes, security: links == .protected ? .curve : .none)
   }
 }

@@ -3,6 +3,7 @@ import ByzNode
 import ByzProtocol
 import ByzRecord
 import ByzTopology
+import ByzWorkload
 
 /// Measures a step in real processes without faults. Compares it with its unavoidable cost, which is the transfer of
 /// its bytes by libzmq and its gradients; with the same workers under one trusted server that averages; and with other
@@ -27,10 +28,10 @@ enum StepBenchmark {
     var modes: [ModeReport.Links: [ModeReport.Mode: [RunSummary]]] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []
     func add(_ name: String, _ measure: @escaping () throws -> Void) { parts.append((name, measure)) }
-    add("a bare libzmq loop") { bare.append(try topology.secondsPerByte(unless: progress.isInterrupted)) }
+    add("a bare libzmq loop") { bare.append(try secondsPerByte(of: topology, unless: progress.isInterrupted)) }
     add("a gradient and an evaluation") {
-      gradients.append(try topology.secondsOfGradient(unless: progress.isInterrupted))
-      evaluations.append(try topology.secondsOfEvaluation(unless: progress.isInterrupted))
+      gradients.append(try secondsOfGradient(of: topology, unless: progress.isInterrupted))
+      evaluations.append(try secondsOfEvaluation(of: topology, unless: progress.isInterrupted))
     }
     for links in [ModeReport.Links.local, .tcp] {
       add("\(topology.name), \(links.rawValue)") {
@@ -53,12 +54,10 @@ enum StepBenchmark {
       topology, secondsPerByte: Timing(bare), gradient: Timing(gradients), evaluation: Timing(evaluations),
       local: runs[.local] ?? .init(), tcp: runs[.tcp] ?? .init(), modes: ModeReport(modes))
   }
-}
 
-extension Topology {
-  fileprivate func secondsOfGradient(unless isInterrupted: () -> Bool) throws -> Double {
-    let source = try gradientSource(of: quorums.workerIDs[0])
-    let parameters = try model.initialParameters(seed: seed)
+  private static func secondsOfGradient(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
+    let source = try GradientPlan.source(of: topology.quorums.workerIDs[0], in: topology)
+    let parameters = try topology.model.initialParameters(seed: topology.seed)
     var step = 0
     func compute() throws {
       keep(try source.gradient(at: parameters, step: step, draw: 0))
@@ -67,17 +66,18 @@ extension Topology {
     return try Timing.compare(for: 1, unless: isInterrupted, [compute])[0].median
   }
 
-  fileprivate func secondsOfEvaluation(unless isInterrupted: () -> Bool) throws -> Double {
-    let evaluator = try evaluator(of: quorums.serverIDs[0])
-    let parameters = try model.initialParameters(seed: seed)
+  private static func secondsOfEvaluation(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
+    let server = topology.quorums.serverIDs[0]
+    let evaluator = try topology.model(of: server).evaluator(in: WorkloadRun(of: server, in: topology))
+    let parameters = try topology.model.initialParameters(seed: topology.seed)
     return try Timing.compare(for: 0, unless: isInterrupted, [{ keep(try evaluator.evaluate(parameters)) }])[0].median
   }
 
   /// The time that libzmq needs per byte for vectors of this size over ipc.
-  fileprivate func secondsPerByte(unless isInterrupted: () -> Bool) throws -> Double {
+  private static func secondsPerByte(of topology: Topology, unless isInterrupted: () -> Bool) throws -> Double {
     let addresses = try LocalAddresses()
     defer { addresses.remove() }
-    let frame = 4 * model.dimension
+    let frame = 4 * topology.model.dimension
     let count = BareLoop.count(ofFrames: frame)
     let timings = try (0..<5).map { _ in
       if isInterrupted() { throw Interrupted() }
@@ -85,7 +85,9 @@ extension Topology {
     }
     return Timing(timings).median / Double(frame)
   }
+}
 
+extension Topology {
   /// The same workers under one trusted server that averages: the run without any defence.
   fileprivate var undefended: Topology {
     let trusting = Quorums(servers: (1, 0), workers: (quorums.workers.count, 0))

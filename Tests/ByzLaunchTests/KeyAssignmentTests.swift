@@ -54,7 +54,7 @@ import Testing
     #expect(assignment.decisions == [.server(0): .generated, .server(1): .generated, .worker(0): .generated])
     #expect(try content() == Self.text && !FileManager.default.fileExists(atPath: keys.path))
     try assignment.write()
-    let topology = try Topology(file: path)
+    let topology = try TopologyFile(path: path).read()
     #expect(topology == assignment.topology && topology.security == .curve)
     for (id, key) in topology.publicKeys { #expect(try keys.secretKey(of: "\(id)").publicKey == key) }
     #expect(try mode(path) == 0o640 && mode(keys.file(of: "server-0")) == 0o600)
@@ -76,7 +76,7 @@ import Testing
     let assignment = try KeyAssignment(file: path, directory: keys)
     #expect(assignment.decisions == [.server(0): .generated, .server(1): .elsewhere, .worker(0): .published])
     try assignment.write()
-    let topology = try Topology(file: path)
+    let topology = try TopologyFile(path: path).read()
     #expect(topology.publicKeys[.worker(0)] == mine.publicKey && topology.publicKeys[.server(1)] == theirs.publicKey)
     #expect(!keys.holdsSecretKey(of: "server-1"))
   }
@@ -120,7 +120,7 @@ import Testing
   @Test func aFileWithAByteOrderMarkGetsKeys() throws {
     try ("\u{FEFF}" + Self.text).write(toFile: path, atomically: true, encoding: .utf8)
     try KeyAssignment(file: path, directory: keys).write()
-    #expect(try Topology(file: path).publicKeys.count == 3)
+    #expect(try TopologyFile(path: path).read().publicKeys.count == 3)
     #expect(FileManager.default.contents(atPath: path)?.starts(with: [0xEF, 0xBB, 0xBF]) == true)
   }
 
@@ -137,6 +137,6 @@ import Testing
     try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: "topology.yaml")
     try KeyAssignment(file: link, directory: keys).write()
     #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == "topology.yaml")
-    #expect(try Topology(file: path).publicKeys.count == 3)
+    #expect(try TopologyFile(path: path).read().publicKeys.count == 3)
   }
 }

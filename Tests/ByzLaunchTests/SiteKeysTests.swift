@@ -63,7 +63,7 @@ import Testing
   }
 
   private func value(_ site: String) throws -> String {
-    try Terms(of: Topology(file: path(site)), at: path(site)).value
+    try Terms(of: TopologyFile(path: path(site)).read(), at: path(site)).value
   }
 
   /// A file with new keys in the name of `site`.
@@ -140,14 +140,14 @@ import Testing
     try write("import helper", to: "beta/model.py")
     try write("", to: "beta/helper.py")
     let copy = try write("other code", to: "beta/__pycache__/helper.cpython-311.pyc")
-    for files in try AgreedFiles.all(of: Topology(file: path("beta"))) { try files.removeCompiledCopies() }
+    for files in try AgreedFiles.all(of: TopologyFile(path: path("beta")).read()) { try files.removeCompiledCopies() }
     #expect(!FileManager.default.fileExists(atPath: copy))
   }
 
   @Test func aWrongAddressInOneCopyHasAnotherValue() throws {
     try exchangeKeys()
     try edit("beta", "alpha:7000", "gamma:7000")
-    let values = try sites.map { try Terms.addressValue(of: Topology(file: path($0))) }
+    let values = try sites.map { try Terms.addressValue(of: TopologyFile(path: path($0)).read()) }
     #expect(values[0] == values[2])
     #expect(values[0] != values[1])
   }
@@ -155,7 +155,7 @@ import Testing
   @Test func theValueCoversTheInitialModel() throws {
     try exchangeKeys()
     for (site, weight) in zip(sites, [Float(1), 2, 1]) {
-      let topology = try Topology(file: path(site))
+      let topology = try TopologyFile(path: path(site)).read()
       try RunDirectory(path: "\(root)/run").export(Vector([0, weight]), of: topology, to: "\(root)/\(site)/start")
       try edit(site, "name: joint", "name: joint\ninitial_model: start")
     }
@@ -215,9 +215,9 @@ import Testing
 
   @Test func aNodeKeepsItsStateIfItsSiteIsOnlyWrittenDifferently() throws {
     try exchangeKeys()
-    let before = try Topology(file: path("beta"))
+    let before = try TopologyFile(path: path("beta")).read()
     try edit("beta", "site: gamma", "host: gamma")
-    let after = try Topology(file: path("beta"))
+    let after = try TopologyFile(path: path("beta")).read()
     #expect(MemberChange(from: before, to: after, usesHosts: false, isOfOneSite: true) == nil)
   }
 }

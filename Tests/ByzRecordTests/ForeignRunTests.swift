@@ -26,7 +26,7 @@ import Testing
     let text = try String(contentsOfFile: directory.topology, encoding: .utf8)
     let long = "\(text)# \(String(repeating: "x", count: 2 << 20))\n"
     try long.write(toFile: directory.topology, atomically: true, encoding: .utf8)
-    #expect(try directory.readTopology() == topology && Topology(file: directory.topology) == topology)
+    #expect(try directory.readTopology() == topology && TopologyFile(path: directory.topology).read() == topology)
   }
 
   /// A pipe without a writer, and a link to an endless file.

@@ -58,7 +58,7 @@ import Testing
     let summary = try collect()
     #expect(summary.outcome == .completed && summary.lost.isEmpty && summary.reasons.isEmpty && summary.steps == 3)
     #expect(summary.modelSpread == 0 && summary.servers.count == 5 && summary.secondsToFirstStep != nil)
-    #expect(try Topology(file: result.topology) == Topology(yaml: topology.yaml, file: "test.yaml"))
+    #expect(try TopologyFile(path: result.topology).read() == Topology(yaml: topology.yaml, file: "test.yaml"))
     for id in ids {
       for (ours, theirs) in [
         (result.metrics(of: id), host("host-\(id.index % 2)").metrics(of: id)),

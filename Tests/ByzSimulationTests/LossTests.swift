@@ -83,7 +83,7 @@ private let modes: [TrainingMode] =
       of: topology,
       observer: { occurrence in
         if case .reported(.nonFinite(let step)) = occurrence.what { lost[occurrence.node, default: []].append(step) }
-      }, gradients: { try topology.gradientSource(of: $0) })
+      }, gradients: { try GradientPlan.source(of: $0, in: topology) })
     return (try simulation.run(), lost)
   }
 

@@ -16,7 +16,7 @@ import Testing
   private static func run(
     _ name: String, set assignments: [String] = [], backsOff: Bool = true
   ) throws -> (Topology, Simulation.Result) {
-    let topology = try Topology(file: "\(directory)/\(name).yaml", overriding: assignments)
+    let topology = try TopologyFile(path: "\(directory)/\(name).yaml").read(overriding: assignments)
     var hooks = Simulation.Hooks.identity
     if !backsOff { hooks.configure = { $0.maxRetryFactor = 1 } }
     return (topology, Swarm.run(topology, hooks: hooks))
@@ -39,7 +39,7 @@ import Testing
     ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
   ])
   func aScenarioStillShowsItsBug(name: String, bug: PlantedBug, invariant: Violation.Invariant) throws {
-    let result = Swarm.run(try Topology(file: "\(Self.directory)/\(name).yaml"), hooks: bug.hooks)
+    let result = Swarm.run(try TopologyFile(path: "\(Self.directory)/\(name).yaml").read(), hooks: bug.hooks)
     #expect(result.violations.first?.invariant == invariant)
   }
 

@@ -98,7 +98,7 @@ private let rough = Schedule(
   @Test func theNumberOfThreadsDoesNotChangeTheRun() throws {
     let topology = quadratic(faults: [.server(4): arbitrary, .worker(3): arbitrary], schedule: rough)
     let digests = try [0, 1, 3].map { threads in
-      let simulation = try Simulation(of: topology, threads: threads) { try topology.gradientSource(of: $0) }
+      let simulation = try Simulation(of: topology, threads: threads) { try GradientPlan.source(of: $0, in: topology) }
       return try simulation.run().digest
     }
     #expect(Set(digests).count == 1)

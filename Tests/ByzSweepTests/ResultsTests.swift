@@ -25,7 +25,7 @@ import Testing
   private func summary(
     _ outcome: Outcome = .completed, accuracy: Double? = nil, loss: Double? = 0.5, reasons: [String] = []
   ) throws -> RunSummary {
-    let topology = try Topology(file: Self.topology)
+    let topology = try TopologyFile(path: Self.topology).read()
     var summary = SummaryBuilder(
       topology: topology, directory: RunDirectory(path: "/nowhere"), launchedAt: 0, result: RunResult([:], in: topology)
     ).build()
@@ -103,7 +103,7 @@ import Testing
 
   @Test func theNameOfARunCoversAllThatMatters() throws {
     func id(_ set: [String] = [], as kind: RunKind = .simulated, by program: String = "a1") throws -> String {
-      let topology = try Topology(file: Self.topology, overriding: set)
+      let topology = try TopologyFile(path: Self.topology).read(overriding: set)
       return SweptRun(topology, as: kind, by: program, importing: try PythonSources(of: [], beside: "/byzsgd")).id
     }
     let base = try id()
@@ -127,7 +127,7 @@ import Testing
     }
     func id() throws -> String {
       let set = ["training.aggregation=python:\(root)/own/rules.py:middle"]
-      let topology = try Topology(file: Self.topology, overriding: set)
+      let topology = try TopologyFile(path: Self.topology).read(overriding: set)
       return SweptRun(
         topology, as: .simulated, by: "a1", importing: try PythonSources(of: [topology], beside: "\(root)/byzsgd")
       ).id

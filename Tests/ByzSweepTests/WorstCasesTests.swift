@@ -20,7 +20,7 @@ import Testing
         attacks: results)
     }
     return WorstCases(
-      of: try Topology(file: "\(Repository.root)/topologies/quadratic.yaml"), by: .accuracy,
+      of: try TopologyFile(path: "\(Repository.root)/topologies/quadratic.yaml").read(), by: .accuracy,
       rules: rules, notApplicable: [], failures: [], report: "report.html")
   }
 

@@ -31,7 +31,7 @@ import Testing
   /// The programs that run in place of `program`; nil if it must not run.
   private func running(_ program: String, _ consent: CodeConsent) throws -> [String]? {
     let topology = try topology(program)
-    return try? topology.running(by: consent, for: topology.quorums.nodeIDs, from: path).code().map(\.path)
+    return try? consent.permit(topology, from: path).code().map(\.path)
   }
 
   @Test func codeBesideTheTopologyRuns() throws {
@@ -106,7 +106,7 @@ import Testing
   @Test func oneFileStandsForOneName() throws {
     let topology = try topology("../elsewhere/model.py", set: ["training.aggregation=python:model.py:f"])
     func code(_ consent: CodeConsent) -> [String]? {
-      try? topology.running(by: consent, for: topology.quorums.nodeIDs, from: path).code().map(\.path)
+      try? consent.permit(topology, from: path).code().map(\.path)
     }
     let own = "\(root)/own/model.py"
     let other = "\(root)/elsewhere/model.py"
@@ -117,9 +117,8 @@ import Testing
     let assignments = ["training.aggregation=python:rules.py:f"]
     let resumed = try self.topology("/there/model.py", set: assignments)
     #expect(
-      try resumed.running(
-        by: run.adding(optionsOf: path, assignments: assignments), for: [.server(0)], from: path
-      ).code().map(\.path) == ["/here/model.py", "/here/rules.py"])
+      try run.adding(optionsOf: path, assignments: assignments).permit(resumed, for: [.server(0)], from: path)
+        .code().map(\.path) == ["/here/model.py", "/here/rules.py"])
     let alone = CodeConsent(beside: path, isInRun: true).adding(optionsOf: path, assignments: ["model.python=model.py"])
     #expect(try running("model.py", alone) == nil)
   }
@@ -128,7 +127,7 @@ import Testing
     let topology = try topology(
       "model.py", set: ["training.aggregation=python:../elsewhere/rules.py:f", "faults.worker-1=python:/x/a.py:g"])
     func problems(_ consent: CodeConsent, _ nodes: [NodeID]) -> [String] {
-      let error = #expect(throws: TopologyError.self) { try topology.running(by: consent, for: nodes, from: "t.yaml") }
+      let error = #expect(throws: TopologyError.self) { try consent.permit(topology, for: nodes, from: "t.yaml") }
       return error?.problems ?? []
     }
     let beside = CodeConsent(beside: path)
@@ -140,7 +139,7 @@ import Testing
       ])
     // Each host checks only the code that its nodes execute.
     #expect(problems(beside, [.worker(1)]).count == 1)
-    #expect(throws: Never.self) { try topology.running(by: beside, for: [.worker(0)], from: "t.yaml") }
+    #expect(throws: Never.self) { try beside.permit(topology, for: [.worker(0)], from: "t.yaml") }
     #expect(
       problems(CodeConsent(beside: path, isInRun: true), [.worker(0)]) == [
         "t.yaml: model.python: code in a run directory may come from an attacker: read \(root)/own/model.py, then add "
@@ -153,16 +152,16 @@ import Testing
     let rule = "training.aggregation=python:../elsewhere/rules.py:f"
     let topology = try topology("model.py", set: [rule, "faults.worker-1='\(fault)'", "faults.worker-2=reversed"])
     let beside = CodeConsent(beside: path)
-    let error = #expect(throws: TopologyError.self) { try topology.running(by: beside, for: [.worker(1)], from: path) }
+    let error = #expect(throws: TopologyError.self) { try beside.permit(topology, for: [.worker(1)], from: path) }
     #expect(error?.description.contains("add --code \(root)/elsewhere/rules.py") == true)
-    #expect(throws: Never.self) { try topology.running(by: beside, for: [.worker(0), .worker(2)], from: path) }
+    #expect(throws: Never.self) { try beside.permit(topology, for: [.worker(0), .worker(2)], from: path) }
   }
 
   /// worker-0 is not expected to call the rule, so the topology is accepted for it.
   @Test func aFileThatNoNodeHereShouldNeedStaysRefused() throws {
     let topology = try topology("model.py", set: ["training.aggregation=python:../elsewhere/rules.py:f"])
     #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/own/model.py") }
-    _ = try topology.running(by: CodeConsent(beside: path), for: [.worker(0)], from: path)
+    _ = try CodeConsent(beside: path).permit(topology, for: [.worker(0)], from: path)
     try PermittedCode.check("\(root)/own/model.py")
     #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/elsewhere/rules.py") }
   }

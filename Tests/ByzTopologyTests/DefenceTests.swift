@@ -74,7 +74,9 @@ import Testing
     ("classes:count=1", "none", false),
   ]) func checkSuggestsBalanceWhereItHelps(partition: String, balance: String, suggests: Bool) throws {
     let path = "\(Repository.root)/topologies/mnist.yaml"
-    let topology = try Topology(file: path, overriding: ["data.partition=\(partition)", "training.balance=\(balance)"])
+    let topology = try TopologyFile(path: path).read(overriding: [
+      "data.partition=\(partition)", "training.balance=\(balance)",
+    ])
     let shares = try #require(TopologyReport(topology, file: path).shares)
     #expect(shares.contains("training.balance: classes") == suggests)
   }

@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzWorkload
 import Testing
 
 @testable import ByzTopology
@@ -40,7 +41,7 @@ import Testing
   }
 
   @Test func remainingWorkersKeepTheirShares() throws {
-    #expect(try read("0", "2").run(of: .worker(2)).workers == 3)
+    #expect(try WorkloadRun(of: .worker(2), in: read("0", "2")).workers == 3)
   }
 
   @Test func aRangeOfFaultsSkipsGaps() throws {

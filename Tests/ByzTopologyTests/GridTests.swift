@@ -89,7 +89,9 @@ import Testing
   }
 
   @Test func aTopologyIsReadAsItsFileSays() throws {
-    let direct = try Topology(file: Self.quadratic, overriding: ["training.steps=7", "training.aggregation=median"])
+    let direct = try TopologyFile(path: Self.quadratic).read(overriding: [
+      "training.steps=7", "training.aggregation=median",
+    ])
     let gridded = try topologies(small("{training.aggregation: [median]}"), set: ["training.steps=7"])
     #expect(gridded == [direct])
   }

@@ -106,7 +106,7 @@ import Testing
     let topology = try topology("")
     let configuration = topology.protocolConfiguration
     #expect(configuration.training.rate(at: 7) == 1 && configuration.training.gradientClip == nil)
-    let run = topology.run(of: .worker(0))
+    let run = WorkloadRun(of: .worker(0), in: topology)
     #expect(run.localSteps == 4 && run.steps == 9)
     #expect(configuration.dimension == 10 && configuration.statistics == 4 && !configuration.usesFilters)
     #expect(try topology.described() == topology && topology.yaml.contains("optimizer: own"))
@@ -126,7 +126,7 @@ import Testing
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
       """)
-    let run = topology.run(of: .worker(0), keepingIn: "/state")
+    let run = WorkloadRun(of: .worker(0), in: topology, keepingIn: "/state")
     #expect(run.localSteps == 1 && run.steps == 15 && run.state?.every == 6)
   }
 

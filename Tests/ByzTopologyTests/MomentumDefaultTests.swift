@@ -45,7 +45,7 @@ import Testing
   @Test func newTopologiesLeaveItOpen() throws {
     var template = TopologyTemplate(hosts: ["alpha"], servers: 5, workers: 7)
     template.program = "own.py"
-    let open = try Topology.draft(yaml: template.yaml(file: "/f/t.yaml"), file: "/f/t.yaml")
+    let open = try TopologyDraft(yaml: template.yaml(file: "/f/t.yaml"), file: "/f/t.yaml").topology
     #expect(try open.computing(with: topology(Self.own).model).training.momentum == nil)
     #expect(try open.computing(with: topology(Self.gradients).model).training.momentum == Self.plain)
   }

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzTopology
+import ByzWorkload
 import Testing
 
 @Suite struct PoisonTests {
@@ -13,7 +14,7 @@ import Testing
     ] as [(String, Poison?)])
   func serversMeasureTheTargetedAttack(fault: String, poison: Poison?) throws {
     let topology = try Topology(yaml: Self.network + Self.nodes, file: "t.yaml", faults: ["worker-5-6=\(fault)"])
-    #expect(topology.run(of: .server(0)).targetedPoison == poison)
+    #expect(WorkloadRun(of: .server(0), in: topology).targetedPoison == poison)
   }
 
   @Test(arguments: [

@@ -58,7 +58,7 @@ import Testing
   @Test func theRequestForConsentShowsArguments() throws {
     let topology = try read(#"workers.nodes.1.arguments=[--output, "x\e[2J"]"#)
     let error = #expect(throws: TopologyError.self) {
-      try topology.running(by: CodeConsent(beside: "/topologies/t.yaml"), for: [.worker(1)], from: "t.yaml")
+      try CodeConsent(beside: "/topologies/t.yaml").permit(topology, for: [.worker(1)], from: "t.yaml")
     }
     let line = try #require(error?.problems.last)
     #expect(line.hasPrefix("t.yaml: the program of worker-1 gets the arguments --output ") && !line.contains("\u{1B}"))

@@ -79,7 +79,7 @@ import Testing
 
   private func problems(_ path: String) -> [String] {
     do {
-      _ = try Topology(file: path)
+      _ = try TopologyFile(path: path).read()
       return []
     } catch {
       return error.problems
@@ -90,7 +90,8 @@ import Testing
     try withDirectory { directory in
       let path = "\(directory)/first.yaml"
       try Examples.smallest.write(toFile: path, atomically: true, encoding: .utf8)
-      let topology = try Topology(file: path, overriding: ["data.path=../data"], faults: ["worker-0=sign-flip"])
+      let topology = try TopologyFile(path: path).read(
+        overriding: ["data.path=../data"], faults: ["worker-0=sign-flip"])
       #expect(topology.name == "first")
       #expect(
         topology.model as? NeuralNetwork

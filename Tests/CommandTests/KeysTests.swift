@@ -38,7 +38,7 @@ import Testing
     // Its output is valid in a topology.
     let pasted = "{id: worker-0, \(first.output.dropLast())}"
     try write("{id: server-0, public_key: \"\(SecretKey().publicKey)\", address: 'tcp://h:1'}", workers: pasted)
-    #expect(try Topology(file: topology).publicKeys[.worker(0)] == key)
+    #expect(try TopologyFile(path: topology).read().publicKeys[.worker(0)] == key)
 
     let second = try Program.run("keys", "--node", "worker-3", "--keys", keys)
     #expect(second.status == 0 && second.output == first.output)
@@ -80,7 +80,7 @@ import Testing
     #expect(try Program.run("check", topology).output.contains("digest: not known: "))
     let second = try Program.run("keys", topology, "--node", "server-1", "--keys", other)
     #expect(second.status == 0 && second.output.contains("worker-0: skipped"), "\(second.errors)")
-    let read = try Topology(file: topology)
+    let read = try TopologyFile(path: topology).read()
     #expect(try read.publicKeys[.server(1)] == KeyDirectory(path: other).secretKey(of: "server-1").publicKey)
     #expect(try read.publicKeys[.worker(0)] == KeyDirectory(path: one).secretKey(of: "worker-0").publicKey)
     let third = try Program.run("keys", topology, "--node", "server-1", "--keys", other)

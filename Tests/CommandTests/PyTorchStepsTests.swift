@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzRecord
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -59,9 +60,10 @@ import Testing
         """, file: "steps.yaml")
     let topology = try read.described(by: read.model.described(seed: read.seed))
     // As in a simulation, so that both draw the same batches.
-    let own = try #require(try topology.gradientSource(of: .worker(0), sharing: CommonExamples()) as? LocalSteps)
+    let own = try #require(
+      try GradientPlan.source(of: .worker(0), in: topology, sharing: CommonExamples()) as? LocalSteps)
     let node = LocalSteps(source: OneByOne(source: own.source), training: own.training, statistics: own.statistics)
-    let start = try topology.initialParameters()
+    let start = try InitialModel(of: topology).parameters()
     var skipped = 0
     var huge = 0
     var rounded = 0

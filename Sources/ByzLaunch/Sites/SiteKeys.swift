@@ -16,7 +16,7 @@ package struct SiteKeys {
   package init(site: String?, topology path: String, directory: KeyDirectory) throws {
     self.path = path
     self.directory = directory
-    self.site = try site ?? Self.owner(of: directory, in: Topology.draft(file: path))
+    self.site = try site ?? Self.owner(of: directory, in: TopologyDraft(file: path).topology)
   }
 
   private static func owner(of directory: KeyDirectory, in topology: Topology) throws(Failure) -> String {
@@ -33,9 +33,9 @@ package struct SiteKeys {
   ///
   /// - Returns: the path of the file with the public keys, which is beside the topology.
   package func create() throws -> String {
-    let topology = try Topology.draft(file: path)
+    let topology = try TopologyDraft(file: path).topology
     let own = try topology.nodes(ofSite: site)
-    try topology.checkUseBySites(at: path)
+    try Terms.checkUseBySites(of: topology, at: path)
     try checkSecrets(of: own.filter { topology.nodes[$0]?.publicKey != nil }, in: topology)
     try KeyAssignment(file: path, directory: directory, nodes: Set(own)).write()
     let keys = try own.map { ($0, try directory.secretKey(of: "\($0)").publicKey) }
@@ -112,7 +112,7 @@ package struct SiteKeys {
 
   /// The sites whose keys the topology still lacks.
   package func missingSites() throws -> [String] {
-    let keyless = try Topology.draft(file: path).nodes.values.filter { $0.publicKey == nil }
+    let keyless = try TopologyDraft(file: path).topology.nodes.values.filter { $0.publicKey == nil }
     return Set(keyless.compactMap(\.resolvedSite)).sorted()
   }
 }

@@ -23,13 +23,13 @@ package struct Terms: Equatable {
   ///   - path: its file, for errors.
   /// - Throws: if sites that distrust each other must not run `topology`, or a file cannot be read.
   package init(of topology: Topology, at path: String) throws {
-    try topology.checkUseBySites(at: path)
+    try Self.checkUseBySites(of: topology, at: path)
     guard topology.security == .curve else {
       throw Failure(
         description: "\(path): links are not protected, so anyone could act in any site's name; remove security: none "
           + "if it is there, and exchange keys with byzsgd keys --site")
     }
-    let initial = try topology.initialModelHash().map { ["initial model \($0)"] } ?? []
+    let initial = try InitialModel(of: topology).hash().map { ["initial model \($0)"] } ?? []
     lines = try topology.termLines + AgreedFiles.all(of: topology).flatMap { try $0.lines() } + initial
   }
 
@@ -89,28 +89,25 @@ package struct Terms: Equatable {
         + changes(since: shown).map { "  \($0)\n" }.joined()
         + "If all sites want this change, make it in your own files, \(steps)")
   }
-}
 
-extension Topology {
   /// Checks what sites need of a topology before they exchange keys. `path` is its file.
-  func checkUseBySites(at path: String) throws(Failure) {
-    if let problem = problemForSites { throw Failure(description: "\(path): \(problem)") }
-    if !isDescribed { throw Failure(description: "\(path): model.python: \(TopologyReport.howToDescribe(path))") }
+  static func checkUseBySites(of topology: Topology, at path: String) throws(Failure) {
+    if let problem = problemForSites(in: topology, at: path) { throw Failure(description: "\(path): \(problem)") }
   }
 
-  private var problemForSites: String? {
-    if let node = faults.keys.min() {
+  private static func problemForSites(in topology: Topology, at path: String) -> String? {
+    if let node = topology.faults.keys.min() {
       return "faults: \(node) would attack or fail on purpose; a run of several sites has no faults, so remove them"
     }
-    if let node = quorums.nodeIDs.first(where: { nodes[$0]?.resolvedSite == nil }) {
+    if let node = topology.quorums.nodeIDs.first(where: { topology.nodes[$0]?.resolvedSite == nil }) {
       return "\(node) belongs to no site; list each node with its site or host"
     }
-    if let server = quorums.serverIDs.first(where: { nodes[$0]?.address == nil }) {
+    if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.address == nil }) {
       return "\(server) has no address, so other sites cannot reach it; add one to its entry"
     }
-    if launch.files?.isEmpty == false, Ledger.isCurrentLimited {
+    if topology.launch.files?.isEmpty == false, Ledger.isCurrentLimited {
       return "launch.files: this site's ledger has a limit, and the hash of a file can reveal data in it; leave it out"
     }
-    return nil
+    return topology.isDescribed ? nil : "model.python: \(TopologyReport.howToDescribe(path))"
   }
 }

@@ -7,13 +7,13 @@ import Foundation
 
 /// A file that `byzsgd export` has written, perhaps at another site.
 package struct ExportedFile {
-  private let file: Safetensors.File
+  let file: Safetensors.File
 
-  /// - Throws: unless `path` is a whole safetensors file.
-  package init(path: String) throws {
+  /// - Throws: unless `path` is a whole safetensors file of at most `limit` bytes.
+  package init(path: String, atMost limit: Int = .max) throws {
     do {
       let target = URL(filePath: path).resolvingSymlinksInPath().path
-      file = try Safetensors.File(UntrustedFile(target), atMost: .max, path: path)
+      file = try Safetensors.File(UntrustedFile(target), atMost: limit, path: path)
     } catch let error as ReadFailure {
       throw Failure(description: "cannot read \(path): \(error)")
     }
@@ -24,7 +24,37 @@ package struct ExportedFile {
 
   /// - Throws: errors of the user's program, and unless the file has finite parameters of the model of `topology`.
   package func parameters(of topology: Topology) throws -> Vector {
-    try topology.parameters(in: file, besides: topology.model.initialParameters(seed: topology.seed))
+    try parameters(of: topology.model.tensors, besides: topology.model.initialParameters(seed: topology.seed))
+  }
+
+  /// These tensors of the file. Placeholders come from `own`, since an exported file has them only as notes.
+  func parameters(of tensors: [ParameterShape], besides own: Vector) throws -> Vector {
+    let parameters = try Vector(uninitialized: own.count) { result in
+      var start = 0
+      for tensor in tensors {
+        let range = start..<start + tensor.count
+        start = range.upperBound
+        if tensor.isPlaceholder {
+          let here = own.part(range).elements
+          try check(here, asPlaceholder: tensor)
+          _ = result[range].update(fromContentsOf: here)
+        } else {
+          try file.copy(file.modelRange([tensor]), to: UnsafeMutableBufferPointer(rebasing: result[range]))
+        }
+      }
+    }
+    guard parameters.isFinite else { throw file.notFinite }
+    return parameters
+  }
+
+  private func check(_ here: [Float], asPlaceholder tensor: ParameterShape) throws {
+    let noted = file.notes[tensor.name].flatMap { try? JSON.value([Float].self, in: Data($0.utf8)) }
+    let there = try noted ?? file.range(of: [tensor]).map(file.vector)?.elements ?? here
+    // The tolerance covers bfloat16.
+    guard zip(here, there).allSatisfy({ abs($0 - $1) <= 1e-4 + 1e-2 * abs($0) }) else {
+      throw Safetensors.Malformed(
+        path: file.path, reason: "\(tensor.name) has other values in this program or with this seed")
+    }
   }
 }
 

@@ -74,7 +74,7 @@ extension RunDirectory {
     var found: [Checkpoint] = []
     var problems: [String] = []
     do {
-      if let initial = try topology.initialCheckpoint(of: node, besides: steps) { found.append(initial) }
+      if let initial = try InitialModel(of: topology).checkpoint(of: node, besides: steps) { found.append(initial) }
     } catch  where topology.initialModel != nil {
       problems.append("\(error)")
     }

@@ -131,7 +131,7 @@ extension Simulation {
 
   private func savedCheckpoints(of node: Int) throws -> [Checkpoint] {
     let saved = nodes[node].disk.checkpoints
-    let initial = try topology.initialCheckpoint(of: roster.id(node), besides: saved.map(\.step))
+    let initial = try InitialModel(of: topology).checkpoint(of: roster.id(node), besides: saved.map(\.step))
     return (initial.map { [$0] } ?? []) + saved
   }
 

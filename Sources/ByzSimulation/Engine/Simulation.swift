@@ -12,7 +12,7 @@ import ByzWorkload
 /// The topology determines everything: the same topology gives the same run, bit for bit.
 ///
 /// ```swift
-/// let simulation = try Simulation(of: topology) { worker in try topology.gradientSource(of: worker) }
+/// let simulation = try Simulation(of: topology) { try GradientPlan.source(of: $0, in: topology) }
 /// let result = try simulation.run()
 /// for violation in result.violations { print(violation) }
 /// ```
@@ -157,7 +157,7 @@ public final class Simulation {
       topology.schedule.scaled(forLocalSteps: training.localSteps), roster: roster, seed: topology.seed)
     links = LinkQueues(nodes: roster.all.count, capacity: 2 * configuration.settings.retainedSteps)
     checker = Checker(
-      configuration, isHonest: isHonest, initialParameters: try topology.initialParameters(),
+      configuration, isHonest: isHonest, initialParameters: try InitialModel(of: topology).parameters(),
       holdsDelta: Self.holdsDelta(topology))
     quietTime = Self.quietTime(network, configuration)
     planEnd = Self.planEnd(topology.schedule, configuration.settings)
@@ -185,7 +185,7 @@ public final class Simulation {
     let machine = try topology.machine(
       of: roster.id(node), resuming: checkpoints, after: previous?.disk.promised, in: machineConfiguration,
       faultPlan: faultPlan,
-      signing: signing(node, after: previous))
+      signing: signing(node, after: previous), initialParameters: InitialModel(of: topology).parameters)
     return hooks.machine(machine, configuration.quorums, signatures.signer)
   }
 

@@ -58,7 +58,7 @@ public enum Swarm {
   ) -> Simulation.Result {
     do {
       let simulation = try Simulation(
-        of: topology, hooks: hooks, observer: observe, gradients: { try topology.gradientSource(of: $0) })
+        of: topology, hooks: hooks, observer: observe, gradients: { try GradientPlan.source(of: $0, in: topology) })
       simulation.checksInvariants = true
       simulation.endsAtViolation = endsAtViolation
       return try simulation.run()

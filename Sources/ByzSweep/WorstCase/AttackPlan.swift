@@ -37,8 +37,7 @@ public struct AttackPlan {
     }
 
     func topology(overriding assignments: [String], faults: [String]) throws(TopologyError) -> Topology {
-      let topology = try Topology(file: path, overriding: assignments, faults: faults)
-      return try topology.running(by: consent, for: topology.quorums.nodeIDs, from: path)
+      try consent.permit(TopologyFile(path: path).read(overriding: assignments, faults: faults), from: path)
     }
   }
 
@@ -118,7 +117,7 @@ public struct AttackPlan {
     defer { model.release() }
     do {
       for (worker, poison) in run.faults.compactMapValues(\.poison).sorted(by: { $0.key < $1.key }) {
-        _ = try run.model(of: worker).gradientSource(of: worker.index, in: run.preflightRun(of: worker))
+        _ = try run.model(of: worker).gradientSource(of: worker.index, in: WorkloadRun(preflightOf: worker, in: run))
           .gradient(at: model.initialParameters(seed: topology.seed), step: 0, draw: 0, poison: poison, work: nil)
       }
       return true

@@ -104,9 +104,7 @@ extension Grid {
       let labels = zip(axes, choice).map { axis, index in axis.values[index].label }
       do {
         var topology = try topology(of: choice)
-        if let consent {
-          topology = try topology.running(by: consent, for: topology.quorums.nodeIDs, from: topologyPath)
-        }
+        if let consent { topology = try consent.permit(topology, from: topologyPath) }
         found.append(Combination(labels: labels, topology: .success(topology)))
       } catch {
         if error.violations.isEmpty {

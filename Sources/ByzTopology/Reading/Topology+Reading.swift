@@ -8,11 +8,11 @@ enum TopologyKey: String, CaseIterable {
 }
 
 extension Topology {
-  /// Reads the topology at `path`.
+  /// Parses the text of a topology. `TopologyFile` reads one from its file.
   ///
   /// - Parameters:
-  ///   - text: the file's text; nil to read the file.
-  ///   - path: a file or a pipe, also for error messages.
+  ///   - text: the YAML.
+  ///   - path: the file or pipe that it comes from, for relative paths, the default name and error messages.
   ///   - assignments: arguments of `--set`, such as `training.steps=200`, applied in order. A field is the keys from
   ///     the root joined by dots, with indices for the items of lists. The value is YAML, and `null` removes a field.
   ///     Paths in values are relative to the file.
@@ -21,10 +21,10 @@ extension Topology {
   ///   - isRecord: whether this is the record of a run. It may have a longer cooldown than new runs can, and
   ///     retired faults. So read a topology without this before its nodes run.
   public init(
-    yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = [],
+    yaml text: String, file path: String, overriding assignments: [String] = [], faults: [String] = [],
     assuming defaults: [String] = [], isRecord: Bool = false
   ) throws(TopologyError) {
-    var tree = try Topology.tree(in: TopologyFile(path: path).text(given: text), of: path)
+    var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
     var assigned: [[String]] = []
     for option in assignments {
@@ -45,13 +45,6 @@ extension Topology {
       if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
     }
     try self.init(tree, file: path, isRecord: isRecord)
-  }
-
-  /// Reads a topology in which keys may still be missing, as with `security: none`.
-  public static func draft(
-    yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = []
-  ) throws(TopologyError) -> Topology {
-    try Topology(yaml: text, file: path, overriding: assignments + ["security=none"], faults: faults)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {

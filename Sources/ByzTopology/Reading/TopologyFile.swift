@@ -8,8 +8,18 @@ extension Topology {
 }
 
 /// A topology's file or pipe, and the directory to which its paths are relative.
-struct TopologyFile {
+public struct TopologyFile {
   let path: String
+
+  /// The file or pipe at `path`, which is not opened yet.
+  public init(path: String) { self.path = path }
+
+  /// Reads the topology. `Topology(yaml:file:)` explains the parameters.
+  public func read(
+    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = []
+  ) throws(TopologyError) -> Topology {
+    try Topology(yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults)
+  }
 
   /// The directory to which paths in the file are relative.
   var directory: String { ownDirectory ?? FileManager.default.currentDirectoryPath }
@@ -34,7 +44,7 @@ struct TopologyFile {
   /// - Parameters:
   ///   - known: the text; nil to read it.
   ///   - isNamedInFile: whether the path comes from another file. Then it must be a regular file.
-  func text(given known: String?, isNamedInFile: Bool = false) throws(TopologyError) -> String {
+  func text(given known: String? = nil, isNamedInFile: Bool = false) throws(TopologyError) -> String {
     if let known { return known }
     if path.hasSuffix(".py") {
       throw TopologyError(problems: [

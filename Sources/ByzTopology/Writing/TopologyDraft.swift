@@ -20,10 +20,13 @@ public struct TopologyDraft {
   /// - Parameters:
   ///   - text: the file's text; nil to read the file.
   ///   - path: the file's path, also for error messages.
-  public init(yaml text: String? = nil, file path: String) throws(TopologyError) {
+  ///   - assignments: arguments of `--set`. Like `faults`, they change `topology` and not `text`.
+  public init(
+    yaml text: String? = nil, file path: String, overriding assignments: [String] = [], faults: [String] = []
+  ) throws(TopologyError) {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
-    topology = try Topology.draft(yaml: self.text, file: path)
+    topology = try Topology(yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults)
   }
 }
 
@@ -77,7 +80,7 @@ extension TopologyDraft {
     }
     let result = lines.inserting(insertions)
     let expected = topology.with { for (id, key) in keys { $0.nodes[id]?.publicKey = key } }
-    guard (try? Topology.draft(yaml: result, file: path)) == expected else {
+    guard (try? TopologyDraft(yaml: result, file: path).topology) == expected else {
       throw Origin.line(1, of: path).error(
         "cannot insert keys into these lists of nodes; write each node as {id: \(NodeID.server(0)), ...}, or add each "
           + "public_key by hand"
@@ -100,7 +103,7 @@ extension TopologyDraft {
     // The program may have run from another path, or with other arguments.
     let described = topology.model.python?.described(as: described) ?? described
     let result = try topology.isDescribed ? replacing(with: described) : inserted(described)
-    let read = try? Topology.draft(yaml: result, file: path)
+    let read = try? TopologyDraft(yaml: result, file: path).topology
     var expected = topology.computing(with: described)
     if let read {
       // Their defaults depend on the optimizer.

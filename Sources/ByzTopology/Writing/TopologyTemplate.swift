@@ -51,7 +51,7 @@ public struct TopologyTemplate: Sendable {
     if let optionError { throw TopologyError(problems: [optionError]) }
     let text = text(for: try hosts.map { host throws(TopologyError) in try TemplateHost(host) })
     do {
-      _ = try Topology.draft(yaml: text, file: path)
+      _ = try TopologyDraft(yaml: text, file: path)
     } catch {
       // Every field is valid by now, so only their combination can fail.
       let sentences = error.violations.isEmpty ? error.problems : error.violations

@@ -10,7 +10,7 @@ package enum PermittedCode {
   private static let paths = Mutex<Set<[UInt8]>>([])
 
   /// Records that the user has consented to the files at `paths`, which are absolute. Never pass a path merely because
-  /// a topology names it: `Topology.running(by:for:from:)` decides on those.
+  /// a topology names it: `CodeConsent.permit(_:for:from:)` decides on those.
   package static func add(_ paths: some Sequence<String>) {
     let added = paths.map { Array($0.utf8) }
     Self.paths.withLock { $0.formUnion(added) }

@@ -25,7 +25,7 @@ struct CheckCommand: Command {
     let topology = try read()
     // A node with its own data path may have the data on another host.
     let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil }
-    let missing = topology.missingData(for: here).map { "\(options.topology): \($0)" }
+    let missing = Preflight.missingData(for: here, in: topology).map { "\(options.topology): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
     let report = TopologyReport(topology, file: options.topology)
     return try finish(
@@ -38,10 +38,10 @@ struct CheckCommand: Command {
       return try options.read()
     } catch {
       let overrides = options.overrides
-      let draft = try? Topology.draft(
+      let draft = try? TopologyDraft(
         file: options.topology, overriding: overrides.fields.assignments, faults: overrides.faults)
-      guard let draft, draft.nodes.values.contains(where: { $0.publicKey == nil }) else { throw error }
-      return draft.placing([:], security: .curve)
+      guard let read = draft?.topology, read.nodes.values.contains(where: { $0.publicKey == nil }) else { throw error }
+      return read.placing([:], security: .curve)
     }
   }
 }

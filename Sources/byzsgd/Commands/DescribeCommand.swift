@@ -28,8 +28,8 @@ struct DescribeCommand: Command {
     let draft = try checkingUsage { try TopologyDraft(file: topology) }
     let consent = try code.consent(beside: topology, assignments: [])
     let running = try checkingUsage {
-      try Topology.draft(yaml: draft.text, file: topology, overriding: arguments.assignments)
-        .running(by: consent, for: draft.topology.quorums.nodeIDs, from: topology)
+      let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: arguments.assignments).topology
+      return try consent.permit(read, from: topology)
     }
     announceArguments(of: [running], at: \.quorums.nodeIDs)
     let model = try unwrap(

@@ -91,14 +91,14 @@ struct EvaluateCommand: Command {
       """
     let read =
       try path.hasSuffix(".py")
-      ? Topology(yaml: alone, file: path, overriding: settings) : Topology(file: path, overriding: settings)
+      ? Topology(yaml: alone, file: path, overriding: settings) : TopologyFile(path: path).read(overriding: settings)
     if !read.isDescribed {
       note(
         "note: nothing checks that your columns and classes are in the order of the run; for that check, name the "
           + "run's topology, with the description from byzsgd describe")
     }
     let consent = CodeConsent(beside: path, isInRun: false, files: [])
-    let topology = try read.running(by: consent, for: read.quorums.workerIDs, from: path)
+    let topology = try consent.permit(read, for: read.quorums.workerIDs, from: path)
     announceArguments(of: [topology])
     return try topology.computing(with: topology.model(of: nil).described(seed: topology.seed))
   }
@@ -151,7 +151,9 @@ struct EvaluateCommand: Command {
     // The state has the worker's local layers.
     let state = try topology.model.python == nil ? nil : site?.makeProgramState(of: worker, isKept: true)
     let here = topology.with { if let data { $0.nodes[worker]?.dataPath = RunDirectory.absolute(data) } }
-    let source = try checkingUsage { try here.gradientSource(of: worker, keepingIn: state, staysAtSite: true) }
+    let source = try checkingUsage {
+      try GradientPlan.source(of: worker, in: here, keepingIn: state, staysAtSite: true)
+    }
     return try source.finish(with: parameters)
   }
 }

@@ -25,10 +25,10 @@ extension KeysCommand {
   }
 
   private func showTerms(of path: String, to site: String, savingIn directory: KeyDirectory) throws {
-    let read = try Topology(file: path)
+    let read = try TopologyFile(path: path).read()
     let consent = try code.consent(beside: path, assignments: [])
     try consent.checkNeed(in: [read], from: path)
-    let topology = try read.running(by: consent, for: read.quorums.nodeIDs, from: path)
+    let topology = try consent.permit(read, from: path)
     let terms = try Terms(of: topology, at: path)
     let changes = try Terms(savedIn: directory.path).map(terms.changes) ?? []
     try terms.save(in: directory.path)

@@ -80,7 +80,7 @@ struct ManifestsCommand: Command {
         + "these faults, or confirm a test with --fault")
     try checkingUsage(of: path) { try checkTerms(of: described, consent: consent) }
     try checkingUsage { try Ledger.admit(described.training.privacy) }
-    let topology = try checkingUsage { try described.running(by: consent, for: nodes, from: path) }
+    let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
     if claims { return try finish(printing: manifests.claimsYAML) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
@@ -93,7 +93,7 @@ struct ManifestsCommand: Command {
     let path = options.topology
     let keys = KeyDirectory.beside(topology: path)
     guard let site, try Terms(savedIn: keys.path) != nil else { return }
-    let permitted = try topology.running(by: consent, for: topology.quorums.nodeIDs, from: path)
+    let permitted = try consent.permit(topology, from: path)
     try Terms(of: permitted, at: path).checkShown(to: site, by: keys)
   }
 

@@ -114,7 +114,9 @@ struct SweepCommand: Command {
 func requireFiles(of topologies: [Topology], from path: String) throws {
   announceArguments(of: topologies, at: \.quorums.nodeIDs)
   let missing = Set(
-    topologies.flatMap { $0.missingData(for: $0.quorums.nodeIDs) + $0.problemsOfCode(for: $0.quorums.nodeIDs) }
+    topologies.flatMap {
+      Preflight.missingData(for: $0.quorums.nodeIDs, in: $0) + Preflight.problemsOfCode(for: $0.quorums.nodeIDs, in: $0)
+    }
   ).sorted()
   // Each run starts its own Python processes.
   CustomFunctions.shared.release()

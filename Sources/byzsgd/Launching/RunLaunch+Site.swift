@@ -16,7 +16,7 @@ extension RunLaunch {
   /// Checks the keys, the terms and the run's name. No code of the topology has run before, or runs for this.
   func checkTerms(of site: String) throws -> Terms {
     let faults = options.overrides.faults
-    let draft = try Topology.draft(file: topologyPath, overriding: options.assignments, faults: faults)
+    let draft = try TopologyDraft(file: topologyPath, overriding: options.assignments, faults: faults).topology
     try SiteKeys(site: site, topology: topologyPath, directory: keys).checkSecrets(in: draft)
     if let node = draft.quorums.nodeIDs.first(where: { draft.nodes[$0]?.publicKey == nil }) {
       throw UsageFailure(
@@ -24,8 +24,8 @@ extension RunLaunch {
     }
     let consent = try options.code.consent(
       beside: topologyPath, assignments: options.assignments, faults: faults, isInRun: isTopologyOfRun)
-    let topology = try Topology(file: topologyPath, overriding: options.assignments, faults: faults)
-      .running(by: consent, for: draft.quorums.nodeIDs, from: topologyPath)
+    let read = try TopologyFile(path: topologyPath).read(overriding: options.assignments, faults: faults)
+    let topology = try consent.permit(read, from: topologyPath)
     let terms = try Terms(of: topology, at: topologyPath)
     try checkUnchanged(terms, of: site)
     if !isResuming { try checkNameIsNew(in: topology, for: topology.nodes(ofSite: site)) }

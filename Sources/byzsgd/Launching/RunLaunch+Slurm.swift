@@ -1,5 +1,6 @@
 import ByzCommandLine
 import ByzFields
+import ByzKeys
 import ByzLaunch
 import ByzRecord
 import ByzSystem
@@ -21,7 +22,7 @@ extension RunLaunch {
     if isPlaced && !isResuming && !options.terminal.quiet {
       note("warning: --over slurm ignores the hosts, addresses and keys in \(topologyPath)")
     }
-    let keys = topology.makeKeys()
+    let keys = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, SecretKey()) })
     // Each node starts its own Python processes.
     topology.model.release()
     var attempt = 0

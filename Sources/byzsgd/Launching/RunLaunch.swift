@@ -73,7 +73,10 @@ struct RunLaunch {
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
       assuming: defaults)
-    if site == nil { topology = topology.withNewRunName() }
+    // Each execution signs under a new name.
+    if site == nil, topology.settings.areVectorsSigned {
+      topology.settings.signatures = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
+    }
     if let previous, site == nil, let model = topology.model.python {
       topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
     }
@@ -187,7 +190,7 @@ struct RunLaunch {
       topology = topology.onOneHost
       needsKeys = needsKeys || topology.security == .curve
     } else {
-      let elsewhere = topology.remoteServers.map(\.description).joined(separator: ", ")
+      let elsewhere = RemoteHost.servers(in: topology).map(\.description).joined(separator: ", ")
       try require(
         elsewhere.isEmpty,
         "\(topologyPath): \(elsewhere): the address belongs to another host; pass --over ssh to run each node "
@@ -198,7 +201,7 @@ struct RunLaunch {
     if let problem = VectorPlacement(topology).problem(running: nodes, in: directoryPath) {
       throw UsageFailure(description: "\(topologyPath): \(problem)")
     }
-    if !isResuming, topology.initialModel != nil { try checkingUsage { try topology.checkInitialModel() } }
+    if !isResuming, topology.initialModel != nil { try checkingUsage { try InitialModel(of: topology).check() } }
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()

@@ -38,7 +38,7 @@ struct SiteMeasurement {
   private func validateFinalModel(of worker: NodeID) throws {
     let model = try directory.finalModel(of: worker, in: topology)
     let state = try directory.makeProgramState(of: worker, isKept: true)
-    let source = try topology.gradientSource(of: worker, keepingIn: state, staysAtSite: true)
+    let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state, staysAtSite: true)
     guard let result = try source.finish(with: model) else { return }
     try directory.updateLocalResults(of: worker, in: topology) {
       $0.joint = Validation(result, step: topology.training.steps)

@@ -17,7 +17,7 @@ struct TopologyOverrides: ParsableArguments {
 
   /// Never executes code that the topology names.
   func read(_ path: String) throws -> Topology {
-    try checkingUsage { try Topology(file: path, overriding: fields.assignments, faults: faults) }
+    try checkingUsage { try TopologyFile(path: path).read(overriding: fields.assignments, faults: faults) }
   }
 }
 

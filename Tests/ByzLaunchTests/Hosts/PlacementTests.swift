@@ -1,4 +1,5 @@
 import ByzFields
+import ByzKeys
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -69,7 +70,7 @@ import Testing
   /// Each role is distributed in turn. A server listens at its address, or at all addresses if it has a name.
   @Test func nodesAreDistributedOverAnAllocation() throws {
     let topology = try topology(servers: "count: 5", workers: "count: 3")
-    let keys = topology.makeKeys()
+    let keys = Dictionary(uniqueKeysWithValues: topology.quorums.nodeIDs.map { ($0, SecretKey()) })
     let hosts: [Allocation.Host] = [
       // A name may look like a number.
       .init(name: "n1", address: "192.0.2.1"), .init(name: "n2", address: "fe.de"),

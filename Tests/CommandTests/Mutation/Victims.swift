@@ -49,7 +49,7 @@ final class Victims {
       \(hasKeys ? "" : "security: none")
       """, to: "topology.yaml")
     if hasKeys, try Program.run("keys", path).status != 0 { throw POSIXError(.EINVAL) }
-    topology = try Topology(file: path)
+    topology = try TopologyFile(path: path).read()
     for node in topology.quorums.nodeIDs where fault != nil || !Self.played.contains(node) {
       // Attackers must not slow a measured job down. Other runs leave the processor to others.
       try start(node, niceness: job == nil || Self.played.contains(node) ? 19 : 0)

@@ -1,3 +1,5 @@
+import ByzAdversary
+import ByzAggregation
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -16,10 +18,10 @@ package struct Preflight {
   /// Writes a `PreflightReport` to the run's directory.
   package func run() throws {
     let order = try hostDirectory.enter(orderAt: hostDirectory.preflightOrder)
-    let topology = try Topology(file: hostDirectory.preflightTopology)
+    let topology = try TopologyFile(path: hostDirectory.preflightTopology).read()
     // The launcher has written this topology, with files to which its user has consented.
     PermittedCode.add(topology.code(of: order.nodes).map(\.path))
-    var report = PreflightReport(problems: topology.missingData(for: order.nodes))
+    var report = PreflightReport(problems: Self.missingData(for: order.nodes, in: topology))
     if topology.isDescribed,
       let problem = VectorPlacement(topology).problem(running: order.nodes, in: hostDirectory.directory.path)
     {
@@ -38,13 +40,39 @@ package struct Preflight {
       if let choice { setenv("BYZSGD_PYTHON", choice.python, 1) }
       report.python = choice?.python
       try JSON.write(report, to: hostDirectory.preflightReport)
-      let errors = topology.problemsOfCode(for: order.nodes) + errors(of: order, in: topology)
+      let errors = Self.problemsOfCode(for: order.nodes, in: topology) + errors(of: order, in: topology)
       report.problems += explained(errors, missing: choice?.missing ?? [], order)
     } catch {
       report.problems.append("\(error)")
     }
     report.isComplete = true
     try JSON.write(report, to: hostDirectory.preflightReport)
+  }
+
+  /// Data files that `nodes` need and this host lacks, a sentence each, after the field that names them.
+  package static func missingData(for nodes: [NodeID], in topology: Topology) -> [String] {
+    if nodes.isEmpty { return [] }
+    func paths(of role: Role) -> Set<String?> {
+      Set(nodes.filter { $0.role == role }.map { topology.nodes[$0]?.dataPath })
+    }
+    return topology.model.missingFiles(trainingPaths: paths(of: .worker), testPaths: paths(of: .server))
+  }
+
+  /// Errors in the Python files that `nodes` execute, a sentence each, after the field that names the file. Starts
+  /// Python if they contain functions.
+  package static func problemsOfCode(for nodes: [NodeID], in topology: Topology) -> [String] {
+    let unreadable = topology.code(of: nodes).filter { access($0.path, R_OK) != 0 }.map {
+      "\($0.field): \($0.path): \(String(cString: strerror(errno)))"
+    }
+    guard unreadable.isEmpty else { return unreadable }
+    let rules =
+      nodes.contains(where: topology.callsRule) ? [topology.aggregation.rule].compactMap { CustomFunction($0) } : []
+    let attacks = nodes.compactMap { topology.faults[$0] }.flatMap(\.parts).compactMap { fault in
+      // Some parameters configure the fault, not the function.
+      CustomFunction(fault)?.without(
+        (FaultCatalogue.named(CustomFunction.prefix)?.ownParameters(in: fault.parameters) ?? [:]).keys)
+    }
+    return [CustomFunctions.shared.problem(with: Set(rules + attacks))].compactMap(\.self)
   }
 
   /// The errors of the user's program on the data of each node, and of the initial model.
@@ -56,13 +84,13 @@ package struct Preflight {
     for node in order.nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
       do {
         if node.role == .server, topology.initialModel != nil, !order.policy.isResuming {
-          try topology.checkInitialModel()
+          try InitialModel(of: topology).check()
         }
         guard model.python != nil else { continue }
         // Each node has its own process. A program may load its data only once.
         defer { model.release() }
         let start = try model.initialParameters(seed: topology.seed)
-        let run = topology.preflightRun(of: node)
+        let run = WorkloadRun(preflightOf: node, in: topology)
         if node.role == .server {
           _ = try model.evaluator(in: run).evaluate(start)
         } else {

@@ -26,7 +26,7 @@ package enum Supervisor {
     let order = try hostDirectory.enter(orderAt: hostDirectory.order)
     if let python = hostDirectory.readPreflightReport()?.python { setenv("BYZSGD_PYTHON", python, 1) }
     let keys = FileManager.default.fileExists(atPath: hostDirectory.keys.path) ? hostDirectory.keys.path : nil
-    let code = try Topology(file: hostDirectory.directory.topology).code(of: order.nodes).map(\.path)
+    let code = try TopologyFile(path: hostDirectory.directory.topology).read().code(of: order.nodes).map(\.path)
     let processes = NodeProcesses(
       in: hostDirectory.directory, executable: executable, keys: keys, code: code, policy: order.policy,
       shutdownGrace: order.mayRestart ? shutdownGrace : 0)

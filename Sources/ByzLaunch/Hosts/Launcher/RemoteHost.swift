@@ -38,6 +38,14 @@ package struct RemoteHost: Codable, Equatable {
       return RemoteHost(name: name, label: unique, nodes: nodes)
     }
   }
+
+  /// The servers whose address belongs to another host than this one.
+  package static func servers(in topology: Topology) -> [NodeID] {
+    topology.quorums.serverIDs.filter { server in
+      guard let host = NodePlacement(address: topology.nodes[server]?.address).resolvedHost else { return false }
+      return !bindErrors(host: host, type: SOCK_DGRAM).contains(0)
+    }
+  }
 }
 
 extension Topology {
@@ -62,16 +70,6 @@ extension Topology {
           + "address such as tcp://HOST:PORT")
     }
     return hosts
-  }
-
-  /// Servers whose address belongs to another host.
-  package var remoteServers: [NodeID] {
-    quorums.serverIDs.filter { server in
-      guard let machine = nodes[server]?.address.flatMap({ NodePlacement(address: $0).resolvedHost }) else {
-        return false
-      }
-      return !bindErrors(host: machine, type: SOCK_DGRAM).contains(0)
-    }
   }
 }
 

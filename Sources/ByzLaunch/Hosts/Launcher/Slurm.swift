@@ -92,8 +92,4 @@ extension Topology {
     }
     return placing(placements, security: .curve)
   }
-
-  package func makeKeys() -> [NodeID: SecretKey] {
-    Dictionary(uniqueKeysWithValues: quorums.nodeIDs.map { ($0, SecretKey()) })
-  }
 }
