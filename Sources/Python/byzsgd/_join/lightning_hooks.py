@@ -51,7 +51,8 @@ class Joining:
         make_optimizers = trainer.strategy.setup_optimizers
 
         def join_first(*arguments: Any) -> None:
-            assert self.run
+            if self._join:
+                self._join()
             make_optimizers(*arguments)
 
         self._join = lambda: self._begin_fit(trainer, pl_module)
