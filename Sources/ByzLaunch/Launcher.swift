@@ -22,9 +22,10 @@ public final class Launcher {
   ///   - topology: every server needs an address.
   ///   - directory: contains the nodes' files, or copies of them.
   ///   - launchedAt: when the nodes were started, in seconds since 1970.
+  ///   - advise: what to do about the errors of a node; nil if they say it themselves.
   package init(
     _ topology: Topology, directory: RunDirectory, nodeGroup: any NodeGroup, display: Display,
-    launchedAt: Double = Date().timeIntervalSince1970
+    launchedAt: Double = Date().timeIntervalSince1970, advise: @escaping ([String]) -> String? = { _ in nil }
   ) {
     self.topology = topology
     self.directory = directory
@@ -32,7 +33,7 @@ public final class Launcher {
     self.display = display
     self.launchedAt = launchedAt
     progress = RunProgress(of: topology, in: directory)
-    nodes = RunWatch(of: topology, in: directory)
+    nodes = RunWatch(of: topology, in: directory, advise: advise)
     checkpoints = CheckpointWatch(of: topology, in: directory)
   }
 

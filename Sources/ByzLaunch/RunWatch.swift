@@ -8,6 +8,7 @@ import ByzTopology
 struct RunWatch {
   private let topology: Topology
   private let directory: RunDirectory
+  private let advise: ([String]) -> String?
   /// The nodes that this launcher has started.
   private let nodes: [NodeID]
   /// Whether they are those of one site, which believes each of them.
@@ -36,9 +37,11 @@ struct RunWatch {
   /// Whether the remaining nodes have had enough time since `desertion` to end by themselves.
   private var isOverdue = false
 
-  init(of topology: Topology, in directory: RunDirectory) {
+  /// - Parameter advise: see `Launcher`.
+  init(of topology: Topology, in directory: RunDirectory, advise: @escaping ([String]) -> String? = { _ in nil }) {
     self.topology = topology
     self.directory = directory
+    self.advise = advise
     nodes = directory.ownNodes(in: topology)
     isOfSite = directory.site != nil
     nodeOutcomes = Dictionary(uniqueKeysWithValues: nodes.map { ($0, NodeOutcome(.running)) })
@@ -184,8 +187,9 @@ struct RunWatch {
     }
     let log = directory.log(of: node)
     let lines = directory.lastLines(ofLogOf: node)
+    let advice = reason.flatMap { advise([$0]) }.map { "\n\($0)" } ?? ""
     return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.harmless)" } ?? "")"
-      + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)")
+      + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)") + advice
   }
 
   /// Records which nodes were given up, or stopped without a known exit. Called after all nodes were stopped.

@@ -4,7 +4,8 @@ import Foundation
 
 /// Digests of the Python files that the runs of a sweep may import.
 struct PythonSources {
-  /// For each of the user's programs: its modules, and those of the package `byzsgd`, which nodes also execute.
+  /// For each of the user's programs: all modules in its directory and below, and those of the package `byzsgd`, which
+  /// nodes also execute.
   private var files: [String: [String]] = [:]
   /// For each program: the digests of `files` when they were last read.
   private var known: [String: String] = [:]

@@ -8,7 +8,7 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
   package var python: [String: String] = [:]
   /// The names of environment variables. Their values are those of the launcher, and never in a topology.
   package var environment: [String] = []
-  /// Patterns of the files that a program opens; nil to find them.
+  /// Patterns of the files that hosts get besides the modules that import statements name; nil for none.
   package var files: [String]?
   package var maxMegabytes = 100
 
@@ -54,8 +54,8 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       }),
     FieldDeclaration(
       "files",
-      "Files and directories in the program's directory that hosts get besides its modules; `*` stands for any text. "
-        + "Default: those that the program opens.",
+      "Files and directories in the program's directory that hosts and pods get besides the modules that its import "
+        + "statements name; `*` stands for any text. List data, and modules that it imports by a computed name.",
       schema: .items(.anyText), yaml: { $0.files?.yamlList },
       read: { field, settings in
         settings.files = field.items()?.compactMap { item in

@@ -138,11 +138,14 @@ import Testing
     try FileManager.default.createSymbolicLink(atPath: "\(root)/own/parts/parts", withDestinationPath: "..")
     let first = try id()
     #expect(try id() == first)
-    // Nothing imports from this directory.
-    try write("pass", to: "own/elsewhere/other.py")
+    try write("1", to: "own/elsewhere/results.csv")
     #expect(try id() == first)
     try write("middle = 2", to: "own/parts/inner/__init__.py")
-    #expect(try id() != first)
+    let changed = try id()
+    #expect(changed != first)
+    // No import statement names this module, but a computed name may.
+    try write("pass", to: "own/elsewhere/other.py")
+    #expect(try id() != changed)
     try write("from ._node import functions", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/__main__.py")
     let second = try id()
     try write("pass", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/_node/functions.py")

@@ -51,6 +51,7 @@ import Testing
   private func launch(_ options: String...) throws -> Program.Result {
     let fields = [
       "model={python: main.py}", "faults={}", "launch.environment=[GOAL_SCALE]",
+      "launch.files=[words.txt, goal.csv]",
       "training={steps: 40, learning_rate: 0.5, momentum: {at: none}}", "quorum.linger_ms=60000",
     ]
     return try Running(
@@ -70,7 +71,7 @@ import Testing
     // 18 is the sum of the data, times the variable.
     #expect(try hosts.files.summary().lost.isEmpty && hosts.files.summary().loss ?? 1 < 0.1)
     for text in [
-      "the hosts get 7 files", "/text/clean.py\n", "/goal.csv (data)\n", "the values of GOAL_SCALE\n",
+      "the hosts get 7 files", "/text/clean.py\n", "/goal.csv\n", "the values of GOAL_SCALE\n",
       "alpha/miniconda3/envs/text/bin/python3  ready\n", "beta/work/.venv/bin/python3 ", "gamma/odd place/bin/python ",
     ] { #expect(result.errors.contains(text), "\(result.errors)") }
     let sent = try FileManager.default.subpathsOfDirectory(atPath: hosts.remoteDirectory("beta"))
@@ -108,6 +109,30 @@ import Testing
     }
   }
 
+  @Test func aPreflightNamesTheFileThatWasNotSent() throws {
+    defer { hosts.cleanUp() }
+    for host in Hosts.names { try makeEnvironment(".venv", on: host) }
+    let result = try launch("--set", "launch.files=[words.txt]")
+    #expect(result.status == 64, "\(result.errors)")
+    #expect(result.errors.contains("but not sent: goal.csv; add to launch.files"), "\(result.errors)")
+  }
+
+  @Test func aNodeThatFailsLaterNamesTheModuleThatWasNotSent() throws {
+    defer { hosts.cleanUp() }
+    _ = try directory.write("", to: "plugin.py")
+    _ = try directory.write(
+      """
+      import byzsgd, importlib, numpy as np
+      for task in byzsgd.tasks({"w": np.zeros(3)}):
+          if task.gradient and task.step > 2: importlib.import_module("plugin")
+          if task.gradient: task.gradient["w"][...] = 1
+          task.answer(loss=1)
+      """, to: "main.py")
+    let result = try launch()
+    #expect(!result.errors.contains("no node was started"), "\(result.errors)")
+    #expect(result.errors.contains("but not sent: plugin.py; add to launch.files"), "\(result.errors)")
+  }
+
   @Test func nothingIsSentAfterWrongSettingsOrInADryRun() throws {
     try Data(count: 1_500_000).write(to: URL(filePath: "\(directory.path)/goal.csv"))
     for (field, message) in [
@@ -122,8 +147,8 @@ import Testing
       let result = try launch("--set", field)
       #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
     }
-    // Data in a directory of their own stay here.
-    let result = try launch("--dry-run", "--set", "data.path=/data")
+    // A file stays here unless it is listed, although the program reads it.
+    let result = try launch("--dry-run", "--set", "launch.files=[words.txt]")
     #expect(
       result.status == 0 && result.output.contains("/words.txt\n") && !result.output.contains("goal"), "\(result)")
     #expect(!FileManager.default.fileExists(atPath: "\(directory.path)/alpha"))

@@ -89,6 +89,7 @@ import Testing
     (["--data-claim", "a b"], "--data-claim 'a b': must be like my-data"),
     (["--site", "beta", "--data", "/d", "--data-claim", "worker-0=a"], "worker-0 is not among the nodes"),
     (["--data", "/d", "--file", Program.path], "cannot go into the ConfigMap: it is larger than the limit"),
+    (["--data", "/d", "--set", "launch.files=[absent]"], "launch.files: 'absent' matches no file"),
     (["--set", "servers.nodes.0.address=tcp://alpha:9300"], "server-0 has the port 9300, at which pods serve metrics"),
     (["--site", "alpha", "--set", "faults.worker-0=reversed"], "your nodes would attack: worker-0"),
     (["--site", "alpha", "--set", "servers.nodes.0.data=/srv/Datasets/mnist"], "reads its data from /srv/Datasets"),
@@ -105,6 +106,30 @@ import Testing
     try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/key.py", withDestinationPath: topology)
     let result = try manifests(["--data", "/d"])
     #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
+  }
+
+  @Test func podsGetOnlyTheFilesThatAreListed() throws {
+    _ = try directory.write("open('words.txt'), open('patients.csv')\n", to: "helper.py")
+    _ = try directory.write("friendly\n", to: "words.txt")
+    _ = try directory.write("ill\n", to: "patients.csv")
+    let result = try manifests(["--data", "/d", "--set", "launch.files=['*.txt']"])
+    let note = "the ConfigMap has helper.py, program.py, topology.yaml, words.txt\n"
+    #expect(result.errors.contains(note), "\(result.errors)")
+  }
+
+  @Test func aListedFileInASubdirectoryIsRefused() throws {
+    try FileManager.default.createDirectory(atPath: "\(directory.path)/text", withIntermediateDirectories: false)
+    _ = try directory.write("friendly\n", to: "text/words.txt")
+    let result = try manifests(["--data", "/d", "--set", "launch.files=[text]"])
+    #expect(result.errors.contains("text/words.txt is in a subdirectory"), "\(result.errors)")
+  }
+
+  @Test(.needsNumPy) func aPodThatLacksAFileSaysWhereToListIt() throws {
+    _ = try directory.write("open('absent.txt')\n", to: "helper.py")
+    let command = ["BYZSGD_SECRET=mine", Program.path, "describe", topology]
+    let result = try Running(command, program: "/usr/bin/env").wait()
+    #expect(result.errors.contains("'absent.txt'"), "\(result.errors)")
+    #expect(result.errors.contains("add it to launch.files"), "\(result.errors)")
   }
 
   @Test func aPodCanSendOnlyTheFilesOfItsNode() throws {

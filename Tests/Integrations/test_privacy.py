@@ -493,7 +493,10 @@ def test_a_site_with_a_limit_sends_hosts_no_data(site):
         + "security: none\nservers: {nodes: [{id: server-0, address: 'tcp://partner:7000'}]}\n"
         + "workers: {nodes: [{id: worker-0, host: own}]}\n"
     )
-    assert re.search("only Python files.*patients.csv", site("launch hosts.yaml --over ssh --dry-run", False), re.S)
+    launch = "launch hosts.yaml --over ssh --dry-run"
+    assert "patients.csv" not in site(launch)
+    refusal = site(f"{launch} --set launch.files=[patients.csv]", succeeds=False)
+    assert re.search("only Python files.*patients.csv", refusal, re.S)
 
 
 def test_the_guide(tmp_path):

@@ -1,6 +1,7 @@
 """Learns which words of a sentence are friendly, with NumPy.
 
-It shows a program of several files: Documentation/hosts/programs.md.
+It shows a program of several files: Documentation/hosts/programs.md. For other hosts, its topology needs
+`launch: {files: [vocabulary.txt]}`.
 """
 
 import model

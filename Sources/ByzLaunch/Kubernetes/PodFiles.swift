@@ -6,7 +6,7 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// The files of a ConfigMap: the topology as pods see it, and the user's Python files.
+/// The files of a ConfigMap: the topology as pods see it, the user's Python files, and `launch.files`.
 struct PodFiles {
   /// By name.
   private(set) var contents: [String: Data] = [:]
@@ -26,13 +26,15 @@ struct PodFiles {
       let names = examples.map(\.description).joined(separator: ", ")
       notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
-    let named = Set((topology.code(of: nodes).map(\.path) + settings.files).map { RunDirectory.absolute($0) })
-    var imported: Set<String> = []
+    let sources = topology.code(of: nodes).map { RunDirectory.absolute($0.path) }
+    let named = Set(sources + settings.files.map { RunDirectory.absolute($0) })
+    var others: Set<String> = []
     for path in named.sorted() {
       try add(path)
-      if path.hasSuffix(".py") { imported.formUnion(try Self.modules(importedBy: path)) }
+      if path.hasSuffix(".py") { others.formUnion(try Self.modules(importedBy: path)) }
     }
-    for path in imported.subtracting(named).sorted() { try add(path) }
+    others.formUnion(try Self.files(matching: topology.launch.files ?? [], beside: sources))
+    for path in others.subtracting(named).sorted() { try add(path) }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
     let size = contents.values.joined().reduce(0) {
@@ -75,6 +77,24 @@ struct PodFiles {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
     }
     return modules
+  }
+
+  /// The files that `launch --over ssh` would send; none without `patterns`.
+  private static func files(matching patterns: [String], beside sources: [String]) throws(Failure) -> [String] {
+    if patterns.isEmpty || sources.isEmpty { return [] }
+    let needs: PythonNeeds
+    do { needs = try PythonNeeds(of: sources, patterns: patterns) } catch {
+      throw Failure(description: "cannot find the files of launch.files: \(error)")
+    }
+    try Upload.checkSending(needs)
+    let paths = needs.files.map(\.path)
+    let directories = sources.map(parentDirectory)
+    if let path = paths.first(where: { !directories.contains(parentDirectory(of: $0)) }) {
+      throw Failure(
+        description: "launch.files: \(path.harmless) is in a subdirectory, and a ConfigMap has none; move it beside "
+          + "the program, or \(largeAdvice)")
+    }
+    return paths
   }
 
   /// Changes with any file.

@@ -23,10 +23,8 @@ package struct AgreedFiles {
     let neighbours = CodeConsent(beside: code.path).importable(by: code).flatMap {
       Self.modules(at: "\(directory)/\($0)")
     }
-    let request = PythonNeeds.Request(
-      sources: [code.path] + neighbours.filter { $0.hasSuffix(".py") }, patterns: [], opened: nil, excluded: [],
-      withData: false)
-    let paths = try PythonNeeds(request).files.map(\.path) + neighbours + Self.listed(in: topology, beside: directory)
+    let imported = try PythonNeeds(of: [code.path] + neighbours.filter { $0.hasSuffix(".py") }, patterns: [])
+    let paths = try imported.files.map(\.path) + neighbours + Self.listed(in: topology, beside: directory)
     self.code = code
     self.directory = directory
     names = Set(paths.map { $0.pathNames.dropFirst(directory.pathNames.count).joined(separator: "/") }).sorted()

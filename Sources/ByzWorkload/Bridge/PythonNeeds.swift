@@ -8,11 +8,9 @@ package struct PythonNeeds: Decodable {
     /// An absolute path.
     package let path: String
     package let bytes: Int
-    /// Whether the program may read it from a node's data directory.
-    package let isData: Bool
   }
 
-  /// The Python files themselves, and what they import and open from their directories.
+  /// The Python files themselves, the files that match the patterns, and what all these import from their directories.
   package let files: [File]
   /// The installed modules that they import when they start, and those that only their functions import.
   package let modules, laterModules: [String]
@@ -21,43 +19,31 @@ package struct PythonNeeds: Decodable {
   /// The absolute path of the Python here.
   package let python: String
 
-  package struct Request: Encodable {
-    /// The absolute paths of the Python files.
-    let sources: [String]
-    /// Patterns of the files that they open; nil to find these files.
-    let patterns: [String]?
-    /// A file in which a program has listed what it opened, since `recordOpenedFiles` was called.
-    let opened: String?
-    /// Data directories, whose files stay here.
-    let excluded: [String]
-    /// Whether to include files that are read from a node's data directory.
-    let withData: Bool
-
-    package init(sources: [String], patterns: [String]?, opened: String?, excluded: [String], withData: Bool) {
-      self.withData = withData
-      self.sources = sources
-      self.patterns = patterns
-      self.opened = opened
-      self.excluded = excluded
-    }
+  /// Reads the Python files, but does not execute them.
+  ///
+  /// - Parameters:
+  ///   - sources: the absolute paths of the Python files.
+  ///   - patterns: of further files in their directories, as in `launch.files`.
+  package init(of sources: [String], patterns: [String]) throws {
+    self = try Self.ask("files", about: ["sources": sources, "patterns": patterns])
   }
 
-  /// Reads the Python files, but does not execute them.
-  package init(_ request: Request) throws {
-    let text = String(decoding: try JSONEncoder().encode(request), as: UTF8.self)
-    self = try Self.ask(PythonProcess.interpreter, ["files", text])
+  /// The files and directories that `errors` name, and that exist beside `sources` but are not among their `files`.
+  ///
+  /// - Parameter data: the absolute paths of the data directories, which each host has for itself.
+  /// - Returns: paths as `launch.files` takes them.
+  package static func unsentFiles(
+    namedIn errors: [String], of sources: [String], patterns: [String], data: [String]
+  ) throws -> [String] {
+    try ask("unsent", about: ["errors": errors, "sources": sources, "patterns": patterns, "data": data])
   }
 
   /// The Python file `program`, and the files that it imports from its directory, also through links. None is executed.
   ///
-  /// - Parameter withPossible: whether to include the modules that it may import by computed names or paths.
+  /// - Parameter withPossible: whether to include all modules in its directory and below, since it may import them by
+  ///   computed names or paths.
   package static func modules(of program: String, withPossible: Bool = false) throws -> [String] {
     try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program])
-  }
-
-  /// Makes programs that start from now on list the files that they open in the file at `path`; nil ends that.
-  package static func recordOpenedFiles(in path: String?) {
-    if let path { setenv("BYZSGD_OPENED", path, 1) } else { unsetenv("BYZSGD_OPENED") }
   }
 
   /// Those of `modules` that `python` lacks.
@@ -65,6 +51,11 @@ package struct PythonNeeds: Decodable {
   /// - Throws: if it cannot be started, or is too old.
   package static func missing(_ modules: [String], in python: String) throws -> [String] {
     try ask(python, ["missing"] + modules)
+  }
+
+  private static func ask<Answer: Decodable>(_ question: String, about request: [String: [String]]) throws -> Answer {
+    let text = String(decoding: try JSONEncoder().encode(request), as: UTF8.self)
+    return try ask(PythonProcess.interpreter, [question, text])
   }
 
   private static func ask<Answer: Decodable>(_ python: String, _ arguments: [String]) throws -> Answer {

@@ -40,6 +40,14 @@ def install(module: str) -> str:
     return f"apt-get install {packaged}, or {pip}" if sys.executable == "/usr/bin/python3" else pip
 
 
+def advice_in_pod(error: BaseException) -> str:
+    """What to do about a file that a pod of Kubernetes lacks. On other hosts, the launcher says that."""
+    # All pods of `byzsgd manifests` have this variable.
+    if "BYZSGD_SECRET" in os.environ and isinstance(error, (FileNotFoundError, ModuleNotFoundError)):
+        return "; if it is in the program's directory, and the pods may have it, add it to launch.files"
+    return ""
+
+
 @contextlib.contextmanager
 def collector_paused() -> Iterator[None]:
     """Pauses the garbage collector, which would search the objects of a large import again and again, in vain."""
@@ -130,7 +138,7 @@ if __name__ == "__main__":
         sys.path[0] = os.path.dirname(package)
         print_ledgers(sys.argv[1:])
     # These modules come from this directory, and not as parts of the package, which imports NumPy.
-    from _node import needs, ranks, sharing  # type: ignore[import-not-found]
+    from _node import ranks, sharing  # type: ignore[import-not-found]
 
     if program != "--functions":
         ranks.begin(package)
@@ -139,8 +147,6 @@ if __name__ == "__main__":
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
         os.environ.setdefault("OMP_NUM_THREADS", "1")
-    if listing := os.environ.pop("BYZSGD_OPENED", None):
-        needs.record_opened(listing)
     listener = None
     if (key := os.environ.pop("BYZSGD_SHARED_PROCESS", None)) and program != "--functions":
         listener = sharing.listen_or_hand_over(f"{key} {sys.executable} {sys.argv}")
@@ -183,7 +189,7 @@ if __name__ == "__main__":
     except _errors.ProgramError as error:
         fail(str(error), is_final=isinstance(error, _errors.BudgetError))
     except ModuleNotFoundError as error:
-        fail(f"{missing(error)}, or set BYZSGD_PYTHON to another Python")
+        fail(f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_in_pod(error)}")
     except BaseException as error:
         # Without the frames of this package.
         frames = [
@@ -203,4 +209,4 @@ if __name__ == "__main__":
         # The status with which argparse rejects a command line.
         is_usage = isinstance(error, SystemExit) and error.code == 2
         hint = "; give the program its arguments in model.arguments, or after --" * is_usage
-        fail(f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}")
+        fail(f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_in_pod(error)}")

@@ -14,9 +14,10 @@ struct LaunchCommand: Command {
         byzsgd launch topologies/mnist.yaml --run-directory runs/first
 
       With --over ssh, each node runs on the host that the topology names. ssh must work without a password. The hosts \
-      get byzsgd, your Python files, and what these import and open; other data must already be there. Each host keeps \
-      the run in ~/byzsgd-runs, with its nodes' secret keys until they have ended. The nodes continue if the \
-      connection is lost or this command is killed. To stop them, press Ctrl-C or use byzsgd follow --stop.
+      get byzsgd, your Python files, the modules that these import, and the topology's launch.files; other data must \
+      already be there. Each host keeps the run in ~/byzsgd-runs, with its nodes' secret keys until they have ended. \
+      The nodes continue if the connection is lost or this command is killed. To stop them, press Ctrl-C or use \
+      byzsgd follow --stop.
 
       With --over slurm, the nodes are spread over a Slurm allocation, which is requested if you have none. A requeued \
       job resumes its run.

@@ -12,11 +12,6 @@ import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
-    let scratch = try ScratchDirectory()
-    defer { scratch.remove() }
-    // A program shows which files it needs by opening them.
-    let opened = "\(scratch.path)/opened"
-    PythonNeeds.recordOpenedFiles(in: opened)
     let topology: Topology
     do {
       topology = try prepareTopology()
@@ -26,17 +21,7 @@ extension RunLaunch {
           "\(failure)\nlaunch runs the program here to learn its model; if only the hosts have that module, run "
           + "byzsgd describe on one of them, and launch the topology that it has completed")
     }
-    do {
-      _ = try topology.model.python?.redescribed(seed: topology.seed)
-    } catch  where topology.launch.files == nil {
-      // It may lack a module or data here, and still work on the hosts.
-      note(
-        "warning: the program does not run here, so hosts get only the files that its source names: "
-          + "\("\(error)".harmless)"
-      )
-    } catch {}
     topology.model.release()
-    PythonNeeds.recordOpenedFiles(in: nil)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)
     for name in topology.launch.python.keys where name != "*" {
@@ -48,8 +33,7 @@ extension RunLaunch {
     }
     if options.hosts.keys == nil && topology.security == .curve { try checkDefaultKeys(of: topology) }
     let keys = try options.hosts.readKeys(of: topology, at: topologyPath)
-    let upload = try makeUpload(of: topology, over: .ssh, opened: opened)
-    scratch.remove()
+    let upload = try makeUpload(of: topology, over: .ssh)
     if options.hosts.dryRun {
       let directory = RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)
       let secrets = (keys.isEmpty ? [] : remoteHosts).map { host in
@@ -77,16 +61,14 @@ extension RunLaunch {
         + "keys that it leads to, pass their directory with --keys")
   }
 
-  func makeUpload(of topology: Topology, over shell: RemoteShell.Kind, opened: String? = nil) throws -> Upload {
+  func makeUpload(of topology: Topology, over shell: RemoteShell.Kind) throws -> Upload {
     if isTopologyOfRun, let record = previous?.record {
       try require(
         RemoteShellSettings.permits(topology, of: record),
         "\(RunDirectory.shown(topologyPath)) decides what the hosts get, and you have not launched the run here with "
           + "its hosts, keys, data directories and section launch; read it, and pass your own topology with --topology")
     }
-    return try checkingUsage(of: topologyPath) {
-      try Upload(of: topology, over: shell, policy: policy, opened: opened)
-    }
+    return try checkingUsage(of: topologyPath) { try Upload(of: topology, over: shell, policy: policy) }
   }
 
   /// A launch whose hosts have had their preflight.

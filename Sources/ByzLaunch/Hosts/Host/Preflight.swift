@@ -113,17 +113,9 @@ package struct Preflight {
         if !modules.contains(module) { modules.append(module) }
         return nil
       }
-      if error.contains(#/KeyError: '[A-Z][A-Z0-9_]+'/#) {
-        return
-          "\(error.replacing(hostDirectory.files, with: "")); if that is an environment variable, add it to "
-          + "launch.environment"
-      }
-      // The error names a file that may be on the launcher's host.
-      let isUnsent =
-        error.contains("FileNotFoundError")
-        && (error.ranges(of: hostDirectory.files).count > 1 || !error.contains("'/"))
+      let isVariable = error.contains(#/KeyError: '[A-Z][A-Z0-9_]+'/#)
       return error.replacing(hostDirectory.files, with: "")
-        + (isUnsent && order.isDetached ? "; if it is in the program's directory, add it to launch.files" : "")
+        + (isVariable ? "; if that is an environment variable, add it to launch.environment" : "")
     }
     guard !modules.isEmpty else { return others }
     let advice =

@@ -6,8 +6,11 @@ package struct PreflightResults: CustomStringConvertible {
   private var reports: [(host: RemoteHost, report: PreflightReport)] = []
   /// The hosts without a result, and why.
   private(set) var unreachable: [(host: RemoteHost, reason: String)] = []
+  /// Lines below the table, each once.
+  private var advice: [String] = []
 
-  init(of contacts: [HostContact]) {
+  /// - Parameter advise: what to do about the problems of a host; nil if they say it themselves.
+  init(of contacts: [HostContact], advise: ([String]) -> String?) {
     for contact in contacts {
       if let report = contact.connection?.status?.preflight {
         reports.append((contact.host, report))
@@ -19,6 +22,8 @@ package struct PreflightResults: CustomStringConvertible {
         unreachable.append((contact.host, line ?? "it has sent no result"))
       }
     }
+    let problems = Set(reports.map(\.report.problems))
+    advice = Set(problems.compactMap(advise)).sorted()
   }
 
   package var hasProblems: Bool { reports.contains { !$0.report.allProblems.isEmpty } }
@@ -29,7 +34,7 @@ package struct PreflightResults: CustomStringConvertible {
   /// Whether the table says more than that all is well.
   package var isNotable: Bool { hasProblems || reports.contains { $0.report.python != nil } }
 
-  /// A table with a row for each host, and one for each further problem.
+  /// A table with a row for each host, and one for each further problem. Advice follows it.
   package var description: String {
     let hasPython = reports.contains { $0.report.python != nil }
     var rows = [["host", hasPython ? "Python" : "", "state"]]
@@ -44,9 +49,10 @@ package struct PreflightResults: CustomStringConvertible {
     }
     rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
     let widths = (0..<2).map { column in rows.map { $0[column].count }.max() ?? 0 }
-    return rows.map { row in
+    let lines = rows.map { row -> String in
       let cells = zip(row, widths).filter { $1 > 0 }.map { $0 + String(repeating: " ", count: $1 - $0.count) }
       return "  " + (cells + [row[2]]).joined(separator: "  ")
-    }.joined(separator: "\n")
+    }
+    return (lines + advice).joined(separator: "\n")
   }
 }

@@ -8,8 +8,8 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// What hosts get besides this program and the keys: the topology, the files of the user's program, and environment
-/// variables.
+/// What hosts get besides this program and the keys: the topology, the user's Python files with what they import,
+/// `launch.files`, and environment variables.
 ///
 /// A host keeps each file under its whole path, beneath `HostPaths.programFiles`, and runs its nodes in the copy of
 /// the working directory. So relative paths mean the same there as here.
@@ -26,9 +26,8 @@ package struct Upload {
 
   /// Reads all files, so that every host gets the same contents.
   ///
-  /// - Parameter opened: see `PythonNeeds.Request`.
   /// - Throws: if a variable is not set, or the files cannot be read or are too large.
-  package init(of topology: Topology, over shell: RemoteShell.Kind, policy: StartPolicy, opened: String?) throws {
+  package init(of topology: Topology, over shell: RemoteShell.Kind, policy: StartPolicy) throws {
     self.topology = topology
     self.policy = policy
     isCopied = shell == .ssh
@@ -38,26 +37,16 @@ package struct Upload {
       throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
     }
     let sources = topology.code().map(\.path)
-    let data = [topology.model.python?.dataPath] + topology.nodes.values.map(\.dataPath)
-    let request = PythonNeeds.Request(
-      sources: sources, patterns: isCopied ? settings.files : [], opened: opened, excluded: data.compactMap(\.self),
-      withData: topology.dataInProgramDirectory != nil && topology.nodes.values.contains { $0.dataPath == nil })
-    needs = try sources.isEmpty ? nil : PythonNeeds(request)
-    if let pattern = needs?.unmatched.first {
-      throw Failure(
-        description:
-          "launch.files: '\(pattern)' matches no file in the program's directory; hidden files, secret keys, run "
-          + "directories, Python environments and links that lead out of it are never sent")
-    }
+    let patterns = isCopied ? settings.files ?? [] : []
+    needs = try sources.isEmpty ? nil : PythonNeeds(of: sources, patterns: patterns)
+    if isCopied, let needs { try Self.checkSending(needs) }
     let sent = isCopied ? needs?.files ?? [] : []
-    if Ledger.isCurrentLimited { try Self.rejectData(among: sent) }
     let bytes = sent.reduce(0) { $0 + $1.bytes }
     guard bytes <= settings.maxMegabytes * 1_000_000 else {
       throw Failure(
         description:
           "the program's files have \(size(bytes)), more than launch.max_megabytes (\(settings.maxMegabytes)); raise "
-          + "that, list the files to send in launch.files, or put data on the hosts and name their directory in "
-          + "data.path. The "
+          + "that, or put data on the hosts and name their directory in data.path instead of launch.files. The "
           + "largest are:\n" + Self.table(of: sent.sorted { $0.bytes > $1.bytes }, atMost: 5))
     }
     files = try sent.map { file in
@@ -70,14 +59,21 @@ package struct Upload {
     }
   }
 
-  /// A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have
-  /// written the topology.
-  private static func rejectData(among files: [PythonNeeds.File]) throws {
-    let others = files.filter { !$0.path.hasSuffix(".py") }
-    if others.isEmpty { return }
+  /// - Throws: if a pattern of `launch.files` matches nothing, or if a file must not leave this site.
+  static func checkSending(_ needs: PythonNeeds) throws(Failure) {
+    if let pattern = needs.unmatched.first {
+      throw Failure(
+        description:
+          "launch.files: '\(pattern)' matches no file in the program's directory; hidden files, secret keys, run "
+          + "directories, Python environments and links that lead out of it are never sent")
+    }
+    // A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have
+    // written the topology.
+    let others = needs.files.filter { !$0.path.hasSuffix(".py") }
+    guard !others.isEmpty, Ledger.isCurrentLimited else { return }
     throw Failure(
       description: "this site's ledger has a limit, so hosts get only Python files. Put the following ones on the "
-        + "hosts that may have them, name their directory in data.path, and set launch.files to []:\n"
+        + "hosts that may have them, name their directory in data.path, and remove them from launch.files:\n"
         + table(of: others, atMost: 10))
   }
 
@@ -106,9 +102,7 @@ package struct Upload {
       environment: environment, python: topology.code(of: host.nodes).isEmpty ? nil : search)
     let first = Data(try HostFrame.encode(HostRequest.order(order), Array(moved.yaml.utf8)))
     guard withPreflight else { return [first] }
-    let hasOwnData = host.nodes.allSatisfy { topology.nodes[$0]?.dataPath != nil }
-    return try [first] + files.filter { !$0.file.isData || !hasOwnData }.flatMap(\.frames)
-      + [Data(HostFrame.encode(HostRequest.preflight))]
+    return try [first] + files.flatMap(\.frames) + [Data(HostFrame.encode(HostRequest.preflight))]
   }
 
   /// What the hosts get, for the user; nil if they get neither files nor variables.
@@ -128,7 +122,6 @@ package struct Upload {
       let text = size(file.bytes)
       return String(repeating: " ", count: max(0, 10 - text.count))
         + "\(text)  \(RunDirectory.shown(file.path).harmless)"
-        + (file.isData ? " (data)" : "")
     }
     let rest = files.count > maxCount ? ["  and \(files.count - maxCount) more"] : []
     return (rows + rest).joined(separator: "\n")
@@ -138,6 +131,23 @@ package struct Upload {
 private func size(_ bytes: Int) -> String { byteSize(Double(bytes)) }
 
 extension Topology {
+  /// What to do if a host's `errors` name files that are in the program's directory here, but are not sent over ssh;
+  /// nil if they name none.
+  ///
+  /// A hostile host can name any file. So only the user can add one, and the advice says to think first.
+  func adviceOnUnsentFiles(namedIn errors: [String]) -> String? {
+    let sources = code().map(\.path)
+    if sources.isEmpty || errors.isEmpty { return nil }
+    let data = [model.python?.dataPath] + nodes.values.map(\.dataPath)
+    // The errors are shown in any case, also where no Python can be started.
+    let names = try? PythonNeeds.unsentFiles(
+      namedIn: errors.prefix(10).map { $0.harmless(atMost: 2000) }, of: sources, patterns: launch.files ?? [],
+      data: data.compactMap(\.self))
+    guard let names, !names.isEmpty else { return nil }
+    return "in the program's directory, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
+      + "what all hosts need and may read"
+  }
+
   /// The data directory if it is that of the program, as it is by default. Any other is each host's own.
   fileprivate var dataInProgramDirectory: String? {
     guard let model = model.python else { return nil }

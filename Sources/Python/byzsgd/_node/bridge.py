@@ -181,7 +181,6 @@ class Bridge:
             if "names" in message:
                 self.names = declared.agreed_with(Names(**message["names"]))
             if message["task"] == "survey":
-                sys.audit("byzsgd.survey")
                 found = survey(self._decode_survey(message)) if survey else declared
                 self.answer({"names": vars(found), **self._new_warnings()})
                 # The process may go on to serve the nodes of a simulation, whose summary needs the warnings, too.

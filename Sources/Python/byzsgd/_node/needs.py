@@ -3,8 +3,9 @@
 Runs as a script, with the standard library alone, and prints its answer as JSON.
 
 python needs.py files REQUEST     the files and modules that some Python files need; PythonNeeds.swift has the fields
+python needs.py unsent REQUEST    the other files in their directories that a host's errors name
 python needs.py modules FILE      a Python file, and those that it imports from its directory
-python needs.py possible FILE     the same, with those that it may import by computed names or paths
+python needs.py possible FILE     the same, with all other modules in that directory and below
 python needs.py missing MODULE... those modules that this Python lacks
 """
 
@@ -25,48 +26,18 @@ import importlib.util
 import itertools
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator
 
 MAX_FILES = 20000
-JOINING = {"join", "joinpath", "Path", "PurePath"}
-UNCHANGING = {"str", "fspath", "abspath", "realpath", "normpath", "resolve", "absolute", "as_posix"}
-# A word such as "train" names a directory only if a function or variable with such a name gets it.
-TAKES_PATH = re.compile(r"load|open|read|from_|folder|dataset|path|dir|root|glob|walk", re.IGNORECASE)
-
-
-def name_of(node: ast.AST) -> str:
-    return getattr(node, "id", "") or getattr(node, "attr", "")
-
-
-def is_writing(node: ast.Call | ast.Attribute) -> bool:
-    """Whether a call or a method writes the file that it gets."""
-    if isinstance(node, ast.Attribute):
-        return node.attr.startswith("write")
-    modes = (
-        [*node.args[1:2], *(word.value for word in node.keywords if word.arg == "mode")]
-        if name_of(node.func) == "open"
-        else []
-    )
-    return name_of(node.func).startswith(("save", "to_")) or any(
-        str(getattr(mode, "value", "r"))[:1] in "wax" for mode in modes
-    )
 
 
 class Source:
-    """The imports and paths in a Python file."""
+    """The import statements of a Python file."""
 
     def __init__(self, path: str) -> None:
         with open(path, "rb") as file:
-            self.tree = ast.parse(file.read(), path)
-        self.parents = {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
-        self.values = {
-            target.id: node.value
-            for node in ast.walk(self.tree)
-            if isinstance(node, ast.Assign)
-            for target in node.targets
-            if isinstance(target, ast.Name)
-        }
+            tree = ast.parse(file.read(), path)
+        self.parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
 
     def imports(self) -> Iterator[tuple[str, int, str]]:
         """(module, number of leading dots, "at once", "later" or "optional") for each module that may be imported."""
@@ -91,74 +62,6 @@ class Source:
             node = self.parents[node]
             yield node
 
-    def words(self) -> Iterator[str]:
-        """The words in all strings."""
-        for node in self.parents:
-            if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                yield from re.findall(r"[\w-]+", node.value)
-
-    def paths(self) -> Iterator[tuple[str, bool]]:
-        """(pattern, whether it may be a directory) for each expression that may be a path to read.
-
-        `*` stands for unknown text.
-        """
-        for node, parent in self.parents.items():
-            # Not the parts of a longer path, keys and documentation.
-            if (
-                self.parts(node) is None
-                or self.parts(parent) is not None
-                or isinstance(parent, (ast.Expr, ast.Compare))
-            ):
-                continue
-            if isinstance(parent, (ast.Call, ast.Attribute)) and is_writing(parent):
-                continue
-            if isinstance(parent, ast.Call):
-                user = "path" if node is parent.func else ast.unparse(parent.func)
-            else:
-                user = (
-                    name_of(parent.targets[0]) if isinstance(parent, ast.Assign) else getattr(parent, "arg", None) or ""
-                )
-            pattern = self.pattern(node)
-            yield pattern, "/" in pattern or bool(TAKES_PATH.search(user))
-
-    def parts(self, node: ast.AST) -> Sequence[ast.AST | str] | None:
-        """The texts and expressions of which a path consists; None if `node` does not make one."""
-        if isinstance(node, ast.Constant) and isinstance(node.value, str):
-            return [glob.escape(node.value.replace("\0", ""))]
-        if isinstance(node, ast.JoinedStr):
-            return node.values
-        if isinstance(node, ast.FormattedValue):
-            return [node.value]
-        if isinstance(node, ast.BinOp) and isinstance(node.op, (ast.Div, ast.Add)):
-            return [node.left, "/" if isinstance(node.op, ast.Div) else "", node.right]
-        if isinstance(node, ast.Call) and name_of(node.func) in JOINING:
-            base = (
-                [node.func.value] if name_of(node.func) == "joinpath" and isinstance(node.func, ast.Attribute) else []
-            )
-            return [part for argument in base + node.args for part in ("/", argument)][1:]
-        if isinstance(node, ast.Call) and name_of(node.func) in UNCHANGING:
-            return node.args[:1] or [getattr(node.func, "value", "*")]
-        return None
-
-    def pattern(self, node: ast.AST | str, depth: int = 0) -> str:
-        if isinstance(node, str):
-            return node
-        parts = [self.values[node.id]] if isinstance(node, ast.Name) and node.id in self.values else self.parts(node)
-        # A variable may be defined by itself.
-        if parts is None or depth > 8:
-            return "." if self.is_known_directory(node) else "*"
-        return "".join(self.pattern(part, depth + 1) for part in parts)
-
-    def is_known_directory(self, node: ast.AST, depth: int = 0) -> bool:
-        """Whether an expression follows from the path of the file or from the working directory."""
-        return depth <= 8 and any(
-            name_of(part) in ("__file__", "getcwd", "cwd")
-            or isinstance(part, ast.Name)
-            and part.id in self.values
-            and self.is_known_directory(self.values[part.id], depth + 1)
-            for part in ast.walk(node)
-        )
-
 
 class Imports:
     """Files, with all that the Python files among them import.
@@ -181,7 +84,6 @@ class Imports:
         self.files: set[str] = set()
         # The top-level modules without such a file, by when they are needed.
         self.others: dict[str, set[str]] = {"at once": set(), "later": set(), "optional": set()}
-        self.sources: list[Source] = []
 
     def add(self, paths: Iterable[str]) -> None:
         pending = list(paths)
@@ -200,7 +102,6 @@ class Imports:
         except (OSError, SyntaxError, ValueError, RecursionError):
             # A node reports that, if it uses the file.
             return
-        self.sources.append(source)
         for name, dots, need in source.imports():
             package = os.path.normpath(os.path.join(path, *[".."] * dots)) if dots else None
             found = self.files_of(name, package)
@@ -218,189 +119,140 @@ class Imports:
         return [path for path in paths if os.path.isfile(path) and self.admits(path)]
 
 
-class Needs:
-    """The files in a program's directory that it needs on another host, and the installed modules."""
+def is_environment(directory: str) -> bool:
+    return os.path.exists(f"{directory}/pyvenv.cfg") or os.path.isdir(f"{directory}/conda-meta")
 
-    def __init__(self, program: str, excluded: list[str]) -> None:
+
+def may_leave(named: str, directory: str) -> bool:
+    """Whether a file or directory may be sent with a program in `directory`.
+
+    Hidden files, keys, runs and installed packages never are, nor links to them or out of the directory.
+    """
+    for top, path in (directory, named), (os.path.realpath(directory), os.path.realpath(named)):
+        if not path.startswith(top.rstrip("/") + "/") or path.endswith((".secret", ".signed")):
+            return False
+        while path != top:
+            is_run = os.path.isdir(f"{path}/nodes") and os.path.exists(f"{path}/topology.yaml")
+            is_hidden = os.path.basename(path).startswith((".", "__pycache__", "program-state"))
+            if is_hidden or is_run or is_environment(path):
+                return False
+            path = os.path.dirname(path)
+    return True
+
+
+class Needs:
+    """What goes to other hosts with a program: the files that match `patterns` in its directory, and all imports."""
+
+    def __init__(self, program: str, patterns: list[str]) -> None:
         self.directory = os.path.dirname(program)
-        self.excluded = [path for path in excluded if path.startswith(self.directory + "/")]
         self.imports = Imports(lambda name: [os.path.join(self.directory, name)], admits=self.may_leave)
         self.imports.add([program])
-        # The files that the program may read from a node's data directory.
-        self.data: set[str] = set()
+        self.matched = {
+            pattern
+            for pattern in patterns
+            for path in glob.glob(os.path.join(glob.escape(self.directory), pattern))
+            if self.take(os.path.normpath(path))
+        }
 
-    @property
-    def files(self) -> dict[str, bool]:
-        """Whether each file is only data."""
-        return dict.fromkeys(self.data, True) | dict.fromkeys(self.imports.files, False)
+    def may_leave(self, path: str) -> bool:
+        return may_leave(path, self.directory)
 
-    def may_leave(self, named: str) -> bool:
-        """Whether a file or directory may be sent.
-
-        Hidden files, keys, runs and installed packages never are, nor links to them or out of the directory.
-        """
-        for top, path in (self.directory, named), (os.path.realpath(self.directory), os.path.realpath(named)):
-            if not path.startswith(top.rstrip("/") + "/") or path.endswith((".secret", ".signed")):
-                return False
-            while path != top:
-                is_run = os.path.isdir(f"{path}/nodes") and os.path.exists(f"{path}/topology.yaml")
-                is_environment = os.path.exists(f"{path}/pyvenv.cfg") or os.path.isdir(f"{path}/conda-meta")
-                if (
-                    os.path.basename(path).startswith((".", "__pycache__", "program-state"))
-                    or path in self.excluded
-                    or is_run
-                    or is_environment
-                ):
-                    return False
-                path = os.path.dirname(path)
-        return True
-
-    def take(self, path: str, is_data: bool = False) -> bool:
+    def take(self, path: str) -> bool:
         """Adds a file, or all in a directory, if they may be sent. Returns whether there was any."""
-        path = os.path.normpath(path)
         if path != self.directory and not self.may_leave(path):
             return False
         if os.path.isdir(path):
             # Links to directories may form cycles.
-            return any(
-                [
-                    self.take(entry.path, is_data)
-                    for entry in os.scandir(path)
-                    if not (entry.is_symlink() and entry.is_dir())
-                ]
-            )
-        if os.path.isfile(path):
-            self.add(path, is_data)
-        return os.path.isfile(path)
-
-    def add(self, path: str, is_data: bool) -> None:
-        if not is_data:
-            self.imports.add([path])
-        elif path not in self.data:
-            self.data.add(path)
-            self.imports.add(self.imports.read(path))
-        if len(self.data) + len(self.imports.files) > MAX_FILES:
+            entries = [entry.path for entry in os.scandir(path) if not (entry.is_symlink() and entry.is_dir())]
+            return any([self.take(entry) for entry in entries])
+        if not os.path.isfile(path):
+            return False
+        self.imports.add([path, *self.packages_of(path)])
+        if len(self.imports.files) > MAX_FILES:
             raise OSError(
-                f"the program names more than {MAX_FILES} files, such as {path}: list those to send in launch.files, "
-                "and name data in data.path"
+                f"launch.files names more than {MAX_FILES} files, such as {path}: put data on the hosts, and name "
+                "their directory in data.path"
             )
+        return True
 
-    def take_named(self, with_data: bool) -> None:
-        """Adds the files that the Python files name.
-
-        A path in an unknown directory counts as data, since that may be a node's.
-        """
-        done: set[tuple[str, bool]] = set()
-        read = 0
-        while unread := self.imports.sources[read:]:
-            read += len(unread)
-            new = {path for source in unread for path in source.paths()} - done
-            done |= new
-            for pattern, may_be_directory in new:
-                rest = re.sub(r"^([*.]/+)+", "", pattern)
-                is_data = pattern.startswith("*/")
-                # Such as `*.json` or `*s`.
-                is_vague = "*" in rest and not re.search(r"\w/|\w.*\.\w+$", rest)
-                if is_vague or is_data and not with_data or not re.search(r"\w", rest) or len(rest) > 1000:
-                    continue
-                is_part = any(other.startswith(pattern.rstrip("/") + "/") and other != pattern for other, _ in done)
-                for base in {self.directory, os.getcwd()}:
-                    for path in glob.glob(os.path.join(glob.escape(base), rest)):
-                        if (
-                            os.path.isfile(path)
-                            or may_be_directory
-                            and not is_part
-                            and os.path.normpath(path) != self.directory
-                        ):
-                            self.take(path, is_data)
+    def packages_of(self, path: str) -> Iterator[str]:
+        """The `__init__.py` of each package around a module. Without them, a host would import it without an error."""
+        if not path.endswith(".py"):
+            return
+        while (path := os.path.dirname(path)) != self.directory:
+            if os.path.isfile(f"{path}/__init__.py") and self.may_leave(f"{path}/__init__.py"):
+                yield f"{path}/__init__.py"
 
 
-def opened_files(listing: str | None) -> list[str]:
-    """The files in a list from `record_opened`, with sources in place of compiled modules."""
-    if not listing or not os.path.exists(listing):
-        return []
-    with open(listing, "rb") as file:
-        paths = {os.fsdecode(path) for path in file.read().split(b"\0") if path}
-    return [re.sub(r"__pycache__/([^/.]+)\.[^/]*\.pyc$", r"\1.py", path) for path in paths]
-
-
-def record_opened(listing: str) -> None:
-    """Lists each file that this process reads from now on in the file `listing`."""
-    descriptor = os.open(listing, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    is_recording = True
-
-    def note(event: str, arguments: tuple[Any, ...]) -> None:
-        nonlocal is_recording
-        # A survey reads the sites' data, which other hosts must not get for that reason.
-        is_recording &= event != "byzsgd.survey"
-        if (
-            is_recording
-            and event == "open"
-            and isinstance(arguments[0], (str, bytes))
-            and not arguments[2] & os.O_WRONLY
-        ):
-            os.write(descriptor, os.fsencode(os.path.abspath(arguments[0])) + b"\0")
-
-    sys.addaudithook(note)
-
-
-def files(
-    sources: list[str],
-    excluded: list[str],
-    withData: bool,
-    patterns: list[str] | None = None,
-    opened: str | None = None,
-) -> dict[str, object]:
-    found: dict[str, bool] = {}
-    modules = {"numpy"}
-    later: set[str] = set()
-    matched = set()
-    for source in sources:
-        needs = Needs(source, excluded)
-        for path in opened_files(opened):
-            if os.path.isfile(path) and (patterns is None or path.endswith(".py")):
-                needs.take(path)
-        if patterns is None:
-            needs.take_named(withData)
-        needs.excluded = []
-        for pattern in patterns or []:
-            if any([needs.take(path) for path in glob.glob(os.path.join(glob.escape(needs.directory), pattern))]):
-                matched.add(pattern)
-        found.update({path: is_data and found.get(path, True) for path, is_data in needs.files.items()})
-        modules |= needs.imports.others["at once"]
-        later |= needs.imports.others["later"]
+def files(sources: list[str], patterns: list[str]) -> dict[str, object]:
+    needs = [Needs(source, patterns) for source in sources]
+    found = {path for each in needs for path in each.imports.files}
+    modules = {"numpy"}.union(*(each.imports.others["at once"] for each in needs))
+    later = {module for each in needs for module in each.imports.others["later"]}
     # A program may add directories to `sys.path`.
     own = {part.partition(".")[0] for path in found if path.endswith(".py") for part in path.split("/")[-2:]}
     not_installed = {"byzsgd", "__future__", "__main__", *missing((modules | later) & own)}
     return {
-        "files": [{"path": path, "bytes": os.path.getsize(path), "isData": found[path]} for path in sorted(found)],
+        "files": [{"path": path, "bytes": os.path.getsize(path)} for path in sorted(found)],
         "modules": sorted(modules - not_installed),
         "laterModules": sorted(later - modules - not_installed),
-        "unmatched": [pattern for pattern in patterns or [] if pattern not in matched],
+        "unmatched": [pattern for pattern in patterns if not any(pattern in each.matched for each in needs)],
         "python": sys.executable,
     }
 
 
-def modules_of(program: str, with_possible: bool) -> list[str]:
-    """A Python file, and those that it imports from its directory.
+def paths_in(error: str, directory: str) -> Iterator[str]:
+    """The paths that an error of a program in `directory` may mean."""
+    # A host has the directory beneath one of its own. The quote separates the two.
+    error = error.replace(f"{directory}/", "'./")
+    # Most libraries put a name in quotes, NumPy says "NAME not found", and others have it within a sentence.
+    names = re.split(r"""['"]|: | not found""", error)
+    names += [word.rstrip(".,:;)") for word in re.split(r"""['"\s]""", error) if re.search(r"[./]\w", word)]
+    for base in directory, os.getcwd():
+        yield from (os.path.join(base, name) for name in names)
+    lacking = re.search(r"lacks the modules? ([\w.-]+(?:, [\w.-]+){0,10})", error)
+    stems = lacking[1].replace(".", "/").split(", ") if lacking else []
+    # The program may have added a subdirectory to `sys.path`.
+    for parent, stem, suffix in itertools.product(["", "*/", "*/*/"], stems, ["", ".py", ".*so"]):
+        yield from glob.glob(f"{glob.escape(directory)}/{parent}{stem}{suffix}")
 
-    Possible modules are all beside the program, and all in the directories below it that a string names, as in
-    `sys.path.append("lib")` or `import_module(f"nets.{name}")`.
+
+def unsent(sources: list[str], patterns: list[str], data: list[str], errors: list[str]) -> list[str]:
+    """What `errors` name and the hosts would get if `patterns` had it, relative to the directory of its source.
+
+    Hosts look for the `data` directories on their own disks, so a copy of what is in them would not help.
     """
-    directories = {os.path.dirname(program)}
-    while True:
-        imports = Imports(lambda name: [os.path.join(directory, name) for directory in directories])
-        imports.add([program])
-        if not with_possible:
-            return sorted(imports.files)
-        imports.add(path for directory in directories for path in glob.glob(f"{glob.escape(directory)}/*.py"))
-        words = {word for source in imports.sources for word in source.words()}
-        named = (os.path.join(directory, word) for directory in directories for word in words)
+    sent = {path for source in sources for path in Needs(source, patterns).imports.files}
+    names: set[str] = set()
+    for directory in {os.path.dirname(source) for source in sources}:
+        own_data = tuple(f"{path}/" for path in data if path.startswith(f"{directory}/"))
+        for path in {os.path.normpath(path) for error in errors for path in paths_in(error, directory)}:
+            if not os.path.exists(path) or not may_leave(path, directory) or f"{path}/".startswith(own_data):
+                continue
+            if not any(f"{file}/".startswith(f"{path}/") for file in sent):
+                names.add(os.path.relpath(path, directory))
+    return sorted(names)
+
+
+def modules_of(program: str) -> set[str]:
+    """A Python file, and those that it imports from its directory."""
+    imports = Imports(lambda name: [os.path.join(os.path.dirname(program), name)])
+    imports.add([program])
+    return imports.files
+
+
+def modules_below(top: str) -> Iterator[str]:
+    """All modules in a directory and below, also through links, but not hidden ones and those of environments."""
+    seen: set[str] = set()
+    for directory, directories, names in os.walk(top, followlinks=True):
         # Links may form cycles.
-        found = {os.path.realpath(path) for path in named if os.path.isdir(path)}
-        if found <= directories:
-            return sorted(imports.files)
-        directories |= found
+        if os.path.realpath(directory) in seen or directory != top and is_environment(directory):
+            directories.clear()
+            continue
+        seen.add(os.path.realpath(directory))
+        directories[:] = sorted(name for name in directories if not name.startswith("."))
+        modules = (name for name in names if name.endswith((".py", ".so")) and not name.startswith("."))
+        yield from filter(os.path.isfile, (os.path.join(directory, name) for name in modules))
 
 
 def missing(modules: Iterable[str]) -> list[str]:
@@ -413,9 +265,14 @@ def answer(question: str, *arguments: str) -> object:
     try:
         if question == "files":
             return files(**json.loads(arguments[0]))
+        if question == "unsent":
+            return unsent(**json.loads(arguments[0]))
         if question == "missing":
             return missing(arguments)
-        return modules_of(arguments[0], with_possible=question == "possible")
+        modules = modules_of(arguments[0])
+        if question == "possible":
+            modules.update(modules_below(os.path.dirname(arguments[0])))
+        return sorted(modules)
     except OSError as error:
         return {"error": str(error)}
 
