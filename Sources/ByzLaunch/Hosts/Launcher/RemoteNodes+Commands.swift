@@ -85,7 +85,7 @@ extension RemoteNodes {
 
   /// The hosts of a Slurm cluster share the program's directory, so `launch.files` would not help them.
   private func advice(on errors: [String]) -> String? {
-    record.shell == .ssh ? topology.adviceOnUnsentFiles(namedIn: errors) : nil
+    record.shell == .ssh ? Upload.adviceOnUnsentFiles(namedIn: errors, of: topology) : nil
   }
 
   private func checkLaunch() throws {

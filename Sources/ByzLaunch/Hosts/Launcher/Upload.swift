@@ -130,24 +130,26 @@ package struct Upload {
 
 private func size(_ bytes: Int) -> String { byteSize(Double(bytes)) }
 
-extension Topology {
+extension Upload {
   /// What to do if a host's `errors` name files that are in the program's directory here, but are not sent over ssh;
   /// nil if they name none.
   ///
   /// A hostile host can name any file. So only the user can add one, and the advice says to think first.
-  func adviceOnUnsentFiles(namedIn errors: [String]) -> String? {
-    let sources = code().map(\.path)
+  static func adviceOnUnsentFiles(namedIn errors: [String], of topology: Topology) -> String? {
+    let sources = topology.code().map(\.path)
     if sources.isEmpty || errors.isEmpty { return nil }
-    let data = [model.python?.dataPath] + nodes.values.map(\.dataPath)
+    let data = [topology.model.python?.dataPath] + topology.nodes.values.map(\.dataPath)
     // The errors are shown in any case, also where no Python can be started.
     let names = try? PythonNeeds.unsentFiles(
-      namedIn: errors.prefix(10).map { $0.harmless(atMost: 2000) }, of: sources, patterns: launch.files ?? [],
-      data: data.compactMap(\.self))
+      namedIn: errors.prefix(10).map { $0.harmless(atMost: 2000) }, of: sources,
+      patterns: topology.launch.files ?? [], data: data.compactMap(\.self))
     guard let names, !names.isEmpty else { return nil }
     return "in the program's directory, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
       + "what all hosts need and may read"
   }
+}
 
+extension Topology {
   /// The data directory if it is that of the program, as it is by default. Any other is each host's own.
   fileprivate var dataInProgramDirectory: String? {
     guard let model = model.python else { return nil }
