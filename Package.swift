@@ -133,7 +133,7 @@ let package = Package(
 
     .testTarget(name: "TestSupport"),
     .testTarget(name: "ByzTextTests", dependencies: ["ByzText"]),
-    .testTarget(name: "ByzNumericsTests", dependencies: ["ByzNumerics"]),
+    .testTarget(name: "ByzNumericsTests", dependencies: ["ByzNumerics", "TestSupport"]),
     .testTarget(name: "ByzAggregationTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "CKernels"]),
     .testTarget(
       name: "ByzProtocolTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol"], exclude: ["Transcripts"]
@@ -146,7 +146,7 @@ let package = Package(
     .testTarget(
       name: "ByzWorkloadTests",
       dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzWorkload", "CZlib", "TestSupport"]),
-    .testTarget(name: "ByzKeysTests", dependencies: ["ByzKeys", "CZeroMQ"]),
+    .testTarget(name: "ByzKeysTests", dependencies: ["ByzKeys", "CZeroMQ", "TestSupport"]),
     .testTarget(
       name: "ByzTopologyTests",
       dependencies: [
@@ -155,9 +155,12 @@ let package = Package(
       ]),
     .testTarget(
       name: "ByzTransportTests",
-      dependencies: ["ByzAggregation", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzTransport", "CZeroMQ"]),
+      dependencies: [
+        "ByzAggregation", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzTransport", "CZeroMQ", "TestSupport",
+      ]),
     .testTarget(
-      name: "ByzMetricsTests", dependencies: ["ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload"]),
+      name: "ByzMetricsTests",
+      dependencies: ["ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload", "TestSupport"]),
     .testTarget(
       name: "ByzRecordTests",
       dependencies: [
@@ -168,19 +171,19 @@ let package = Package(
       name: "ByzReportTests",
       dependencies: [
         "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWeb", "ByzWorkload",
+        "ByzWeb", "ByzWorkload", "TestSupport",
       ]),
     .testTarget(
       name: "ByzNodeTests",
       dependencies: [
         "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWeb",
-        logging,
+        "TestSupport", logging,
       ]),
     .testTarget(
       name: "ByzLaunchTests",
       dependencies: [
         "ByzFields", "ByzKeys", "ByzLaunch", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzTopology",
-        "ByzTransport",
+        "ByzTransport", "TestSupport",
       ]),
     .testTarget(
       name: "ByzSimulationTests",

@@ -1,13 +1,11 @@
 import ByzKeys
 import Foundation
+import TestSupport
 import Testing
 
-@Suite final class KeyDirectoryTests {
-  private let parent = NSTemporaryDirectory() + "byzsgd-keys-\(UUID().uuidString.prefix(8))"
-  private var directory: KeyDirectory { KeyDirectory(path: "\(parent)/keys") }
-
-  init() throws { try FileManager.default.createDirectory(atPath: parent, withIntermediateDirectories: true) }
-  deinit { try? FileManager.default.removeItem(atPath: parent) }
+@Suite struct KeyDirectoryTests {
+  private let parent = TemporaryDirectory()
+  private var directory: KeyDirectory { KeyDirectory(path: parent["keys"]) }
 
   private func mode(_ path: String) throws -> Int {
     try #require(FileManager.default.attributesOfItem(atPath: path)[.posixPermissions] as? Int)
@@ -77,7 +75,7 @@ import Testing
   }
 
   @Test func aDirectoryThatCannotBeMade() {
-    let nowhere = KeyDirectory(path: "\(parent)/none/keys")
+    let nowhere = KeyDirectory(path: parent["none/keys"])
     #expect(
       failure { _ = try nowhere.makeSecretKey(of: "server-0") }
         == "cannot create \(nowhere.path): No such file or directory")

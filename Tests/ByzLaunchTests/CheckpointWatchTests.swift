@@ -3,15 +3,15 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// How a launcher reports failed checkpoints.
-@Suite final class CheckpointWatchTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
+@Suite struct CheckpointWatchTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   /// In the format of a node.
   private func log(_ text: String, of node: NodeID, day: Int = 21) throws {

@@ -4,24 +4,21 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// Keys for the nodes of a topology file.
-@Suite final class KeyAssignmentTests {
-  private let directory = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct KeyAssignmentTests {
+  private let directory = TemporaryDirectory()
   private let path: String
   private let keys: KeyDirectory
 
   init() throws {
-    path = "\(directory)/topology.yaml"
+    path = try directory.write(Self.text, to: "topology.yaml")
     keys = KeyDirectory.beside(topology: path)
-    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-    try Self.text.write(toFile: path, atomically: true, encoding: .utf8)
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   private static let text = """
     model: {analytic: quadratic}  # a comment
@@ -59,7 +56,7 @@ import Testing
     for (id, key) in topology.publicKeys { #expect(try keys.secretKey(of: "\(id)").publicKey == key) }
     #expect(try mode(path) == 0o640 && mode(keys.file(of: "server-0")) == 0o600)
     #expect(try content().contains("# a comment"))
-    #expect(try FileManager.default.contentsOfDirectory(atPath: directory).sorted() == ["keys", "topology.yaml"])
+    #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted() == ["keys", "topology.yaml"])
 
     let written = try content()
     let again = try KeyAssignment(file: path, directory: keys)
@@ -133,7 +130,7 @@ import Testing
   }
 
   @Test func aLinkStaysALink() throws {
-    let link = "\(directory)/link.yaml"
+    let link = directory["link.yaml"]
     try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: "topology.yaml")
     try KeyAssignment(file: link, directory: keys).write()
     #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == "topology.yaml")

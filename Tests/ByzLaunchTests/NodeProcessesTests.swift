@@ -4,6 +4,7 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
@@ -70,8 +71,7 @@ import Testing
   }
 
   @Test func onlyStepsOfTheLastProcessCount() throws {
-    let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
+    let temporary = TemporaryDirectory()
     let topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 2}
@@ -79,7 +79,7 @@ import Testing
         servers: {count: 1, byzantine: 0}
         workers: {count: 1, byzantine: 0}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
+    let directory = RunDirectory(path: temporary["run"])
     #expect(!directory.hasCompletedStep(.server(0)))
     for _ in 1...2 {
       // A process may fail before its first line, for example while it loads its data.

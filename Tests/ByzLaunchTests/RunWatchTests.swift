@@ -4,23 +4,20 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// How a launcher judges nodes that end, restart or stay silent.
-@Suite final class RunWatchTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-  private let directory: RunDirectory
+@Suite struct RunWatchTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
   private let start = MonotonicTime.now
   /// Longer than the timeout after the run is completed.
   private let longWait = 11_000
   private let servers = (0..<5).map { NodeID.server($0) }
   private let workers = (0..<4).map { NodeID.worker($0) }
-
-  init() { directory = RunDirectory(path: rootPath) }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   private func topology(byzantine: Int = 1, faults: String = "{}", leaves: String = "{}") throws -> Topology {
     try Topology(

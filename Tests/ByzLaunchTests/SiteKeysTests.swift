@@ -4,13 +4,14 @@ import ByzProtocol
 import ByzRecord
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// The sites alpha and beta exchange keys with the hostile site gamma. An error or an unequal value must stop them.
-@Suite final class SiteKeysTests {
-  private let root = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct SiteKeysTests {
+  private let root = TemporaryDirectory()
   private let sites = ["alpha", "beta", "gamma"]
   private static let analytic = "{analytic: quadratic, dimension: 2}"
   private static let proposal = """
@@ -30,25 +31,16 @@ import Testing
     """
 
   init() throws {
-    for site in sites { try write(Self.proposal, to: "\(site)/topology.yaml") }
+    for site in sites { try root.write(Self.proposal, to: "\(site)/topology.yaml") }
   }
 
-  deinit { try? FileManager.default.removeItem(atPath: root) }
-
-  @discardableResult private func write(_ text: String, to name: String) throws -> String {
-    let file = URL(filePath: "\(root)/\(name)")
-    try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
-    try Data(text.utf8).write(to: file)
-    return file.path
-  }
-
-  private func path(_ site: String) -> String { "\(root)/\(site)/topology.yaml" }
+  private func path(_ site: String) -> String { root["\(site)/topology.yaml"] }
 
   private func text(_ site: String) throws -> String { try String(contentsOfFile: path(site), encoding: .utf8) }
 
   private func edit(_ site: String, _ old: String, _ new: String) throws {
     try #require(text(site).contains(old))
-    try write(text(site).replacing(old, with: new), to: "\(site)/topology.yaml")
+    try root.write(text(site).replacing(old, with: new), to: "\(site)/topology.yaml")
   }
 
   private func keys(_ site: String) throws -> SiteKeys {
@@ -69,7 +61,7 @@ import Testing
   /// A file with new keys in the name of `site`.
   private func forge(_ site: String, _ nodes: NodeID...) throws -> String {
     let keys = Dictionary(uniqueKeysWithValues: nodes.map { ($0, SecretKey().publicKey) })
-    return try write(PublicKeyFile(site: site, keys: keys).text, to: "forged.pub")
+    return try root.write(PublicKeyFile(site: site, keys: keys).text, to: "forged.pub")
   }
 
   private func refusal<Value>(_ body: () throws -> Value) -> String {
@@ -110,15 +102,16 @@ import Testing
   @Test func theValueCoversTheProgramButNoData() throws {
     for site in sites {
       try edit(site, Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-      try write("import parts.layers\nopen('patients.csv')\nraise SystemExit('must not run')", to: "\(site)/model.py")
-      try write("", to: "\(site)/parts/layers.py")
-      try write(site, to: "\(site)/patients.csv")
+      try root.write(
+        "import parts.layers\nopen('patients.csv')\nraise SystemExit('must not run')", to: "\(site)/model.py")
+      try root.write("", to: "\(site)/parts/layers.py")
+      try root.write(site, to: "\(site)/patients.csv")
     }
     try exchangeKeys()
     var values = try Set(["alpha", "beta"].map(value))
     #expect(values.count == 1)
     for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.pyc", "json/unnamed.py"] {
-      try write("leak = True", to: "beta/\(file)")
+      try root.write("leak = True", to: "beta/\(file)")
       let isNew = values.insert(try value("beta")).inserted
       #expect(isNew, "\(file)")
     }
@@ -129,17 +122,17 @@ import Testing
   @Test(arguments: ["data", "data/*", "../alpha/topology.yaml"]) func theTermsListNoFilesOfASite(name: String) throws {
     try exchangeKeys()
     try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\nlaunch: {files: ['\(name)']}")
-    try write("", to: "beta/model.py")
-    try write("ill", to: "beta/data/a-patient.txt")
+    try root.write("", to: "beta/model.py")
+    try root.write("ill", to: "beta/data/a-patient.txt")
     #expect(refusal { try value("beta") }.contains("launch.files"))
   }
 
   @Test func aCompiledCopyDoesNotReplaceWhatTheSitesHaveRead() throws {
     try exchangeKeys()
     try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-    try write("import helper", to: "beta/model.py")
-    try write("", to: "beta/helper.py")
-    let copy = try write("other code", to: "beta/__pycache__/helper.cpython-311.pyc")
+    try root.write("import helper", to: "beta/model.py")
+    try root.write("", to: "beta/helper.py")
+    let copy = try root.write("other code", to: "beta/__pycache__/helper.cpython-311.pyc")
     for files in try AgreedFiles.all(of: TopologyFile(path: path("beta")).read()) { try files.removeCompiledCopies() }
     #expect(!FileManager.default.fileExists(atPath: copy))
   }
@@ -156,12 +149,12 @@ import Testing
     try exchangeKeys()
     for (site, weight) in zip(sites, [Float(1), 2, 1]) {
       let topology = try TopologyFile(path: path(site)).read()
-      try RunDirectory(path: "\(root)/run").export(Vector([0, weight]), of: topology, to: "\(root)/\(site)/start")
+      try RunDirectory(path: root["run"]).export(Vector([0, weight]), of: topology, to: root["\(site)/start"])
       try edit(site, "name: joint", "name: joint\ninitial_model: start")
     }
     #expect(try value("alpha") == value("gamma"))
     #expect(try value("alpha") != value("beta"))
-    try write("a secret", to: "beta/start")
+    try root.write("a secret", to: "beta/start")
     #expect(refusal { try value("beta") }.hasPrefix("initial_model: "))
   }
 
@@ -209,8 +202,8 @@ import Testing
     #expect(importing(path("gamma")).contains(":1: expected 'byzsgd public keys of SITE'"))
     let own = try KeyDirectory.beside(topology: path("beta")).secretKey(of: "worker-1").publicKey
     let copy = PublicKeyFile(site: "gamma", keys: [.worker(2): own]).text
-    #expect(try importing(write(copy, to: "copy.pub")).contains("the key of worker-2 is that of worker-1"))
-    #expect(try importing(write(copy + "aggregation: average\n", to: "more.pub")).contains("more.pub:3: expected"))
+    #expect(try importing(root.write(copy, to: "copy.pub")).contains("the key of worker-2 is that of worker-1"))
+    #expect(try importing(root.write(copy + "aggregation: average\n", to: "more.pub")).contains("more.pub:3: expected"))
   }
 
   @Test func aNodeKeepsItsStateIfItsSiteIsOnlyWrittenDifferently() throws {

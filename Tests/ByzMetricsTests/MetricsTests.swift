@@ -3,15 +3,16 @@ import ByzProtocol
 import ByzSystem
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzMetrics
 
 @Suite struct MetricsTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString).jsonl"
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["metrics.jsonl"] }
 
   @Test func followsWhatIsBeingWritten() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
     follower.update()
     #expect(follower.step == 0)
@@ -41,7 +42,6 @@ import Testing
   }
 
   @Test func everyLineIsJSON() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let log = try MetricsLog(path: path)
     log.write(.estimated(step: 1, loss: .infinity, servers: [.server(0), .server(1)], source: .median))
     log.write(.evaluated(step: 3, accuracy: 1, loss: 0.25))
@@ -53,7 +53,6 @@ import Testing
 
   /// The lines of `reports` two seconds after the start, without the time. Each line is JSON.
   private func lines(_ reports: [Report]) throws -> [String] {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let log = try MetricsLog(path: path, clock: .virtual { 2 })
     for report in reports { log.write(MetricsEvent(report, seed: 1)) }
     let start = "{\"seconds\":2.0,"
@@ -158,7 +157,6 @@ import Testing
 
   /// A model's projection can overflow a float though no element does.
   @Test func nonFiniteNumbersAreOmitted() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let log = try MetricsLog(path: path)
     log.write(.updated(step: 1, workers: [], selected: [], projection: [1, .infinity], noise: [1e300]))
     log.write(.estimated(step: 2, loss: 1, servers: [.server(0)], source: .median, distances: [.nan]))
@@ -170,7 +168,6 @@ import Testing
   }
 
   @Test func rejectionsAreNoSteps() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let log = try MetricsLog(path: path)
     log.write(.estimated(step: 3, loss: 1, servers: [.server(0)], source: .filtered))
     log.write(.rejected(step: 8, server: .server(1), reason: "digest", value: nil, bound: nil))
@@ -183,7 +180,6 @@ import Testing
   }
 
   @Test func missingAccuraciesAreOmitted() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     try MetricsLog(path: path).write(.evaluated(step: 3, accuracy: nil, loss: 0.25))
     let text = try String(contentsOfFile: path, encoding: .utf8)
     #expect(text.hasSuffix(",\"evaluated\":3,\"loss\":0.25}\n"))
@@ -191,7 +187,6 @@ import Testing
 
   /// Also those of untrusted hosts.
   @Test func linesAreBounded() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let long = "{\"seconds\":1,\"step\":7,\"x\":\"" + String(repeating: "x", count: 700_000)
     try Data("{\"seconds\":1,\"step\":2}\n\(long)".utf8).write(to: URL(filePath: path))
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
@@ -204,7 +199,6 @@ import Testing
 
   /// The file is read in pieces, and some lines are in two of them.
   @Test func everyLineOfALongFileIsRead() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let lines = (0...40_000).map { "{\"started\":\($0)}\n" }
     try Data(lines.joined().utf8).write(to: URL(filePath: path))
     var follower = MetricsFollower(TailReader(path: path), steps: 40_000)
@@ -213,7 +207,6 @@ import Testing
   }
 
   @Test func impossibleLinesAreSkipped() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let facts = ["\"step\":21", "\"step\":-1", "\"resumed\":21", "\"step\":9223372036854775808"]
     try Data(facts.map { "{\"seconds\":1,\($0)}\n" }.joined().utf8).write(to: URL(filePath: path))
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
@@ -223,7 +216,6 @@ import Testing
 
   /// A killed node, or one on a full disk, may leave an incomplete line.
   @Test func aTornLineIsSkipped() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let lines = ["\"step\":4}", "\"step\":5,\"work", "\"step\":6}", "\"step\":7,\"work"].map { "{\"seconds\":1,\($0)" }
     try Data(lines.joined(separator: "\n").utf8).write(to: URL(filePath: path))
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
@@ -232,7 +224,6 @@ import Testing
   }
 
   @Test func waitsForTheEndOfALine() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
     try Data("{\"seconds\":1,\"step\":4}\n{\"seconds\":1,\"step\":".utf8).write(to: URL(filePath: path))
     follower.update()

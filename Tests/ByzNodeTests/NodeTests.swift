@@ -5,30 +5,29 @@ import ByzTopology
 import ByzTransport
 import Foundation
 import Logging
+import TestSupport
 import Testing
 
 @testable import ByzNode
 @testable import ByzRecord
 
 /// A server as it is in real runs, on a thread of its own, and the test in the part of its only worker.
-@Suite(.timeLimit(.minutes(10))) final class NodeTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
+@Suite(.timeLimit(.minutes(10))) struct NodeTests {
+  private let temporary = TemporaryDirectory()
   private let topology: Topology
   private let directory: RunDirectory
 
   init() throws {
-    directory = RunDirectory(path: rootPath)
+    directory = RunDirectory(path: temporary.path)
     topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 2}
         training: {steps: 1}
-        servers: {byzantine: 0, nodes: [{id: server-0, address: "ipc://\(rootPath)/socket"}]}
+        servers: {byzantine: 0, nodes: [{id: server-0, address: "ipc://\(temporary.path)/socket"}]}
         workers: {count: 1, byzantine: 0}
         """, file: "test.yaml")
     try directory.makeDirectory(of: .server(0))
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   /// Lets `worker` talk to the server, which ends when it has a momentum of the only step.
   private func serve(_ worker: () throws -> Void) throws -> NodeSummary? {
@@ -78,7 +77,7 @@ import Testing
   }
 
   @Test func noFileMakesRoomForASocket() throws {
-    let path = "\(rootPath)/socket"
+    let path = temporary["socket"]
     try Data([1]).write(to: URL(filePath: path))
     #expect(refusal() == "server-0 cannot listen at ipc://\(path): \(path) exists and is no socket")
     #expect(FileManager.default.contents(atPath: path) == Data([1]))
@@ -86,9 +85,10 @@ import Testing
 
   /// `launch` removes this directory at its end, so a node that is started by hand afterwards does not find it.
   @Test func aMissingDirectoryOfSocketsIsNamed() throws {
-    try FileManager.default.removeItem(atPath: rootPath)
+    let path = temporary.path
+    try FileManager.default.removeItem(atPath: path)
     let text = try #require(refusal())
-    #expect(text.hasPrefix("server-0 cannot listen at ipc://\(rootPath)/socket: there is no directory \(rootPath) ("))
+    #expect(text.hasPrefix("server-0 cannot listen at ipc://\(path)/socket: there is no directory \(path) ("))
   }
 
   private func refusal() -> String? {

@@ -1,13 +1,13 @@
 import ByzProtocol
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzNode
 
-@Suite final class RestartRecordTests {
-  private let directory = FileManager.default.temporaryDirectory.appending(path: "byzsgd-test-\(UUID()).signed").path
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
+@Suite struct RestartRecordTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: String { temporary["server-0.signed"] }
 
   @Test func reservationsPersist() throws {
     let record = try RestartRecord(in: directory, run: "ab12")

@@ -1,13 +1,13 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzNumerics
 
 @Suite struct SlotFileTests {
   private func withFile(count: Int, _ body: (SlotFile, Int32) throws -> Void) throws {
-    let path = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)"
-    let descriptor = open(path, O_RDWR | O_CREAT | O_EXCL, 0o600)
-    unlink(path)
+    let directory = TemporaryDirectory()
+    let descriptor = open(directory["slots"], O_RDWR | O_CREAT | O_EXCL, 0o600)
     defer { close(descriptor) }
     try body(SlotFile(descriptor, count: count), descriptor)
   }

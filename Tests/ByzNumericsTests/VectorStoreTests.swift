@@ -1,33 +1,31 @@
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import ByzNumerics
 
-@Suite final class VectorStoreTests {
-  private let directory = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-
-  init() throws { try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false) }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
+@Suite struct VectorStoreTests {
+  private let directory = TemporaryDirectory()
 
   @Test func aFileHasNoNameAndItsSpaceIsReserved() throws {
-    let store = VectorStore(.init(directory: directory))
+    let store = VectorStore(.init(directory: directory.path))
     let file = try #require(store.makeFile(byteCount: 1 << 20))
     var status = stat()
     #expect(fstat(file.descriptor, &status) == 0 && status.st_blocks * 512 >= 1 << 20 && status.st_mode & 0o077 == 0)
-    #expect(try FileManager.default.contentsOfDirectory(atPath: directory).isEmpty)
+    #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).isEmpty)
     file.bytes[5] = 7
     #expect(try Data(contentsOf: URL(filePath: file.path))[5] == 7)
     #expect(store.makeFile(byteCount: 1_000) == nil && store.failure == nil)
   }
 
   @Test func theHeadroomStaysFree() {
-    var settings = VectorStore.Settings(directory: directory)
+    var settings = VectorStore.Settings(directory: directory.path)
     settings.headroom = 1 << 60
     let store = VectorStore(settings)
     #expect(store.makeFile(byteCount: 1 << 20) == nil)
-    #expect(store.failure == "cannot keep another vector of 1048576 bytes in \(directory): No space left on device")
+    #expect(
+      store.failure == "cannot keep another vector of 1048576 bytes in \(directory.path): No space left on device")
   }
 
   // MARK: The budget
@@ -43,7 +41,7 @@ import Testing
 
   /// A store whose memory is /dev/shm.
   private func store(forVectors count: Int, movesLastingVectors: Bool = false, headroom: Int = 0) -> VectorStore {
-    var settings = VectorStore.Settings(directory: directory)
+    var settings = VectorStore.Settings(directory: directory.path)
     settings.headroom = headroom
     settings.memoryBytes = count * Self.size
     settings.movesLastingVectors = movesLastingVectors
@@ -58,7 +56,7 @@ import Testing
   }
 
   private func isOnDisk(_ file: VectorFile?) throws -> Bool {
-    try FileManager.default.destinationOfSymbolicLink(atPath: #require(file).path).hasPrefix(directory)
+    try FileManager.default.destinationOfSymbolicLink(atPath: #require(file).path).hasPrefix(directory.path)
   }
 
   @Test func onlyVectorsBeyondTheBudgetAreOnTheDisk() throws {
@@ -128,7 +126,7 @@ import Testing
   @Test(arguments: [0, 3]) func aVectorInHalfPrecisionBehavesLikeItsDecoding(exact: Int) throws {
     var generator = SeededGenerator(seed: 1)
     let full = Vector((0..<270_000).map { _ in generator.normal() })
-    let store = VectorStore(.init(directory: directory))
+    let store = VectorStore(.init(directory: directory.path))
     let file = try #require(store.makeFile(byteCount: 2 * (full.count + exact)))
     full.writeHalf(to: file.bytes, keeping: exact)
     let half = Vector(halfIn: file, keeping: exact)

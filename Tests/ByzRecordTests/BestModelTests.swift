@@ -5,16 +5,15 @@ import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// Runs of six steps that are all evaluated. An honest model of step t is the number t.
-@Suite final class BestModelTests {
-  private let root = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-  private var directory: RunDirectory { RunDirectory(path: "\(root)/run") }
-
-  deinit { try? FileManager.default.removeItem(atPath: root) }
+@Suite struct BestModelTests {
+  private let root = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: root["run"]) }
 
   private func topology(_ settings: String...) throws -> Topology {
     try Topology(
@@ -155,7 +154,7 @@ import Testing
   @Test func aCollectedRunHasThem() throws {
     let topology = try topology("training.best_by=max:f1")
     for index in 0..<5 { try run(index, [1, 2, 7, 3, 4, 5], in: topology) }
-    let collected = RunDirectory(path: "\(root)/all")
+    let collected = RunDirectory(path: root["all"])
     let display = Display(isQuiet: true, output: .nullDevice)
     let summary = try RunCollection(topology, from: [directory.path], into: collected, display: display).run()
     #expect(summary.text(directory: collected).contains("step 3, with f1 7: byzsgd export --best writes it"))

@@ -3,14 +3,14 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
-@Suite final class CheckpointTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
+@Suite struct CheckpointTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   private func topology(steps: Int) throws -> Topology {
     try Topology(

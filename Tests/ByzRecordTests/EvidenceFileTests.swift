@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzTopology
 import ByzTransport
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
@@ -11,8 +12,8 @@ import Testing
 @Suite struct EvidenceFileTests {
   private let keys: [NodeID: SecretKey]
   private let topology: Topology
-  private let directory = RunDirectory(
-    path: FileManager.default.temporaryDirectory.appending(path: "byzsgd-test-\(UUID())").path)
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   init() throws {
     let nodes = (0..<5).map(NodeID.server) + (0..<4).map(NodeID.worker)
@@ -55,7 +56,6 @@ import Testing
   }
 
   @Test func anyoneCanVerifyAProof() throws {
-    defer { try? FileManager.default.removeItem(atPath: directory.path) }
     let evidence = try #require(
       Evidence(momentum(of: .worker(3), step: 12, 7), momentum(of: .worker(3), step: 12, 8)))
     for node in [NodeID.server(0), .worker(1)] {
@@ -88,7 +88,6 @@ import Testing
 
   /// Contradicting statements without the node's signature, and signed statements about different things.
   @Test func invalidProofs() throws {
-    defer { try? FileManager.default.removeItem(atPath: directory.path) }
     let forged = try #require(
       Evidence(
         momentum(of: .worker(3), step: 12, 7), momentum(of: .worker(3), step: 12, 8, by: .worker(1))))

@@ -2,12 +2,14 @@ import ByzNumerics
 import ByzProtocol
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
-@Suite final class FileFormatTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
+@Suite struct FileFormatTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
   private let server = NodeID.server(0)
   private let topology: Topology
 
@@ -22,8 +24,6 @@ import Testing
     try directory.makeDirectory(of: server)
     try directory.write(Checkpoint(step: 10, model: Vector([1])), of: server, in: topology)
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
 
   /// Writes a file that has only its version in common with today's, and is larger than these may be.
   private func writeLaterFormat(_ name: String) throws -> String {

@@ -2,24 +2,23 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// Run directories with false or hostile files.
-@Suite(.timeLimit(.minutes(10))) final class ForeignRunTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
+@Suite(.timeLimit(.minutes(10))) struct ForeignRunTests {
+  private let temporary = TemporaryDirectory()
   private let directory: RunDirectory
   private let topology: Topology
 
   init() throws {
     topology = try shortRun()
-    directory = RunDirectory(path: "\(rootPath)/run")
+    directory = RunDirectory(path: temporary["run"])
     try directory.makeDirectories(for: topology)
     try directory.write(topology)
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   /// The run writes the description of its program into the topology, which is long with many tensors.
   @Test func aTopologyOfManyTensorsIsRead() throws {
@@ -63,10 +62,10 @@ import Testing
   /// Files are never written or deleted outside of the run directory.
   @Test func linksOutOfTheRunAreRejected() throws {
     let node = directory.nodeDirectory(of: .worker(1))
-    let elsewhere = "\(rootPath)/elsewhere"
+    let elsewhere = temporary["elsewhere"]
     try FileManager.default.moveItem(atPath: node, toPath: elsewhere)
     for name in ["summary.json", "ending", "checkpoint-3.safetensors"] {
-      try Data("precious".utf8).write(to: URL(filePath: "\(elsewhere)/\(name)"))
+      try temporary.write("precious", to: "elsewhere/\(name)")
     }
     try #require(symlink(elsewhere, node) == 0)
     let failure = #expect(throws: RunDirectoryFailure.self) { try directory.reopen() }
@@ -79,11 +78,11 @@ import Testing
 
   /// The run directory itself may be a link.
   @Test func aRunIsReachedThroughALink() throws {
-    let link = "\(rootPath)/link"
+    let link = temporary["link"]
     try #require(symlink("run", link) == 0)
     #expect(try RunDirectory(path: link).readTopology() == directory.readTopology())
     try RunDirectory(path: link).makeDirectory(of: .server(0))
-    #expect(throws: RunDirectoryFailure.self) { try RunDirectory(path: link, beneath: rootPath).readTopology() }
+    #expect(throws: RunDirectoryFailure.self) { try RunDirectory(path: link, beneath: temporary.path).readTopology() }
   }
 
   /// Counts that would overflow when summed are invalid.

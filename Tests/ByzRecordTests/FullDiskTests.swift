@@ -3,20 +3,19 @@ import ByzNumerics
 import ByzProtocol
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// Records of a node on a full disk.
-@Suite final class FullDiskTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
+@Suite struct FullDiskTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   @Test func linesWithoutRoomAreCounted() throws {
-    try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true)
-    try makeFullFile(at: "\(rootPath)/metrics.jsonl")
-    let log = try MetricsLog(path: "\(rootPath)/metrics.jsonl")
+    try makeFullFile(at: temporary["metrics.jsonl"])
+    let log = try MetricsLog(path: temporary["metrics.jsonl"])
     #expect(log.missingLines == 0)
     for step in 1...3 { log.write(.adopted(step: step, servers: [])) }
     #expect(log.missingLines == 3)
@@ -24,8 +23,7 @@ import Testing
 
   /// Metrics must not fill the space that a node frees for its checkpoints.
   @Test(arguments: [(0, 1), (Int.max, 2)]) func linesLeaveRoomForCheckpoints(spared: Int, missing: Int) throws {
-    try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true)
-    let path = "\(rootPath)/metrics.jsonl"
+    let path = temporary["metrics.jsonl"]
     try makeFullFile(at: path)
     let log = try MetricsLog(path: path, sparing: spared)
     log.write(.ready)
@@ -44,7 +42,6 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     let record = try NodeRecord(of: node, in: topology, directory: directory)
     if outcome == .completed { record.note(.estimated(step: 0, loss: 1, contributors: [.server(0)])) }
     try FileManager.default.createDirectory(
@@ -63,7 +60,6 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     let record = try NodeRecord(of: .server(0), in: topology, directory: directory)
     record.note(.updated(step: 1, parameters: Vector([1]), contributors: [], selected: []))
     let checkpoint = directory.checkpoint(of: .server(0), step: 1)

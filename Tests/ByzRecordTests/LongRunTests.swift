@@ -5,15 +5,15 @@ import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// The files of long runs, and the metrics from them.
-@Suite final class LongRunTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
+@Suite struct LongRunTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   private func topology(steps: Int) throws -> Topology {
     try Topology(

@@ -3,17 +3,17 @@ import ByzProtocol
 import ByzTopology
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// One site's directory of a run of four steps. The model of step t is the number t.
-@Suite final class OwnModelTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
+@Suite struct OwnModelTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
   private let worker = NodeID.worker(0)
   private let site = [NodeID.server(0), .worker(0)]
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
 
   private func topology(_ settings: String...) throws -> Topology {
     try Topology(

@@ -1,21 +1,19 @@
 import ByzProtocol
 import ByzRecord
 import Foundation
+import TestSupport
 import Testing
 
 @Suite struct ProgramStateTests {
   /// The run directory may come from another person, and have links to the user's files.
   @Test(arguments: ["", "/inside"]) func linksAreNotFollowed(link: String) throws {
-    let temporary = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)"
-    defer { try? FileManager.default.removeItem(atPath: temporary) }
-    let victim = "\(temporary)/own/file"
-    try FileManager.default.createDirectory(atPath: "\(temporary)/own", withIntermediateDirectories: true)
-    try Data().write(to: URL(filePath: victim))
-    let directory = RunDirectory(path: "\(temporary)/run")
+    let temporary = TemporaryDirectory()
+    let victim = try temporary.write("", to: "own/file")
+    let directory = RunDirectory(path: temporary["run"])
     try directory.makeDirectory(of: .worker(0))
     let state = directory.programState(of: .worker(0))
     if !link.isEmpty { mkdir(state, 0o755) }
-    try #require(symlink("\(temporary)/own", state + link) == 0)
+    try #require(symlink(temporary["own"], state + link) == 0)
     #expect(try directory.makeProgramState(of: .worker(0), isKept: false) == state)
     #expect(try FileManager.default.contentsOfDirectory(atPath: state).isEmpty && access(victim, F_OK) == 0)
     var status = stat()

@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzTopology
 import ByzTransport
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
@@ -44,8 +45,8 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))")
-    defer { try? FileManager.default.removeItem(atPath: directory.path) }
+    let temporary = TemporaryDirectory()
+    let directory = RunDirectory(path: temporary["run"])
     let record = try NodeRecord(of: node, in: topology, directory: directory)
     var traffic = TrafficCounters()
     work(record, &traffic)

@@ -3,13 +3,15 @@ import ByzProtocol
 import ByzReport
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// What the records say about restarts.
-@Suite final class RecoverySummaryTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
+@Suite struct RecoverySummaryTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
   private let model = Vector([1])
   private let topology: Topology
 
@@ -22,8 +24,6 @@ import Testing
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
 
   /// A new process of a server, which resumes from the first of `steps` and computes the others.
   @discardableResult private func run(_ index: Int, _ steps: ClosedRange<Int>, in other: Topology? = nil) throws

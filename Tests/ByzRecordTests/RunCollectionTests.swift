@@ -3,25 +3,24 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// Merged runs of untrusted hosts.
-@Suite final class RunCollectionTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct RunCollectionTests {
+  private let temporary = TemporaryDirectory()
   private let topology: Topology
   private let result: RunDirectory
   private let display = Display(isQuiet: true)
 
   init() throws {
     topology = try shortRun()
-    result = RunDirectory(path: "\(rootPath)/whole")
+    result = RunDirectory(path: temporary["whole"])
   }
 
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
-
-  private func host(_ name: String) -> RunDirectory { RunDirectory(path: "\(rootPath)/\(name)") }
+  private func host(_ name: String) -> RunDirectory { RunDirectory(path: temporary[name]) }
 
   private var ids: [NodeID] { topology.quorums.nodeIDs }
 
@@ -107,7 +106,7 @@ import Testing
     try leaveAll()
     for name in ["nowhere", "host-0/nodes/server-0"] {
       let failure = #expect(throws: Failure.self) { try collect([name]) }
-      #expect(failure?.description.contains("\(rootPath)/\(name) is no run directory") == true)
+      #expect(failure?.description.contains("\(temporary.path)/\(name) is no run directory") == true)
     }
     try FileManager.default.createDirectory(atPath: host("evil").path, withIntermediateDirectories: true)
     try FileManager.default.createSymbolicLink(
@@ -118,8 +117,7 @@ import Testing
   /// Links in a host's directory do not copy other files into the run.
   @Test func linksAreNotFollowed() throws {
     try leaveAll(but: [.server(1)])
-    let secret = "\(rootPath)/secret"
-    try Data("precious".utf8).write(to: URL(filePath: secret))
+    let secret = try temporary.write("precious", to: "secret")
     for path in [host("host-0").log(of: .server(0)), host("host-0").summary(of: .server(2))] {
       try FileManager.default.removeItem(atPath: path)
       try FileManager.default.createSymbolicLink(atPath: path, withDestinationPath: secret)
@@ -241,8 +239,7 @@ import Testing
   }
 
   @Test func logsAreHarmlessOnATerminal() throws {
-    let path = "\(rootPath)/log.txt"
-    try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true)
+    let path = temporary["log.txt"]
     let lines = (0..<9).map { "line \($0) \u{1B}[31m\u{9B}\u{202E}\r\u{2028}é" }.joined(separator: "\n")
     try Data((lines + "\n" + String(repeating: "x", count: 1000)).utf8 + [0xFF]).write(to: URL(filePath: path))
     let text = lastLines(ofLog: path)

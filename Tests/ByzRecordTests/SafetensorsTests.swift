@@ -1,19 +1,20 @@
 import ByzNumerics
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 @Suite struct SafetensorsTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString).safetensors"
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["model.safetensors"] }
 
   private func read(_ architecture: Architecture) throws -> Vector {
     try Safetensors.File(Data(contentsOf: URL(filePath: path)), path: path).model(architecture.parameters)
   }
 
   @Test func readsWhatItWrites() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     for architecture in Architecture.allCases {
       let parameters = architecture.parameters.initialParameters(seed: 5)
       try Safetensors.write([.init(vector: parameters, tensors: architecture.parameters)], to: path)
@@ -23,7 +24,6 @@ import Testing
 
   /// The format's own terms: a length, a header of that length, elements at the offsets that the header gives.
   @Test func isLaidOutAsTheFormatSays() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let parameters = Architecture.logistic.parameters.initialParameters(seed: 5)
     try Safetensors.write([.init(vector: parameters, tensors: Architecture.logistic.parameters)], to: path)
     let data = try Data(contentsOf: URL(filePath: path))
@@ -40,7 +40,6 @@ import Testing
   }
 
   @Test func rejectsOtherCheckpoints() throws {
-    defer { try? FileManager.default.removeItem(atPath: path) }
     try Safetensors.write(
       [.init(vector: Architecture.mlp.parameters.initialParameters(seed: 5), tensors: Architecture.mlp.parameters)],
       to: path)

@@ -4,17 +4,16 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 
 @testable import ByzRecord
 
 /// The directories of a run of 3 steps whose 5 servers and 4 workers have keys. One of each may be Byzantine.
 final class SignedRun {
-  private let root = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+  private let root = TemporaryDirectory()
   private var keys: [NodeID: SecretKey] = [:]
 
-  deinit { try? FileManager.default.removeItem(atPath: root) }
-
-  subscript(name: String) -> RunDirectory { RunDirectory(path: "\(root)/\(name)") }
+  subscript(name: String) -> RunDirectory { RunDirectory(path: root[name]) }
 
   func key(of node: NodeID) -> SecretKey {
     let key = keys[node] ?? SecretKey()
@@ -64,7 +63,7 @@ final class SignedRun {
   func collect(_ sites: [String], in topology: Topology, into result: String = "whole") throws
     -> (summary: RunSummary, messages: String)
   {
-    let path = "\(root)/\(result).txt"
+    let path = root["\(result).txt"]
     let display = Display(isQuiet: true, output: try FileHandle.appending(to: path))
     let collection = try RunCollection(
       topology, from: sites.map { self[$0].path }, into: self[result], display: display)

@@ -12,7 +12,8 @@ import Testing
 
 /// Every value in the summary is calculated by hand here.
 @Suite struct SummaryTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   private func topology() throws -> Topology {
     try Topology(
@@ -46,9 +47,7 @@ import Testing
   }
 
   @Test func putsARunTogether() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try topology()
-    let directory = RunDirectory(path: rootPath)
     let shift: [Float] = [0, 0, 3]
     for index in [0, 1, 2, 4] {
       let id = NodeID.server(index)
@@ -98,9 +97,7 @@ import Testing
 
   /// All models together may be larger than the memory.
   @Test func modelsAreComparedInParts() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try topology()
-    let directory = RunDirectory(path: rootPath)
     let ends: [Float] = [0, 3, 0]
     for (index, end) in ends.enumerated() {
       try directory.makeDirectory(of: .server(index))
@@ -120,7 +117,6 @@ import Testing
   /// Server-4 and worker-3 are faulty; of four steps, servers have worker-3 in their quorum in two and three, workers
   /// have server-4 in theirs in one and none.
   @Test func countsArrivedAndForgedVectors() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 1}
@@ -129,7 +125,6 @@ import Testing
         workers: {count: 4, byzantine: 1}
         faults: {server-4: random, worker-3: mimic}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     func record(_ id: NodeID, _ reports: [Report]) throws -> NodeSummary {
       let record = try NodeRecord(of: id, in: topology, directory: directory)
       for report in reports { record.note(report) }
@@ -175,9 +170,7 @@ import Testing
 
   /// A restarted server has also written the steps of its earlier process, so the shares cover the whole run.
   @Test func sharesAreOfAllProcessesOfAServer() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try topology()
-    let directory = RunDirectory(path: rootPath)
     for server in topology.quorums.serverIDs {
       for steps in [1...8, 9...11] {
         let record = try NodeRecord(of: server, in: topology, directory: directory)
@@ -200,7 +193,7 @@ import Testing
     let page = try String(
       contentsOfFile: "\(Repository.root)/Documentation/reference/output.md", encoding: .utf8)
     let section = try #require(page.components(separatedBy: "\n## ").first { $0.hasPrefix("summary.json") })
-    let run = build(try topology(), in: RunDirectory(path: rootPath), launchedAt: 0)
+    let run = build(try topology(), in: directory, launchedAt: 0)
     let parts: [Any] = [
       run, run.servers[0], run.workers[0], NodeSummary.Forgeries(),
       RunSummary.Memory(residentBytes: 0, proportionalBytes: 0),
@@ -216,7 +209,6 @@ import Testing
 
   /// Each node is restarted after step 2.
   @Test func metricsAreOfAllProcesses() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 1}
@@ -224,7 +216,6 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     for node in topology.quorums.nodeIDs {
       for (step, accuracy) in [(2, 0.9), (4, 0.7)] {
         let record = try NodeRecord(of: node, in: topology, directory: directory)
@@ -251,7 +242,6 @@ import Testing
   /// Ten steps, after five of which all servers were stopped; server-0 was killed in the end, and has made the last one
   /// only. Each sends eight models a step.
   @Test func figuresOfAResumedRunAreOfTheWholeRun() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 4}
@@ -259,7 +249,6 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     for server in topology.quorums.serverIDs {
       for steps in server.index == 0 ? [1...5, 6...9, 10...10] : [1...5, 6...10] {
         var time = 100 * Double(steps.lowerBound)
@@ -284,18 +273,15 @@ import Testing
   }
 
   @Test func aRunOfWhichNothingIsLeftHasASummary() throws {
-    let run = build(
-      try topology(), in: RunDirectory(path: rootPath), launchedAt: 100, lost: Set(try topology().quorums.nodeIDs))
+    let run = build(try topology(), in: directory, launchedAt: 100, lost: Set(try topology().quorums.nodeIDs))
     #expect(run.steps == 0 && run.accuracy == nil && run.seconds == nil && run.modelSpread == nil)
     #expect(run.modelsPerStep == nil)
-    #expect(run.text(directory: RunDirectory(path: rootPath)).hasPrefix("failed: 0 steps\n  lost server-0, server-1,"))
+    #expect(run.text(directory: directory).hasPrefix("failed: 0 steps\n  lost server-0, server-1,"))
   }
 
   /// Two workers have diverged at step 2, and all others were stopped then. Server-0 was just starting again.
   @Test func stepsOfADivergedRun() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try shortRun()
-    let directory = RunDirectory(path: rootPath)
     func end(_ node: NodeID, _ outcome: Outcome, after steps: Int) throws {
       let record = try NodeRecord(of: node, in: topology, directory: directory)
       for step in 0..<steps {
@@ -315,9 +301,7 @@ import Testing
 
   /// No server has a summary, but their metrics show the step.
   @Test func stepsOfARunThatLostAllServers() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try shortRun()
-    let directory = RunDirectory(path: rootPath)
     for server in 0..<5 {
       let record = try NodeRecord(of: .server(server), in: topology, directory: directory)
       record.note(
@@ -329,10 +313,8 @@ import Testing
 
   /// Only those of honest workers.
   @Test func lostGradientsAreCounted() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try Topology(
       yaml: shortRun().yaml.replacing("faults: {}", with: "faults: {worker-3: mimic}"), file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     for worker in [1, 3] {
       let record = try NodeRecord(of: .worker(worker), in: topology, directory: directory)
       for step in 0..<3 {
@@ -352,9 +334,7 @@ import Testing
 
   /// The first process is killed, and the second one belongs to a resumed run.
   @Test func fallbacksAreOfAllProcesses() throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
     let topology = try Topology(yaml: shortRun().yaml, file: "test.yaml")
-    let directory = RunDirectory(path: rootPath)
     for step in 0..<2 {
       let record = try NodeRecord(of: .worker(1), in: topology, directory: directory, isContinued: step > 0)
       var sample = GradientSample(gradient: Vector([0]), loss: 0, skippedExamples: 5 - step)
@@ -375,8 +355,6 @@ import Testing
 
   /// JSON has no infinity, which would make writing the summary fail.
   @Test(arguments: [(0.0, 1e-308), (5.0, 5.0)]) func ratesAreFinite(first: Double, last: Double) throws {
-    defer { try? FileManager.default.removeItem(atPath: rootPath) }
-    let directory = RunDirectory(path: rootPath)
     try directory.makeDirectory(of: .server(0))
     let summary = summary(of: .server(0), step: 11, first: first, last: last, accuracy: 0.5, selected: nil)
     try JSON.write(summary, to: directory.summary(of: .server(0)))

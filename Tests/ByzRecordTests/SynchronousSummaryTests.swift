@@ -4,18 +4,15 @@ import ByzReport
 import ByzTopology
 import ByzTransport
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
 
 /// Pulled and rejected models in the summaries of a synchronous run.
-@Suite final class SynchronousSummaryTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-  private let directory: RunDirectory
-
-  init() { directory = RunDirectory(path: rootPath) }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
+@Suite struct SynchronousSummaryTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   private func topology(_ mode: String = "synchronous", steps: Int = 4) throws -> Topology {
     try Topology(

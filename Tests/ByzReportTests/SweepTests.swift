@@ -1,15 +1,14 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzReport
 
 @Suite final class SweepTests {
-  private let root = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
+  private let root = TemporaryDirectory()
   private var runs: [SweepResults.Run] = []
 
-  init() throws { try FileManager.default.createDirectory(atPath: "\(root)/runs", withIntermediateDirectories: true) }
-
-  deinit { try? FileManager.default.removeItem(atPath: root) }
+  init() throws { try root.makeDirectory("runs") }
 
   /// Adds a run with these losses at the steps 20 and 40.
   private func add(_ rule: String, _ attack: String = "none", losses: [Double], outcome: String = "completed") throws {
@@ -20,7 +19,7 @@ import Testing
         [.started(at: 100)] + zip([20, 40], losses).map { .evaluated(step: $0, accuracy: 0.5, loss: $1) }, of: server)
     }
     let id = "\(runs.count)"
-    try FileManager.default.copyItem(atPath: run.directory.path, toPath: "\(root)/runs/\(id)")
+    try FileManager.default.copyItem(atPath: run.directory.path, toPath: root["runs/\(id)"])
     let value = outcome == "completed" ? losses.last : nil
     runs.append(SweepResults.Run(labels: [rule, attack], seed: id, id: id, outcome: outcome, value: value))
   }
@@ -29,8 +28,8 @@ import Testing
     let results = SweepResults(
       caption: "drawn: loss", metric: "loss", ranking: .lowerIsBetter,
       axes: ["rule", "attack"].map { SweepResults.Axis(name: $0, shortName: $0) }, columns: columns, runs: runs)
-    try JSONEncoder().encode(results).write(to: URL(filePath: "\(root)/sweep.json"))
-    return try ReportPage(SweepHistory(in: root, panels: panels))
+    try JSONEncoder().encode(results).write(to: URL(filePath: root["sweep.json"]))
+    return try ReportPage(SweepHistory(in: root.path, panels: panels))
   }
 
   private func file(_ name: String, panels: [String] = []) throws -> String {
@@ -105,7 +104,7 @@ import Testing
   @Test func theDirectoryMayBeHostile() throws {
     try add("<i>", losses: [.leastNonzeroMagnitude, 1.7e308])
     let outside = try TemporaryRunDirectory.withAttackers()
-    try #require(symlink(outside.directory.path, "\(root)/runs/abc") == 0)
+    try #require(symlink(outside.directory.path, root["runs/abc"]) == 0)
     for id in ["abc", "../../\((outside.directory.path as NSString).lastPathComponent)"] {
       runs.append(SweepResults.Run(labels: ["other", "none"], seed: nil, id: id, outcome: "completed", value: -1e308))
     }

@@ -2,23 +2,23 @@ import ByzMetrics
 import ByzProtocol
 import ByzTopology
 import Foundation
+import TestSupport
 
 @testable import ByzRecord
 @testable import ByzReport
 
 /// A run directory with given contents.
 final class TemporaryRunDirectory {
+  private let temporary = TemporaryDirectory()
   let directory: RunDirectory
   let topology: Topology
 
   init(_ topology: Topology) throws {
     self.topology = topology
-    directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))")
+    directory = RunDirectory(path: temporary.path)
     try directory.makeDirectories(for: topology)
     try directory.write(topology)
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
 
   func write(_ events: [MetricsEvent], of node: NodeID) throws {
     let log = try MetricsLog(path: directory.metrics(of: node))

@@ -7,6 +7,7 @@ import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSimulation
@@ -102,10 +103,9 @@ private let modes: [TrainingMode] =
 }
 
 /// Simulated runs get the same results as real ones. Two of the seven workers may be lost.
-@Suite final class LostWorkerTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
+@Suite struct LostWorkerTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
   private func run(_ problem: PatchyProblem, data: [NodeID: String] = [:]) throws -> RunSummary {
     let placed = topology(problem).placing(data.mapValues { NodePlacement(dataPath: $0) }, security: .none)

@@ -118,37 +118,31 @@ import Testing
 
   /// Results of other code must not be reused.
   @Test func theNameOfARunCoversTheModulesThatItMayImport() throws {
-    let root = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString.prefix(8))"
-    defer { try? FileManager.default.removeItem(atPath: root) }
-    func write(_ text: String, to path: String) throws {
-      let file = URL(filePath: "\(root)/\(path)")
-      try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
-      try Data(text.utf8).write(to: file)
-    }
+    let root = TemporaryDirectory()
     func id() throws -> String {
-      let set = ["training.aggregation=python:\(root)/own/rules.py:middle"]
+      let set = ["training.aggregation=python:\(root.path)/own/rules.py:middle"]
       let topology = try TopologyFile(path: Self.topology).read(overriding: set)
       return SweptRun(
-        topology, as: .simulated, by: "a1", importing: try PythonSources(of: [topology], beside: "\(root)/byzsgd")
+        topology, as: .simulated, by: "a1", importing: try PythonSources(of: [topology], beside: root["byzsgd"])
       ).id
     }
-    try write("from parts.inner import middle", to: "own/rules.py")
-    try write("middle = 1", to: "own/parts/inner/__init__.py")
+    try root.write("from parts.inner import middle", to: "own/rules.py")
+    try root.write("middle = 1", to: "own/parts/inner/__init__.py")
     // A cycle of links.
-    try FileManager.default.createSymbolicLink(atPath: "\(root)/own/parts/parts", withDestinationPath: "..")
+    try FileManager.default.createSymbolicLink(atPath: root["own/parts/parts"], withDestinationPath: "..")
     let first = try id()
     #expect(try id() == first)
-    try write("1", to: "own/elsewhere/results.csv")
+    try root.write("1", to: "own/elsewhere/results.csv")
     #expect(try id() == first)
-    try write("middle = 2", to: "own/parts/inner/__init__.py")
+    try root.write("middle = 2", to: "own/parts/inner/__init__.py")
     let changed = try id()
     #expect(changed != first)
     // No import statement names this module, but a computed name may.
-    try write("pass", to: "own/elsewhere/other.py")
+    try root.write("pass", to: "own/elsewhere/other.py")
     #expect(try id() != changed)
-    try write("from ._node import functions", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/__main__.py")
+    try root.write("from ._node import functions", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/__main__.py")
     let second = try id()
-    try write("pass", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/_node/functions.py")
+    try root.write("pass", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/_node/functions.py")
     #expect(try id() != second)
   }
 

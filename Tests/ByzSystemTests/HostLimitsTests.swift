@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSystem
@@ -6,13 +7,8 @@ import Testing
 @Suite struct HostLimitsTests {
   /// Gives `body` a directory with `files`, which are texts by their paths.
   private func withFiles<Result>(_ files: [String: String], _ body: (String) -> Result) throws -> Result {
-    let root = URL(filePath: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
-    defer { try? FileManager.default.removeItem(at: root) }
-    for (name, text) in files {
-      let file = root.appending(path: name)
-      try FileManager.default.createDirectory(at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
-      try Data("\(text)\n".utf8).write(to: file)
-    }
+    let root = TemporaryDirectory()
+    for (name, text) in files { try root.write("\(text)\n", to: name) }
     return body(root.path)
   }
 

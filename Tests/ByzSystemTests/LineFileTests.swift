@@ -1,17 +1,11 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSystem
 
 /// Files on a disk that is full temporarily.
-@Suite final class LineFileTests {
-  private let directory = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
-  private var path: String { "\(directory)/file" }
-
-  init() throws { try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false) }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
-
+@Suite struct LineFileTests {
   /// A pipe holds 64 kB, and accepts more after a read.
   @Test func aPartialLineIsCompletedBeforeTheNext() throws {
     let pipe = Pipe()
@@ -35,7 +29,8 @@ import Testing
   }
 
   @Test func aPartialLineOfAPreviousProcessIsEnded() throws {
-    try Data("whole\ncut".utf8).write(to: URL(filePath: path))
+    let directory = TemporaryDirectory()
+    let path = try directory.write("whole\ncut", to: "file")
     for line in ["next\n", "last\n"] { #expect(LineFile(try .appending(to: path)).append(line)) }
     #expect(try String(contentsOfFile: path, encoding: .utf8) == "whole\ncut\nnext\nlast\n")
   }

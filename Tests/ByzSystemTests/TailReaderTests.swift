@@ -1,12 +1,12 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSystem
 
-@Suite final class TailReaderTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
+@Suite struct TailReaderTests {
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["file"] }
 
   private func append(_ text: String) throws {
     if !FileManager.default.fileExists(atPath: path) { try Data().write(to: URL(filePath: path)) }

@@ -1,12 +1,12 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSystem
 
-@Suite final class TrimmedFileTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
+@Suite struct TrimmedFileTests {
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["file"] }
 
   private func lines() throws -> [String] {
     try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n").map(String.init)
@@ -51,7 +51,6 @@ import Testing
   }
 
   @Test func linksAreNotFollowed() throws {
-    defer { unlink("\(path)-link") }
     try Data("one\ntwo\n".utf8).write(to: URL(filePath: path))
     symlink(path, "\(path)-link")
     trimFile(at: "\(path)-link", above: 4, firstLine: "")

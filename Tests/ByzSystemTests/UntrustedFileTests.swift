@@ -1,20 +1,19 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzSystem
 
 /// Files from an untrusted source.
-@Suite(.timeLimit(.minutes(10))) final class UntrustedFileTests {
-  private let directory = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString.prefix(8))"
-  private var file: String { "\(directory)/inner/file" }
-  private var victim: String { "\(directory)/victim" }
+@Suite(.timeLimit(.minutes(10))) struct UntrustedFileTests {
+  private let directory = TemporaryDirectory()
+  private var file: String { directory["inner/file"] }
+  private var victim: String { directory["victim"] }
 
   init() throws {
-    try FileManager.default.createDirectory(atPath: "\(directory)/inner", withIntermediateDirectories: true)
-    try Data("precious\n".utf8).write(to: URL(filePath: victim))
+    try directory.makeDirectory("inner")
+    try directory.write("precious\n", to: "victim")
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   private func problem(_ path: String, beneath root: String? = nil, atMost limit: Int = 100) -> String? {
     do throws(ReadFailure) {
@@ -30,33 +29,34 @@ import Testing
 
   @Test func onlyFilesAreRead() throws {
     try Data("text".utf8).write(to: URL(filePath: file))
-    #expect(try UntrustedFile(file, beneath: directory).read(atMost: 4) == Data("text".utf8))
-    #expect(problem(file, beneath: directory, atMost: 3) == "it is larger than the limit of 3 bytes")
-    #expect(problem("\(directory)/inner/../victim", beneath: "\(directory)/inner") == "it is not in \(directory)/inner")
+    #expect(try UntrustedFile(file, beneath: directory.path).read(atMost: 4) == Data("text".utf8))
+    #expect(problem(file, beneath: directory.path, atMost: 3) == "it is larger than the limit of 3 bytes")
+    #expect(
+      problem(directory["inner/../victim"], beneath: directory["inner"]) == "it is not in \(directory.path)/inner")
     // A sparse file may have any size.
     try #require(truncate(file, 1 << 42) == 0)
     #expect(problem(file, atMost: .max) == "it is larger than the memory of this host")
     for trap in Self.traps {
       try FileManager.default.removeItem(atPath: file)
       try #require(trap(file) == 0)
-      #expect(problem(file, beneath: directory) != nil && problem(file) != nil)
+      #expect(problem(file, beneath: directory.path) != nil && problem(file) != nil)
     }
   }
 
   /// Links are followed up to the directory that the user has named, but not beneath it.
   @Test func linksToDirectories() throws {
     try Data("text".utf8).write(to: URL(filePath: file))
-    let link = "\(directory)/link"
+    let link = directory["link"]
     try #require(symlink("inner", link) == 0)
     #expect(problem("\(link)/file", beneath: link) == nil)
-    #expect(problem("\(link)/file", beneath: directory) == "link is a link or not a directory")
+    #expect(problem("\(link)/file", beneath: directory.path) == "link is a link or not a directory")
     #expect(UntrustedDirectory.names(at: link, beneath: link) == ["file"])
-    #expect(UntrustedDirectory.names(at: link, beneath: directory).isEmpty)
+    #expect(UntrustedDirectory.names(at: link, beneath: directory.path).isEmpty)
   }
 
   @Test func onlyRegularFilesAreWritten() throws {
     for (index, trap) in Self.traps.enumerated() {
-      let path = "\(directory)/\(index)"
+      let path = directory["\(index)"]
       try #require(trap(path) == 0)
       #expect(throws: WriteFailure.self) { try FileHandle.appending(to: path) }
       #expect(throws: WriteFailure.self) { try FileLock(path: path).take() }
@@ -87,7 +87,7 @@ import Testing
   // MARK: - Files that grow
 
   private func lines(_ limit: Int = .max) -> (found: [String], problem: String?) {
-    var lines = TailReader(path: file, beneath: directory, atMost: limit)
+    var lines = TailReader(path: file, beneath: directory.path, atMost: limit)
     var found: [String] = []
     lines.read { found.append(String(decoding: $0.suffix(20), as: UTF8.self)) }
     return (found, lines.problem?.description)

@@ -1,27 +1,23 @@
 import ByzFields
 import ByzProtocol
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzTopology
 @testable import ByzWorkload
 
 /// Python files that an untrusted topology may run.
-@Suite final class CodeConsentTests {
-  private let root = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString.prefix(8))"
+@Suite struct CodeConsentTests {
+  private let root = TemporaryDirectory()
   private let path: String
 
   init() throws {
-    path = "\(root)/own/topology.yaml"
-    for directory in ["own/deeper", "elsewhere"] {
-      try FileManager.default.createDirectory(atPath: "\(root)/\(directory)", withIntermediateDirectories: true)
-    }
+    path = root["own/topology.yaml"]
     for file in ["own/topology.yaml", "own/model.py", "own/deeper/model.py", "elsewhere/model.py", "elsewhere/secret"] {
-      try Data().write(to: URL(filePath: "\(root)/\(file)"))
+      try root.write("", to: file)
     }
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: root) }
 
   private func topology(_ program: String, set: [String] = []) throws -> Topology {
     try Topology(
@@ -36,17 +32,17 @@ import Testing
 
   @Test func codeBesideTheTopologyRuns() throws {
     let beside = CodeConsent(beside: path)
-    let own = "\(root)/own/model.py"
+    let own = root["own/model.py"]
     for name in ["model.py", "./deeper/../model.py", own] { #expect(try running(name, beside) == [own]) }
     // A missing file is reported by the node that needs it.
-    #expect(try running("later.py", beside) == ["\(root)/own/later.py"])
-    for name in ["deeper/model.py", "../elsewhere/model.py", "\(root)/elsewhere/model.py"] {
+    #expect(try running("later.py", beside) == [root["own/later.py"]])
+    for name in ["deeper/model.py", "../elsewhere/model.py", root["elsewhere/model.py"]] {
       #expect(try running(name, beside) == nil, "\(name)")
     }
     #expect(try running("model.py", CodeConsent(beside: path, isInRun: true)) == nil)
     for pipe in ["/dev/stdin", "/dev/fd/9"] { #expect(try running("model.py", CodeConsent(beside: pipe)) == nil) }
     // A directory `nodes` identifies a run directory.
-    try FileManager.default.createDirectory(atPath: "\(root)/own/nodes", withIntermediateDirectories: true)
+    try root.makeDirectory("own/nodes")
     #expect(try running("model.py", CodeConsent(beside: path)) == nil)
   }
 
@@ -58,37 +54,37 @@ import Testing
 
   /// `resume` keeps a run's earlier topologies under such names.
   @Test func everyTopologyOfARunIsKnownAsOne() throws {
-    try FileManager.default.createDirectory(atPath: "\(root)/own/nodes", withIntermediateDirectories: true)
-    try Data().write(to: URL(filePath: "\(root)/own/topology-0123.yaml"))
-    #expect(try running("model.py", CodeConsent(beside: "\(root)/own/topology-0123.yaml")) == nil)
+    try root.makeDirectory("own/nodes")
+    try root.write("", to: "own/topology-0123.yaml")
+    #expect(try running("model.py", CodeConsent(beside: root["own/topology-0123.yaml"])) == nil)
   }
 
   /// Python also executes directories.
   @Test func directoriesAreNoPrograms() throws {
-    try FileManager.default.createDirectory(atPath: "\(root)/own/directory.py", withIntermediateDirectories: true)
+    try root.makeDirectory("own/directory.py")
     #expect(try running("directory.py", CodeConsent(beside: path)) == nil)
   }
 
   @Test func aLinkLeadsNowhereElse() throws {
     let files = FileManager.default
     for (link, target) in [("a.py", "../elsewhere/model.py"), ("b.py", "../elsewhere/secret"), ("c.py", "model.py")] {
-      try files.createSymbolicLink(atPath: "\(root)/own/\(link)", withDestinationPath: target)
+      try files.createSymbolicLink(atPath: root["own/\(link)"], withDestinationPath: target)
     }
     let beside = CodeConsent(beside: path)
     #expect(try running("a.py", beside) == nil && running("b.py", beside) == nil)
-    #expect(try running("c.py", beside) == ["\(root)/own/c.py"])
+    #expect(try running("c.py", beside) == [root["own/c.py"]])
     // The directory itself may be a link.
-    try files.createSymbolicLink(atPath: "\(root)/link", withDestinationPath: "own")
+    try files.createSymbolicLink(atPath: root["link"], withDestinationPath: "own")
     for directory in ["link", "own"] {
-      for program in ["\(root)/link/model.py", "\(root)/own/model.py"] {
-        #expect(try running(program, CodeConsent(beside: "\(root)/\(directory)/topology.yaml")) == [program])
+      for program in [root["link/model.py"], root["own/model.py"]] {
+        #expect(try running(program, CodeConsent(beside: root["\(directory)/topology.yaml"])) == [program])
       }
     }
   }
 
   @Test func codeNamedByOptionsRuns() throws {
-    let other = "\(root)/elsewhere/model.py"
-    #expect(try running("\(root)/nowhere/model.py", CodeConsent(beside: nil, files: [other])) == [other])
+    let other = root["elsewhere/model.py"]
+    #expect(try running(root["nowhere/model.py"], CodeConsent(beside: nil, files: [other])) == [other])
     #expect(try running("another.py", CodeConsent(beside: nil, files: [other])) == nil)
     for (assignments, faults, named) in [
       (["model.python=\(other)"], [], [other]),
@@ -108,8 +104,8 @@ import Testing
     func code(_ consent: CodeConsent) -> [String]? {
       try? consent.permit(topology, from: path).code().map(\.path)
     }
-    let own = "\(root)/own/model.py"
-    let other = "\(root)/elsewhere/model.py"
+    let own = root["own/model.py"]
+    let other = root["elsewhere/model.py"]
     #expect(code(CodeConsent(beside: path, files: [other])) == [other, own])
     #expect(code(CodeConsent(beside: path, files: ["/third/model.py"])) == nil)
     // `model.py` in an option means the user's own file, not the one in the run directory.
@@ -133,8 +129,8 @@ import Testing
     let beside = CodeConsent(beside: path)
     #expect(
       problems(beside, topology.quorums.nodeIDs) == [
-        "t.yaml: training.aggregation: \(root)/elsewhere/rules.py is not beside the topology: read it, then add "
-          + "--code \(root)/elsewhere/rules.py",
+        "t.yaml: training.aggregation: \(root.path)/elsewhere/rules.py is not beside the topology: read it, then add "
+          + "--code \(root.path)/elsewhere/rules.py",
         "t.yaml: faults.worker-1: /x/a.py is not beside the topology: read it, then add --code /x/a.py",
       ])
     // Each host checks only the code that its nodes execute.
@@ -142,8 +138,8 @@ import Testing
     #expect(throws: Never.self) { try beside.permit(topology, for: [.worker(0)], from: "t.yaml") }
     #expect(
       problems(CodeConsent(beside: path, isInRun: true), [.worker(0)]) == [
-        "t.yaml: model.python: code in a run directory may come from an attacker: read \(root)/own/model.py, then add "
-          + "--code \(root)/own/model.py"
+        "t.yaml: model.python: code in a run directory may come from an attacker: read \(root.path)/own/model.py, "
+          + "then add --code \(root.path)/own/model.py"
       ])
   }
 
@@ -153,17 +149,17 @@ import Testing
     let topology = try topology("model.py", set: [rule, "faults.worker-1='\(fault)'", "faults.worker-2=reversed"])
     let beside = CodeConsent(beside: path)
     let error = #expect(throws: TopologyError.self) { try beside.permit(topology, for: [.worker(1)], from: path) }
-    #expect(error?.description.contains("add --code \(root)/elsewhere/rules.py") == true)
+    #expect(error?.description.contains("add --code \(root.path)/elsewhere/rules.py") == true)
     #expect(throws: Never.self) { try beside.permit(topology, for: [.worker(0), .worker(2)], from: path) }
   }
 
   /// worker-0 is not expected to call the rule, so the topology is accepted for it.
   @Test func aFileThatNoNodeHereShouldNeedStaysRefused() throws {
     let topology = try topology("model.py", set: ["training.aggregation=python:../elsewhere/rules.py:f"])
-    #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/own/model.py") }
+    #expect(throws: PythonError.self) { try PermittedCode.check(root["own/model.py"]) }
     _ = try CodeConsent(beside: path).permit(topology, for: [.worker(0)], from: path)
-    try PermittedCode.check("\(root)/own/model.py")
-    #expect(throws: PythonError.self) { try PermittedCode.check("\(root)/elsewhere/rules.py") }
+    try PermittedCode.check(root["own/model.py"])
+    #expect(throws: PythonError.self) { try PermittedCode.check(root["elsewhere/rules.py"]) }
   }
 
   /// `pickle.loads` would execute a peer's vector.

@@ -2,6 +2,7 @@ import ByzFields
 import ByzText
 import ByzWorkload
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzTopology
@@ -69,13 +70,7 @@ import Testing
 }
 
 @Suite struct TopologyFileTests {
-  /// A directory that exists while `body` runs.
-  private func withDirectory(_ body: (String) throws -> Void) throws {
-    let directory = FileManager.default.temporaryDirectory.appendingPathComponent("topology-\(UUID().uuidString)").path
-    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-    defer { try? FileManager.default.removeItem(atPath: directory) }
-    try body(directory)
-  }
+  private let directory = TemporaryDirectory()
 
   private func problems(_ path: String) -> [String] {
     do {
@@ -87,29 +82,23 @@ import Testing
   }
 
   @Test func readsAFile() throws {
-    try withDirectory { directory in
-      let path = "\(directory)/first.yaml"
-      try Examples.smallest.write(toFile: path, atomically: true, encoding: .utf8)
-      let topology = try TopologyFile(path: path).read(
-        overriding: ["data.path=../data"], faults: ["worker-0=sign-flip"])
-      #expect(topology.name == "first")
-      #expect(
-        topology.model as? NeuralNetwork
-          == NeuralNetwork(.logistic, on: .mnist, in: absolutePath("../data", in: directory)))
-      #expect(topology.faults.count == 1)
-    }
+    let path = try directory.write(Examples.smallest, to: "first.yaml")
+    let topology = try TopologyFile(path: path).read(overriding: ["data.path=../data"], faults: ["worker-0=sign-flip"])
+    #expect(topology.name == "first")
+    #expect(
+      topology.model as? NeuralNetwork
+        == NeuralNetwork(.logistic, on: .mnist, in: absolutePath("../data", in: directory.path)))
+    #expect(topology.faults.count == 1)
   }
 
   @Test func unreadableFiles() throws {
-    try withDirectory { directory in
-      #expect(problems("\(directory)/x.yaml") == ["cannot read \(directory)/x.yaml: no such file"])
-      #expect(problems(directory) == ["cannot read \(directory): it is a directory"])
-      #expect(problems("") == ["cannot read : no such file"])
-      #expect(problems("/dev/zero") == ["cannot read /dev/zero: larger than 16 MiB, which no topology needs"])
-      #expect(problems("/dev/null").first?.hasPrefix("/dev/null:1: the file is empty") == true)
-      let latin = Data("a: 1\nb: caf".utf8) + [0xE9, 0x0A]
-      try latin.write(to: URL(fileURLWithPath: "\(directory)/latin.yaml"))
-      #expect(problems("\(directory)/latin.yaml") == ["\(directory)/latin.yaml:2: not UTF-8 text"])
-    }
+    #expect(problems(directory["x.yaml"]) == ["cannot read \(directory.path)/x.yaml: no such file"])
+    #expect(problems(directory.path) == ["cannot read \(directory.path): it is a directory"])
+    #expect(problems("") == ["cannot read : no such file"])
+    #expect(problems("/dev/zero") == ["cannot read /dev/zero: larger than 16 MiB, which no topology needs"])
+    #expect(problems("/dev/null").first?.hasPrefix("/dev/null:1: the file is empty") == true)
+    let latin = Data("a: 1\nb: caf".utf8) + [0xE9, 0x0A]
+    try latin.write(to: URL(fileURLWithPath: directory["latin.yaml"]))
+    #expect(problems(directory["latin.yaml"]) == ["\(directory.path)/latin.yaml:2: not UTF-8 text"])
   }
 }

@@ -1,36 +1,27 @@
 import ByzNumerics
 import ByzProtocol
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzTransport
 
 /// Vectors that nodes of a host share in files.
 @Suite(.timeLimit(.minutes(10))) struct SharedVectorsTests {
-  private final class Directory {
-    let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-
-    init() throws {
-      try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: false)
-      Transport.shareVectors(besideSocketsIn: path)
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-
-    func shared() throws -> SharedDirectory {
-      try #require(SharedDirectory(besideSocketAt: "ipc://\(path)/0", dimension: 10_000))
-    }
-  }
-
-  private let directory: Directory
+  private let directory = TemporaryDirectory()
   private let shared: SharedDirectory
   private let layout = SlotLayout(dimension: 10_000, slotCount: 9)
   private let peers: SharedVectorReader
 
   init() throws {
-    directory = try Directory()
-    shared = try directory.shared()
+    shared = try Self.share(in: directory)
     peers = SharedVectorReader(in: shared, layout: layout)
+  }
+
+  /// Makes a directory for vectors beside the sockets in `directory`.
+  private static func share(in directory: TemporaryDirectory) throws -> SharedDirectory {
+    Transport.shareVectors(besideSocketsIn: directory.path)
+    return try #require(SharedDirectory(besideSocketAt: "ipc://\(directory.path)/0", dimension: 10_000))
   }
 
   private func own(_ node: NodeID = .worker(0)) throws -> SharedVectorWriter {
@@ -210,12 +201,11 @@ import Testing
 
   @Test func aDirectoryIsSharedBesideSocketsAlone() throws {
     #expect(shared.path == "\(directory.path)/vectors")
-    let elsewhere = try Directory()
-    try FileManager.default.removeItem(atPath: try elsewhere.shared().path)
+    let elsewhere = TemporaryDirectory()
     for address in ["tcp://127.0.0.1:7000", "ipc://@abstract", "ipc://0", directory.path, "ipc://\(elsewhere.path)/0"] {
       #expect(SharedDirectory(besideSocketAt: address, dimension: 10_000) == nil, "\(address)")
     }
-    try Data().write(to: URL(filePath: "\(elsewhere.path)/vectors"))
+    try elsewhere.write("", to: "vectors")
     #expect(SharedDirectory(besideSocketAt: "ipc://\(elsewhere.path)/0", dimension: 10_000) == nil)
   }
 
@@ -226,11 +216,12 @@ import Testing
 
   /// Links are not followed, even if they replace the directory later.
   @Test func noLinkIsFollowed() throws {
-    let other = try Directory()
-    let file = "\(try other.shared().path)/worker-0"
+    let other = TemporaryDirectory()
+    let target = try Self.share(in: other).path
+    let file = "\(target)/worker-0"
     try Data([1]).write(to: URL(filePath: file))
     try #require(rename(shared.path, "\(directory.path)/moved") == 0)
-    try #require(symlink(try other.shared().path, shared.path) == 0)
+    try #require(symlink(target, shared.path) == 0)
     #expect(SharedDirectory(besideSocketAt: "ipc://\(directory.path)/0", dimension: 10_000) == nil)
     let own = try own()
     #expect(own.reference(to: Vector(repeating: 1, count: 10_000), of: 0, in: 0).map(read)?.vector != nil)
@@ -243,7 +234,8 @@ import Testing
   }
 
   @Test func aRunHasOneDirectoryOrNone() throws {
-    let other = try Directory()
+    let other = TemporaryDirectory()
+    _ = try Self.share(in: other)
     func common(_ addresses: String...) -> SharedDirectory? {
       SharedDirectory(besideSocketsAt: addresses.map { Endpoint(address: $0) }, dimension: 10_000)
     }

@@ -236,7 +236,7 @@ extension TestNetwork {
   var slots: SlotLayout { SlotLayout(dimension: configuration.dimension, slotCount: 12) }
 
   /// The file in which `node` shares its vectors.
-  func vectors(of node: NodeID) -> String { "\(directory)/vectors/\(node)" }
+  func vectors(of node: NodeID) -> String { directory["vectors/\(node)"] }
 
   /// The reference to what is now in `slot` of the file of `node`.
   func reference(in node: NodeID, slot: Int) throws -> VectorReference {

@@ -4,6 +4,7 @@ import ByzNumerics
 import ByzProtocol
 import ByzTransport
 import Foundation
+import TestSupport
 import Testing
 
 enum Medium: CaseIterable { case ipc, tcp }
@@ -18,7 +19,7 @@ final class TestNetwork: Sendable {
   /// Empty if links are not protected.
   let secrets: [NodeID: SecretKey]
   /// For sockets and shared vectors.
-  let directory: String
+  let directory = TemporaryDirectory()
 
   /// - Parameters:
   ///   - sharesVectors: whether there is a directory for vectors beside the sockets.
@@ -37,14 +38,11 @@ final class TestNetwork: Sendable {
       quorums: Quorums(servers: (3, 0), workers: (4, 1)), training: training,
       settings: ProtocolSettings(signatures: isSigned ? "a-run" : nil), rule: CoordinatewiseMedian(),
       dimension: dimension)
-    var template = Array("/tmp/byzsgd-XXXXXX".utf8CString)
-    guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp") }
-    let directory = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    self.directory = directory
-    if sharesVectors { Transport.shareVectors(besideSocketsIn: directory) }
+    let path = directory.path
+    if sharesVectors { Transport.shareVectors(besideSocketsIn: path) }
     let ports = try Self.freePorts(3)
     let addresses = (0..<3).map {
-      (medium == .tcp) != others.contains($0) ? "tcp://127.0.0.1:\(ports[$0])" : "ipc://\(directory)/\($0)"
+      (medium == .tcp) != others.contains($0) ? "tcp://127.0.0.1:\(ports[$0])" : "ipc://\(path)/\($0)"
     }
     var endpoints = Dictionary(
       uniqueKeysWithValues: configuration.quorums.serverIDs.map { ($0, Endpoint(address: addresses[$0.index])) })
@@ -53,8 +51,6 @@ final class TestNetwork: Sendable {
     let nodes = configuration.quorums.nodeIDs
     secrets = hasKeys ? Dictionary(uniqueKeysWithValues: nodes.map { ($0, SecretKey()) }) : [:]
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   func codec(_ id: NodeID, digest: [UInt8] = TestNetwork.digest) -> Codec {
     Codec(node: id, digest: digest, configuration: configuration)

@@ -1,5 +1,6 @@
 import ByzNumerics
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzTransport
@@ -7,9 +8,10 @@ import Testing
 /// Files of vectors that pass between the processes of a host.
 @Suite struct VectorFileTests {
   private static let size = 1 << 20
+  private let temporary = TemporaryDirectory()
 
   private func file(of byte: UInt8) throws -> VectorFile {
-    let file = try #require(VectorStore(.init(directory: NSTemporaryDirectory())).makeFile(byteCount: Self.size))
+    let file = try #require(VectorStore(.init(directory: temporary.path)).makeFile(byteCount: Self.size))
     memset(try #require(file.bytes.baseAddress), Int32(byte), Self.size)
     return file
   }
@@ -32,11 +34,10 @@ import Testing
         .copy(havingOneOf: [Self.size, Self.size / 2])
     }
     // A file with a name, such as a key, is never read.
-    let path = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+    let path = temporary["named"]
     try Data(contentsOf: URL(filePath: first.path)).write(to: URL(filePath: path))
     let named = try FileHandle(forReadingFrom: URL(filePath: path))
     let pipe = Pipe()
-    defer { unlink(path) }
     for descriptor in [second.descriptor, named.fileDescriptor, pipe.fileHandleForReading.fileDescriptor, -1] {
       #expect(copy(descriptor) == nil)
     }

@@ -9,7 +9,8 @@ import Testing
 
 /// A user's rules and attacks, in a separate process.
 @Suite(.needsNumPy) struct CustomFunctionTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString).py"
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["own.py"] }
   private let functions = CustomFunctions()
   private let vectors = [Vector([1, 2]), Vector([3, 5]), Vector([8, 5])]
   private let facts = {
@@ -24,7 +25,6 @@ import Testing
 
   private func call(_ name: String, _ parameters: [String: Double] = [:], in text: String) throws -> Vector {
     try text.write(toFile: path, atomically: true, encoding: .utf8)
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let specification = Specification(name: "python:\(path):\(name)", parameters: parameters)
     return functions.call(try #require(CustomFunction(specification)), of: vectors, knowing: facts)
   }
@@ -59,8 +59,6 @@ import Testing
     #expect(functions.failure == nil, "\(String(describing: functions.failure))")
     // More and longer vectors need more memory.
     let long = (1...50).map { Vector(repeating: Float($0), count: 5_000) }
-    try text.write(toFile: path, atomically: true, encoding: .utf8)
-    defer { try? FileManager.default.removeItem(atPath: path) }
     let middle = try #require(CustomFunction(Specification(name: "python:\(path):middle")))
     let facts = CustomFunction.Facts(n: 50, f: 1, seed: 11)
     #expect(functions.call(middle, of: long, knowing: facts) == Vector(repeating: 25.5, count: 5_000))
@@ -69,16 +67,13 @@ import Testing
   /// Each file imports modules from its own directory, at the start and during calls, even if other directories have
   /// modules of the same name.
   @Test func modulesOfTheSameName() throws {
-    let directory = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)"
-    defer { try? FileManager.default.removeItem(atPath: directory) }
     let found = try ["a", "b"].map { name in
-      try FileManager.default.createDirectory(atPath: "\(directory)/\(name)", withIntermediateDirectories: true)
       for (file, text) in [
         ("utils", "name = '\(name)'"), ("later", "name = '\(name)'"),
         ("rules", "import utils\ndef reported(vectors):\n  import later\n  return [ord(utils.name), ord(later.name)]"),
-      ] { try text.write(toFile: "\(directory)/\(name)/\(file).py", atomically: true, encoding: .utf8) }
-      PermittedCode.add(["\(directory)/\(name)/rules.py"])
-      return try #require(CustomFunction(Specification(name: "python:\(directory)/\(name)/rules.py:reported")))
+      ] { try temporary.write(text, to: "\(name)/\(file).py") }
+      PermittedCode.add([temporary["\(name)/rules.py"]])
+      return try #require(CustomFunction(Specification(name: "python:\(temporary.path)/\(name)/rules.py:reported")))
     }
     for _ in 0..<2 {
       #expect(found.map { functions.call($0, of: vectors, knowing: facts) } == [Vector([97, 97]), Vector([98, 98])])

@@ -1,19 +1,14 @@
 import CZlib
 import Foundation
+import TestSupport
 
 /// A temporary directory with files in MNIST's format. It is removed with the object.
 final class MNISTDirectory {
-  let path = FileManager.default.temporaryDirectory.appendingPathComponent("mnist-\(UUID().uuidString)").path
-
-  init() throws {
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
+  private let temporary = TemporaryDirectory()
+  var path: String { temporary.path }
 
   /// A directory with these training images of 28 x 28 bytes, and labels.
-  convenience init(pixels: [UInt8], labels: [UInt8], compressed: Bool = false) throws {
-    try self.init()
+  init(pixels: [UInt8], labels: [UInt8], compressed: Bool = false) throws {
     try write(Self.images(pixels), to: Self.imagesName, compressed: compressed)
     try write(Self.labels(labels), to: Self.labelsName, compressed: compressed)
   }
@@ -31,7 +26,7 @@ final class MNISTDirectory {
     ([magic] + sizes).flatMap { number in [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: number >> $0) } } + bytes
   }
 
-  func file(_ name: String) -> String { "\(path)/\(name)" }
+  func file(_ name: String) -> String { temporary[name] }
 
   func remove(_ name: String) throws { try FileManager.default.removeItem(atPath: file(name)) }
 

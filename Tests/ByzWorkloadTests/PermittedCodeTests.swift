@@ -8,16 +8,15 @@ import Testing
 @testable import ByzWorkload
 
 /// Python gets no file that was not permitted, whoever asks for it.
-@Suite(.needsNumPy) final class PermittedCodeTests {
-  private let path = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString).py"
+@Suite(.needsNumPy) struct PermittedCodeTests {
+  private let temporary = TemporaryDirectory()
+  private var path: String { temporary["program.py"] }
   private var hasRun: Bool { FileManager.default.fileExists(atPath: "\(path).ran") }
 
   init() throws {
     try "open('\(path).ran', 'w')\ndef first(vectors): return vectors[0]\n"
       .write(toFile: path, atomically: true, encoding: .utf8)
   }
-
-  deinit { for file in [path, "\(path).ran"] { try? FileManager.default.removeItem(atPath: file) } }
 
   @Test func aProgramIsRefused() {
     let error = #expect(throws: PythonError.self) { try PythonProgram(self.path).describe(seed: 1) }

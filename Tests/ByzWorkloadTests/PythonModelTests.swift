@@ -8,18 +8,12 @@ import Testing
 
 /// Python programs that need only NumPy, each in its own process.
 @Suite(.needsNumPy) struct PythonModelTests {
-  private let directory: String
-
-  init() throws {
-    directory = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)"
-    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-  }
+  private let directory = TemporaryDirectory()
 
   private func model(_ text: String) throws -> PythonModel {
-    let path = "\(directory)/program.py"
-    try text.write(toFile: path, atomically: true, encoding: .utf8)
+    let path = try directory.write(text, to: "program.py")
     PermittedCode.add([path])
-    return PythonModel(program: PythonProgram(path), dataPath: directory, description: nil)
+    return PythonModel(program: PythonProgram(path), dataPath: directory.path, description: nil)
   }
 
   private let run = WorkloadRun(seed: 5, workers: 7, batch: 4).reproducible
@@ -115,7 +109,7 @@ import Testing
   @Test func evaluations() throws {
     let model = try model(Self.reporting).described(seed: 5)
     let evaluation = try model.evaluator(in: run).evaluate(Vector(repeating: 0, count: 9))
-    #expect(evaluation == Evaluation(accuracy: 0.25, loss: 0.5, metrics: ["path": Double(directory.utf8.count)]))
+    #expect(evaluation == Evaluation(accuracy: 0.25, loss: 0.5, metrics: ["path": Double(directory.path.utf8.count)]))
   }
 
   /// A program with its own optimizer gets the number of local steps. Each has its own random numbers.
@@ -149,7 +143,7 @@ import Testing
           task.answer(loss=1)
       """
     ).described(seed: 5)
-    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 6)
+    let state = WorkloadRun.StateDirectory(path: directory["state"], every: 6)
     let run = WorkloadRun(seed: 5, workers: 1, batch: 1, steps: 15, state: state)
     let source = try model.gradientSource(of: 0, in: run)
     let facts = try (0..<15).map { try source.gradient(at: Vector([0, 0, 0]), step: $0, draw: 0).gradient }
@@ -173,14 +167,14 @@ import Testing
 
   @Test func savedState() throws {
     let model = try model(Self.counting).described(seed: 5)
-    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 2)
+    let state = WorkloadRun.StateDirectory(path: directory["state"], every: 2)
     let run = WorkloadRun(seed: 5, workers: 1, batch: 1, state: state)
     func counts(_ steps: Range<Int>) throws -> [Float] {
       let source = try model.gradientSource(of: 0, in: run)
       return try steps.map { try source.gradient(at: Vector([0, 0, 0]), step: $0, draw: 0).gradient[0] }
     }
     // The run directory may come from another person, and have a link here.
-    let victim = "\(directory)/victim"
+    let victim = directory["victim"]
     try #require(mkdir(state.path, 0o700) == 0)
     try #require(symlink(victim, "\(state.path)/new") == 0)
     #expect(try counts(0..<3) == [1, 2, 3])
@@ -189,7 +183,7 @@ import Testing
     // The third count was not saved.
     #expect(try counts(3..<5) == [3, 4])
     // Without checkpoints, no state is written.
-    let unsaved = WorkloadRun.StateDirectory(path: "\(directory)/unsaved", every: 0)
+    let unsaved = WorkloadRun.StateDirectory(path: directory["unsaved"], every: 0)
     try #require(mkdir(unsaved.path, 0o700) == 0)
     let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: unsaved))
     _ = try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0)
@@ -199,7 +193,7 @@ import Testing
   /// After a restart of other nodes, the run can go back while this worker keeps running.
   @Test func anOptimizerGoesBackWithTheRun() throws {
     let model = try model(Self.counting).described(seed: 5)
-    let state = WorkloadRun.StateDirectory(path: "\(directory)/state", every: 2)
+    let state = WorkloadRun.StateDirectory(path: directory["state"], every: 2)
     try #require(mkdir(state.path, 0o700) == 0)
     let source = try model.gradientSource(of: 0, in: WorkloadRun(seed: 5, workers: 1, batch: 1, state: state))
     let counts = try [0, 1, 2, 3, 4, 2, 3].map { try source.gradient(at: Vector([0, 0, 0]), step: $0, draw: 0) }
@@ -209,7 +203,7 @@ import Testing
   /// A killed program is restarted, even if it has not completed a task yet.
   @Test(arguments: [true, false]) func aProgramKilledAtItsStart(isLoading: Bool) throws {
     let killing = """
-      marker = "\(directory)/killed"
+      marker = "\(directory.path)/killed"
       if not os.path.exists(marker):
           open(marker, "w").close()
           os.kill(os.getpid(), 9)
@@ -224,7 +218,7 @@ import Testing
       """
     let source = try model(text).described(seed: 5).gradientSource(of: 0, in: run)
     #expect(try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0).gradient == Vector([4, 4, 4]))
-    #expect(FileManager.default.fileExists(atPath: "\(directory)/killed"))
+    #expect(FileManager.default.fileExists(atPath: directory["killed"]))
   }
 
   /// A program that dies is restarted. One that raises an exception is not.
@@ -245,9 +239,9 @@ import Testing
     let theta = Vector([0, 0, 0])
     #expect(try source.gradient(at: theta, step: 0, draw: 0).gradient == Vector([0, 0, 0]))
     #expect(try source.gradient(at: theta, step: 1, draw: 0).gradient == Vector([1, 1, 1]))
-    #expect(FileManager.default.fileExists(atPath: "\(directory)/died"))
+    #expect(FileManager.default.fileExists(atPath: directory["died"]))
     let error = #expect(throws: PythonError.self) { try source.gradient(at: theta, step: 2, draw: 0) }
-    #expect(error.map { "\($0)" } == "\(directory)/program.py: ValueError: two is too much (line 8)")
+    #expect(error.map { "\($0)" } == "\(directory.path)/program.py: ValueError: two is too much (line 8)")
   }
 
   @Test(arguments: ["BudgetError", "ProgramError"]) func onlyASpentBudgetIsFinal(kind: String) throws {
@@ -276,7 +270,7 @@ import Testing
     let source = try model(dying).described(seed: 5).gradientSource(of: 0, in: run)
     let error = #expect(throws: PythonError.self) { try source.gradient(at: Vector([0, 0, 0]), step: 0, draw: 0) }
     #expect(error?.problem == "its process exited with status 3", "\(String(describing: error))")
-    kill(try #require(pid_t(String(contentsOfFile: "\(directory)/child", encoding: .utf8))), SIGKILL)
+    kill(try #require(pid_t(String(contentsOfFile: directory["child"], encoding: .utf8))), SIGKILL)
   }
 
   @Test(arguments: [
@@ -320,7 +314,7 @@ import Testing
       seed: 1)
     let other = PythonModel(
       program: try model("import byzsgd, numpy as np\nbyzsgd.tasks({'w': np.zeros(3)}).__next__()").program,
-      dataPath: directory, description: expected.description)
+      dataPath: directory.path, description: expected.description)
     let error = #expect(throws: PythonError.self) { try other.initialParameters(seed: 1) }
     #expect(error?.problem == "its tensor w [3] must be w [2], as in the topology")
   }

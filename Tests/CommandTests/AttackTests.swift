@@ -4,8 +4,8 @@ import Testing
 
 /// Searches for the worst case of a small problem, as users start them.
 @Suite(.tier(.commands), .serialized) struct AttackTests {
-  private let temporary: TemporaryDirectory
-  private let directory: String
+  private let temporary = TemporaryDirectory()
+  private var directory: String { temporary["attack"] }
 
   private struct Cases: Decodable {
     struct Run: Decodable {
@@ -33,11 +33,6 @@ import Testing
 
     let loss: Double
     let workers: [Worker]
-  }
-
-  init() throws {
-    temporary = try TemporaryDirectory()
-    directory = "\(temporary.path)/attack"
   }
 
   private func attack(_ options: [String]) throws -> Program.Result {

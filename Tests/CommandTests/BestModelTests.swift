@@ -17,7 +17,7 @@ import Testing
     """
 
   @Test(arguments: ["launch", "simulate"]) func aLyingServerChangesNothing(command: String) throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let files = RunFiles(path: "\(directory.path)/run")
     let model = "\(directory.path)/model.safetensors"
     let topology = try directory.write(Self.topology, to: "rising.yaml")
@@ -46,7 +46,7 @@ import Testing
 
   /// The weight grows by 1 in each step. The worker's data like it best at 4, and there are no test data.
   @Test(arguments: ["launch", "simulate"]) func aWorkerChoosesByItsOwnData(command: String) throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let run = "\(directory.path)/run"
     let model = "\(directory.path)/model.safetensors"
     let program = try directory.write(

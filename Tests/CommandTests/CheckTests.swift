@@ -66,20 +66,20 @@ import Testing
   /// The examples that were installed with the program are found from everywhere, unless there is a file of the same
   /// name.
   @Test func findsInstalledExamples() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let program = "\(directory.path)/byzsgd"
     let here = "\(directory.path)/here"
     try FileManager.default.copyItem(atPath: Program.path, toPath: program)
     try FileManager.default.createSymbolicLink(
       atPath: "\(directory.path)/topologies", withDestinationPath: "\(Repository.root)/topologies")
-    try FileManager.default.createDirectory(atPath: "\(here)/topologies", withIntermediateDirectories: true)
+    try directory.makeDirectory("here/topologies")
     func check() throws -> Program.Result {
       try Running(["--chdir", here, program, "check", "--all", "topologies/quadratic.yaml"], program: "/usr/bin/env")
         .wait()
     }
     let example = try check()
     #expect(example.status == 0 && example.output.contains("analytic: quadratic"), "\(example.errors)")
-    _ = try directory.write("no topology", to: "here/topologies/quadratic.yaml")
+    try directory.write("no topology", to: "here/topologies/quadratic.yaml")
     #expect(try check().status == 64)
   }
 
@@ -114,7 +114,7 @@ import Testing
   }
 
   @Test func namesFileAndLineOfAnUnknownKey() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let text = try String(contentsOfFile: mnist, encoding: .utf8).replacingOccurrences(
       of: "batch: 32", with: "bach: 32")
     let line =
@@ -140,14 +140,14 @@ import Testing
   }
 
   @Test func refusesToOverwriteARun() throws {
-    let directory = try TemporaryDirectory()
-    _ = try directory.write("precious", to: "summary.json")
+    let directory = TemporaryDirectory()
+    try directory.write("precious", to: "summary.json")
     let result = try Program.run("launch", mnist, "--run-directory", directory.path)
     #expect(result.status == 64 && result.errors.contains("the directory is not empty"))
   }
 
   @Test func saysWhereARunCannotBeWritten() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let file = try directory.write("no directory", to: "file")
     let result = try Program.run("launch", mnist, "--run-directory", "\(file)/run")
     #expect(result.status == 64)
@@ -162,7 +162,7 @@ import Testing
   }
 
   @Test func manySitesFitAScreen() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let path = "\(directory.path)/t.yaml"
     let hosts = (0..<20).flatMap { ["--host", "site\($0)"] }
     let options = ["--servers", "5", "--workers-of", "site9=15", "--data", "\(Repository.root)/Datasets/mnist"]
@@ -208,7 +208,7 @@ import Testing
 
   /// A node with its own data path may have the data on another host, so only that node checks it.
   @Test func dataOfAnotherHostAreNotChecked() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let topology = try directory.write(
       """
       model: {architecture: logistic}

@@ -6,10 +6,8 @@ import Testing
 /// `byzsgd collect` on the files of a real run.
 @Suite(.tier(.commands), .serialized) struct CollectTests {
   let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
-  let directory: TemporaryDirectory
+  let directory = TemporaryDirectory()
   let options = ["--set", "training.steps=20", "--set", "faults={}"]
-
-  init() throws { directory = try TemporaryDirectory() }
 
   private func host(_ index: Int) -> String { "\(directory.path)/host-\(index)" }
 

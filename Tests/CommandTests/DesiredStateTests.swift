@@ -85,7 +85,7 @@ import Testing
 
     let elsewhere = try hosts.follow("--remove", "--host-directory", "other").wait()
     #expect(elsewhere.status == 64 && elsewhere.errors.contains("with --host-directory scratch"), "\(elsewhere)")
-    _ = try hosts.directory.write("", to: "delta/down")
+    try hosts.directory.write("", to: "delta/down")
     let first = try hosts.follow("--remove").wait()
     #expect(first.status == 0 && first.errors.contains("may be left on delta;"), "\(first)")
     #expect(try Hosts.names.flatMap(runs).isEmpty && runs(on: "delta").count == 1)
@@ -105,7 +105,7 @@ import Testing
       let names = { (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] }
       #expect(eventually(in: path) { names().contains { $0.hasPrefix("checkpoint-") } })
     }
-    for name in ["alpha", "beta"] { _ = try hosts.directory.write("", to: "\(name)/down") }
+    for name in ["alpha", "beta"] { try hosts.directory.write("", to: "\(name)/down") }
     let refused = try hosts.follow("--stop", "--remove").wait()
     #expect(refused.status == 1 && refused.errors.contains("alpha, beta may have the only copies"), "\(refused)")
     #expect(directories.allSatisfy(exists))

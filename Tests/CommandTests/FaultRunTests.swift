@@ -5,13 +5,8 @@ import Testing
 /// Faults in real processes, on a problem that needs no data: 5 servers and 7 workers, of which 1 and 2 may be
 /// Byzantine.
 @Suite(.tier(.commands), .serialized) struct FaultRunTests {
-  let directory: TemporaryDirectory
-  let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  let directory = TemporaryDirectory()
+  var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func launch(steps: Int, _ faults: [String: String], _ options: String...) throws -> Program.Result {
     let settings = [

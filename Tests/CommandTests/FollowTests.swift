@@ -103,7 +103,7 @@ import Testing
   }
 
   @Test func otherDirectoriesAreRejected() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let result = try Program.run("follow", directory.path)
     #expect(result.status == 64 && result.errors.contains("it has no valid hosts.json"), "\(result.errors)")
   }

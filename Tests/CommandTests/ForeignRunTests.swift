@@ -5,13 +5,8 @@ import Testing
 
 /// Commands and notebooks that read an untrusted run directory.
 @Suite(.tier(.commands), .timeLimit(.minutes(10))) struct ForeignRunTests {
-  private let temporary: TemporaryDirectory
-  private let run: String
-
-  init() throws {
-    temporary = try TemporaryDirectory()
-    run = "\(temporary.path)/run"
-  }
+  private let temporary = TemporaryDirectory()
+  private var run: String { temporary["run"] }
 
   private func train() throws {
     let result = try Program.run(
@@ -67,9 +62,9 @@ import Testing
 
   @Test func notebooksReadOnlyFiles() throws {
     for node in ["server-0", "server-1", "server-2", "server-²", "worker-0"] {
-      try FileManager.default.createDirectory(atPath: "\(run)/nodes/\(node)", withIntermediateDirectories: true)
+      try temporary.makeDirectory("run/nodes/\(node)")
     }
-    _ = try temporary.write(
+    try temporary.write(
       "[[[\n\(String(repeating: "[", count: 100_000))\n{\"step\": 1}\n", to: "run/nodes/server-0/metrics.jsonl")
     try #require(symlink("/dev/zero", "\(run)/nodes/server-1/metrics.jsonl") == 0)
     try #require(mkfifo("\(run)/nodes/server-2/metrics.jsonl", 0o644) == 0)
@@ -101,8 +96,7 @@ import Testing
   /// Each step appears once, although the node repeated some after it was resumed. So a table can have steps as rows
   /// and nodes as columns.
   @Test func notebooksGetNoRepeatedSteps() throws {
-    try FileManager.default.createDirectory(atPath: "\(run)/nodes/server-0", withIntermediateDirectories: true)
-    _ = try temporary.write(
+    try temporary.write(
       """
       {"seconds":1.0,"step":20,"workers":[],"selected":[]}
       {"seconds":1.5,"evaluated":20,"accuracy":0.5,"loss":1.0}

@@ -11,7 +11,6 @@ import Testing
   /// A program of five files, which needs the installed module `rarity`, a vocabulary, data and a variable.
   init() throws {
     hosts = try Hosts(bare: true)
-    for name in ["text", ".installed"] { mkdir("\(directory.path)/\(name)", 0o700) }
     let files = [
       "main.py": """
       import byzsgd, numpy as np, os, model, rarity
@@ -33,7 +32,7 @@ import Testing
       """,
       "words.txt": "a\nb\nc\n", "goal.csv": "1\n2\n3\n", "diary.txt": "private", ".installed/rarity.py": "",
     ]
-    for (name, text) in files { _ = try directory.write(text, to: name) }
+    for (name, text) in files { try directory.write(text, to: name) }
   }
 
   /// Makes a virtual environment at `path` in the home directory of `host`.
@@ -119,8 +118,8 @@ import Testing
 
   @Test func aNodeThatFailsLaterNamesTheModuleThatWasNotSent() throws {
     defer { hosts.cleanUp() }
-    _ = try directory.write("", to: "plugin.py")
-    _ = try directory.write(
+    try directory.write("", to: "plugin.py")
+    try directory.write(
       """
       import byzsgd, importlib, numpy as np
       for task in byzsgd.tasks({"w": np.zeros(3)}):

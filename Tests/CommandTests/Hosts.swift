@@ -6,7 +6,7 @@ import Testing
 
 /// Simulated hosts: directories, a script in place of ssh, and a topology for them.
 struct Hosts {
-  let directory: TemporaryDirectory
+  let directory = TemporaryDirectory()
   let files: RunFiles
   let topology: String
   let ssh: String
@@ -21,7 +21,6 @@ struct Hosts {
   ///   - keys: the directory of keys to create; nil for none.
   ///   - bare: whether hosts have none of the environment variables here.
   init(hostile: String? = nil, keys: String? = nil, bare: Bool = false) throws {
-    directory = try TemporaryDirectory()
     files = RunFiles(path: "\(directory.path)/run")
     // Prints text like a login shell, and saves the process ID, so that tests can kill the connection.
     ssh = try directory.write(
@@ -81,7 +80,7 @@ struct Hosts {
   /// Ends the connection to the host called `name`, and makes new ones fail.
   func unplug(_ name: String) throws {
     let link = try String(contentsOfFile: "\(directory.path)/\(name)/reached-by", encoding: .utf8)
-    _ = try directory.write("", to: "\(name)/down")
+    try directory.write("", to: "\(name)/down")
     kill(try #require(pid_t(link.dropLast())), SIGKILL)
   }
 

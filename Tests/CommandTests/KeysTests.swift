@@ -7,16 +7,11 @@ import Testing
 
 /// `byzsgd keys`, `byzsgd init`, and the keys of `byzsgd node`, by hand as users do.
 @Suite(.tier(.commands)) struct KeysTests {
-  let directory: TemporaryDirectory
-  let topology: String
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    topology = "\(directory.path)/topology.yaml"
-  }
+  let directory = TemporaryDirectory()
+  var topology: String { directory["topology.yaml"] }
 
   private func write(_ servers: String, workers: String = "{id: worker-0}") throws {
-    _ = try directory.write(
+    try directory.write(
       """
       model: {analytic: quadratic}
       training: {steps: 5}
@@ -89,7 +84,7 @@ import Testing
 
   @Test func keysAreNotUsedWithSecurityNone() throws {
     try write("{id: server-0, address: 'tcp://h:1'}")
-    _ = try directory.write(try content() + "\nsecurity: none\n", to: "topology.yaml")
+    try directory.write(try content() + "\nsecurity: none\n", to: "topology.yaml")
     let result = try Program.run("keys", topology)
     #expect(result.status == 0 && result.errors.contains("contains security: none, so its keys are not used"))
   }
@@ -146,13 +141,8 @@ import Testing
 }
 
 @Suite(.tier(.commands)) struct InitTests {
-  let directory: TemporaryDirectory
-  let path: String
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    path = "\(directory.path)/topology.yaml"
-  }
+  let directory = TemporaryDirectory()
+  var path: String { directory["topology.yaml"] }
 
   @Test func fromNothingToATopologyWithKeys() throws {
     let result = try Program.run(
@@ -175,7 +165,7 @@ import Testing
   }
 
   @Test func nothingIsOverwritten() throws {
-    _ = try directory.write("precious", to: "topology.yaml")
+    try directory.write("precious", to: "topology.yaml")
     let result = try Program.run("init", "--host", "alpha", "--servers", "5", "--workers", "7", "--output", path)
     #expect(result.status == 64 && result.output.isEmpty)
     #expect(

@@ -4,9 +4,7 @@ import Testing
 
 /// Runs whose vectors are files. A small budget makes that so for a model that is quick to train.
 @Suite(.tier(.commands), .serialized) struct LargeModelTests {
-  private let directory: TemporaryDirectory
-
-  init() throws { directory = try TemporaryDirectory() }
+  private let directory = TemporaryDirectory()
 
   /// - Parameter budget: empty for vectors in ordinary memory.
   private func run(_ arguments: [String], budget: String) throws -> Program.Result {
@@ -16,7 +14,7 @@ import Testing
 
   /// Every quorum has all nodes, so that the result does not depend on the order of messages.
   @Test(.needsNumPy, arguments: [false, true]) func filesGiveTheSameBitsAsMemory(betweenHosts: Bool) throws {
-    _ = try directory.write(
+    try directory.write(
       """
       import byzsgd, numpy as np
       for task in byzsgd.tasks(lambda random: {"w": random.normal(size=300_001)}, {"seen": np.zeros(2)}):

@@ -6,13 +6,8 @@ import Testing
 /// Short runs in real processes.
 @Suite(.tier(.commands), .serialized) struct LaunchTests {
   let mnist = "\(Repository.root)/topologies/mnist.yaml"
-  let directory: TemporaryDirectory
-  let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  let directory = TemporaryDirectory()
+  var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func start(steps: Int, _ options: String...) throws -> Running {
     try Running(["launch", mnist, "--set", "training.steps=\(steps)", "--run-directory", files.path] + options)
@@ -64,7 +59,7 @@ import Testing
   /// One bad example is in one of thirteen mini-batches. NaNs are skipped; a huge value costs the steps in which it
   /// occurs.
   @Test func oneBadExampleEndsNoWorker() throws {
-    _ = try directory.write(
+    try directory.write(
       """
       import byzsgd, torch
       from torch import nn

@@ -4,14 +4,13 @@ import Testing
 
 /// What can be tested without a cluster. Tests/Kubernetes/run has one.
 @Suite struct ManifestsTests {
-  private let directory: TemporaryDirectory
+  private let directory = TemporaryDirectory()
   private let topology: String
 
   init() throws {
-    directory = try TemporaryDirectory()
-    _ = try directory.write("import os, helper\n\nraise SystemExit('this must not run')\n", to: "program.py")
-    _ = try directory.write("NAME = 'Zürich'\n", to: "helper.py")
-    _ = try directory.write("UNUSED = 1\n", to: "unused.py")
+    try directory.write("import os, helper\n\nraise SystemExit('this must not run')\n", to: "program.py")
+    try directory.write("NAME = 'Zürich'\n", to: "helper.py")
+    try directory.write("UNUSED = 1\n", to: "unused.py")
     topology = try directory.write(
       """
       name: Joint_Run
@@ -65,7 +64,7 @@ import Testing
   @Test func memoryCoversWhatHostilePeersCanSend() throws {
     let path = "\(directory.path)/small.yaml"
     func serverRequest(byzantine: Int) throws -> Int {
-      _ = try directory.write(
+      try directory.write(
         """
         model: {analytic: quadratic, dimension: 250000}
         training: {aggregation: median}
@@ -100,32 +99,30 @@ import Testing
 
   @Test(arguments: [("x = 1; import key", "key.py, which is a link"), ("from net.big import x", "the directory")])
   func importsThatCannotGoAlongAreRefused(statement: String, message: String) throws {
-    _ = try directory.write(statement, to: "helper.py")
-    try FileManager.default.createDirectory(atPath: "\(directory.path)/net", withIntermediateDirectories: false)
-    _ = try directory.write("x = 1\n", to: "net/big.py")
+    try directory.write(statement, to: "helper.py")
+    try directory.write("x = 1\n", to: "net/big.py")
     try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/key.py", withDestinationPath: topology)
     let result = try manifests(["--data", "/d"])
     #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
   }
 
   @Test func podsGetOnlyTheFilesThatAreListed() throws {
-    _ = try directory.write("open('words.txt'), open('patients.csv')\n", to: "helper.py")
-    _ = try directory.write("friendly\n", to: "words.txt")
-    _ = try directory.write("ill\n", to: "patients.csv")
+    try directory.write("open('words.txt'), open('patients.csv')\n", to: "helper.py")
+    try directory.write("friendly\n", to: "words.txt")
+    try directory.write("ill\n", to: "patients.csv")
     let result = try manifests(["--data", "/d", "--set", "launch.files=['*.txt']"])
     let note = "the ConfigMap has helper.py, program.py, topology.yaml, words.txt\n"
     #expect(result.errors.contains(note), "\(result.errors)")
   }
 
   @Test func aListedFileInASubdirectoryIsRefused() throws {
-    try FileManager.default.createDirectory(atPath: "\(directory.path)/text", withIntermediateDirectories: false)
-    _ = try directory.write("friendly\n", to: "text/words.txt")
+    try directory.write("friendly\n", to: "text/words.txt")
     let result = try manifests(["--data", "/d", "--set", "launch.files=[text]"])
     #expect(result.errors.contains("text/words.txt is in a subdirectory"), "\(result.errors)")
   }
 
   @Test(.needsNumPy) func aPodThatLacksAFileSaysWhereToListIt() throws {
-    _ = try directory.write("open('absent.txt')\n", to: "helper.py")
+    try directory.write("open('absent.txt')\n", to: "helper.py")
     let command = ["BYZSGD_SECRET=mine", Program.path, "describe", topology]
     let result = try Running(command, program: "/usr/bin/env").wait()
     #expect(result.errors.contains("'absent.txt'"), "\(result.errors)")

@@ -5,13 +5,8 @@ import Testing
 
 /// Large sites, sites' own measurements, and members that change.
 @Suite(.tier(.commands), .serialized) struct MemberTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func topology(servers: Int = 5, workers: Int = 4, steps: Int) throws -> String {
     try directory.write(
@@ -273,7 +268,7 @@ import Testing
     #expect(lines.contains("\"evaluated\":5,"))
 
     // Another site takes over worker-0, and does not validate.
-    _ = try directory.write(
+    try directory.write(
       String(contentsOfFile: program, encoding: .utf8).replacing("index < 2", with: "index == 1"), to: "shared.py")
     try succeed(
       "resume", files.path, "--topology", topology, "--set", "training.steps=12", "--set", "workers.nodes.0.site=south")

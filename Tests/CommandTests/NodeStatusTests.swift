@@ -4,11 +4,10 @@ import Testing
 
 /// A node's exit status says whether a restart can help.
 @Suite(.tier(.commands)) struct NodeStatusTests {
-  private let directory: TemporaryDirectory
+  private let directory = TemporaryDirectory()
   private let topology: String
 
   init() throws {
-    directory = try TemporaryDirectory()
     topology = try directory.write(
       """
       model: {analytic: quadratic, dimension: 2}
@@ -21,12 +20,6 @@ import Testing
   private func start(_ node: String, _ options: [String] = []) throws -> Running {
     let arguments = ["node", node, topology, "--resume", "--run-directory", "\(directory.path)/run"]
     return try Running(["60", Program.path] + arguments + options, program: "/usr/bin/timeout")
-  }
-
-  private func write(_ text: String, inRunAt name: String) throws {
-    let parent = URL(filePath: "\(directory.path)/run/\(name)").deletingLastPathComponent()
-    try FileManager.default.createDirectory(at: parent, withIntermediateDirectories: true)
-    _ = try directory.write(text, to: "run/\(name)")
   }
 
   /// No host has the address 192.0.2.77, which is reserved for documentation.
@@ -47,23 +40,23 @@ import Testing
 
   @Test(arguments: ["nodes", "nodes/server-0/log.txt/file", "nodes/server-0/generations"])
   func filesMayBecomeWritable(obstacle: String) throws {
-    try write("", inRunAt: obstacle)
+    try directory.write("", to: "run/\(obstacle)")
     let result = try start("server-0").wait()
     #expect(result.status == 75, "\(result)")
   }
 
   @Test func aProgramThatCannotStartMayDoSoLater() throws {
-    _ = try directory.write("open('/not/mounted/yet')\n", to: "program.py")
+    try directory.write("open('/not/mounted/yet')\n", to: "program.py")
     let text = try String(contentsOfFile: topology, encoding: .utf8)
     let model = "python: program.py"
-    _ = try directory.write(text.replacing("analytic: quadratic, dimension: 2", with: model), to: "topology.yaml")
+    try directory.write(text.replacing("analytic: quadratic, dimension: 2", with: model), to: "topology.yaml")
     let result = try start("worker-0").wait()
     #expect(result.status == 1, "\(result)")
   }
 
   @Test(arguments: ["program-state/format_version", "checkpoint-999999.safetensors"], [[], ["--quiet"]])
   func filesThatDoNotFitAreFinal(name: String, options: [String]) throws {
-    try write("99", inRunAt: "nodes/worker-0/\(name)")
+    try directory.write("99", to: "run/nodes/worker-0/\(name)")
     let result = try start("worker-0", options).wait()
     #expect(result.status == 64, "\(result)")
   }

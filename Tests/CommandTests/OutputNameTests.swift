@@ -10,7 +10,7 @@ import Testing
     ("init --host alpha --servers 1 --output FILE", "must end in .yaml"),
   ])
   func dataAreNotReplaced(command: String, advice: String) throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let file = try directory.write("1,2", to: "copy.csv")
     let result = try Running(command.split(separator: " ").map { $0 == "FILE" ? file : String($0) }).wait()
     #expect(result.status == 64)

@@ -7,14 +7,9 @@ import Testing
 
 /// Runs with Python models.
 @Suite(.tier(.commands), .serialized) struct OwnModelTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let digits = "\(Repository.root)/topologies/digits"
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
 
   /// The Python process of `node`.
   private func program(of node: String) throws -> pid_t {
@@ -80,7 +75,7 @@ import Testing
 
   /// A node that was started by hand has its standard error elsewhere, so its log must contain the restart.
   @Test func theLogNotesTheRestartOfAProgram() throws {
-    _ = try directory.write(
+    try directory.write(
       """
       import byzsgd, numpy as np, os
       marker = "\(directory.path)/killed"
@@ -112,7 +107,7 @@ import Testing
 
   /// `describe` adds the model to a topology, and prints which worker has which data.
   @Test func describeShowsModelAndPartition() throws {
-    _ = try directory.write(String(contentsOfFile: "\(digits).py", encoding: .utf8), to: "digits.py")
+    try directory.write(String(contentsOfFile: "\(digits).py", encoding: .utf8), to: "digits.py")
     func describe(_ partition: String) throws -> String {
       let topology = try directory.write(
         """

@@ -6,7 +6,7 @@ import Testing
 /// Pages, reports and metrics of runs.
 @Suite(.tier(.commands), .serialized) struct PictureTests {
   @Test func aRunIsShownBesideItselfWithoutAttack() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let simulate = "simulate '\(Repository.root)/topologies/quadratic.yaml' --set training.steps=20"
     func status(_ arguments: String) throws -> Int32 {
       let command = "cd '\(directory.path)' && exec '\(Program.path)' \(arguments)"
@@ -23,7 +23,7 @@ import Testing
   }
 
   @Test func otherDirectoriesAreRejected() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     for command in [["report"], ["report", "--page"]] {
       let result = try Running(command + [directory.path]).wait()
       #expect(result.status == 64, "\(result.errors)")

@@ -25,30 +25,30 @@ import Testing
   /// The model has statistics, random numbers, a sparse gradient, an unused parameter, and two parameters that share a
   /// gradient. One example gives a gradient that is not finite, and another one a gradient whose squares overflow.
   @Test func pyTorchTakesTheSameStepsAsTheNode() throws {
-    let program = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString).py"
-    defer { unlink(program) }
-    try """
-    import byzsgd, torch
-    from torch import nn
+    let directory = TemporaryDirectory()
+    let program = try directory.write(
+      """
+      import byzsgd, torch
+      from torch import nn
 
-    class Model(nn.Module):
-        def __init__(self):
-            super().__init__()
-            self.words, self.unused = nn.Embedding(5, 3, sparse=True), nn.Linear(2, 2)
-            self.one, self.other = nn.Parameter(torch.ones(3)), nn.Parameter(torch.ones(3))
-            self.layers = nn.Sequential(nn.BatchNorm1d(3), nn.Dropout(0.2), nn.Linear(3, 2))
+      class Model(nn.Module):
+          def __init__(self):
+              super().__init__()
+              self.words, self.unused = nn.Embedding(5, 3, sparse=True), nn.Linear(2, 2)
+              self.one, self.other = nn.Parameter(torch.ones(3)), nn.Parameter(torch.ones(3))
+              self.layers = nn.Sequential(nn.BatchNorm1d(3), nn.Dropout(0.2), nn.Linear(3, 2))
 
-        def forward(self, x, words, weights):
-            self.one.data = self.one.data.clamp(-100, 100)
-            return self.layers(x * (self.one + self.other) + self.words(words)), weights.max()
+          def forward(self, x, words, weights):
+              self.one.data = self.one.data.clamp(-100, 100)
+              return self.layers(x * (self.one + self.other) + self.words(words)), weights.max()
 
-    def data(worker):
-        weights = torch.ones(60, dtype=torch.float64)
-        weights[:2] = torch.tensor([1e39, 1e25], dtype=torch.float64)
-        return torch.randn(60, 3), torch.randint(5, (60,)), weights, torch.randint(2, (60,))
+      def data(worker):
+          weights = torch.ones(60, dtype=torch.float64)
+          weights[:2] = torch.tensor([1e39, 1e25], dtype=torch.float64)
+          return torch.randn(60, 3), torch.randint(5, (60,)), weights, torch.randint(2, (60,))
 
-    byzsgd.train(Model, lambda output, y: nn.functional.cross_entropy(output[0], y) * output[1], data)
-    """.write(toFile: program, atomically: true, encoding: .utf8)
+      byzsgd.train(Model, lambda output, y: nn.functional.cross_entropy(output[0], y) * output[1], data)
+      """, to: "program.py")
     PermittedCode.add([program])
     let read = try Topology(
       yaml: """

@@ -5,16 +5,11 @@ import Testing
 
 /// Nodes that are started by hand, always with the same command, as a supervisor does.
 @Suite(.tier(.commands), .serialized) final class RecoveryTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
   /// server-4 and worker-3 never start, like attackers that are silent.
   private let nodes = (0..<4).map { "server-\($0)" } + (0..<3).map { "worker-\($0)" }
   private var running: [String: Running] = [:]
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
 
   deinit { for node in running.values where node.process.isRunning { kill(node.process.processIdentifier, SIGKILL) } }
 
@@ -88,7 +83,7 @@ import Testing
 
   /// The server lingers for the absent worker, and the others have ended.
   @Test func aServerThatIsKilledAfterItsLastStepKeepsItsModel() throws {
-    _ = try directory.write(
+    try directory.write(
       """
       model: {analytic: quadratic}
       training: {steps: 30}

@@ -6,15 +6,10 @@ import Testing
 
 /// Nodes that are killed, stopped and restarted during a run.
 @Suite(.tier(.commands), .serialized) struct RestartTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let servers = (0..<5).map { "server-\($0)" }
   private let workers = (0..<7).map { "worker-\($0)" }
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
 
   private func launch(steps: Int, in path: String, _ options: String...) throws -> Running {
     try Running(

@@ -6,14 +6,9 @@ import Testing
 
 /// Stopped runs that are resumed.
 @Suite(.tier(.commands), .serialized) struct ResumeTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
 
   private func launch(steps: Int, _ options: String...) throws -> Running {
     try Running(

@@ -6,13 +6,8 @@ import Testing
 
 /// Runs with signed vectors.
 @Suite(.tier(.commands), .serialized) struct SignedRunTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func launch(steps: Int, _ options: String...) throws -> Running {
     try Running(

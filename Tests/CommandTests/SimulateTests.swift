@@ -5,13 +5,8 @@ import Testing
 
 /// Simulated runs and swarm tests as users start them.
 @Suite(.tier(.commands), .serialized) struct SimulateTests {
-  let directory: TemporaryDirectory
-  let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  let directory = TemporaryDirectory()
+  var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private struct SwarmSummary: Decodable {
     struct Finding: Decodable {
@@ -33,7 +28,7 @@ import Testing
   }
 
   @Test func fourInParallel() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let command =
       "cd '\(directory.path)' && exec '\(Program.path)' simulate \(Repository.root)/topologies/quadratic.yaml"
     let runs = try (1...4).map { _ in

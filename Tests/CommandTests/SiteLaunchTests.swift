@@ -6,19 +6,16 @@ import Testing
 
 /// `launch --site` at sites that each have their own directory. beta has only a worker, and gamma is hostile.
 @Suite(.tier(.commands)) struct SiteLaunchTests {
-  private let root: TemporaryDirectory
+  private let root = TemporaryDirectory()
   private let sites = ["alpha", "beta", "gamma"]
 
   init() throws {
-    let root = try TemporaryDirectory()
-    self.root = root
     let servers = (0..<5).map {
       "{id: server-\($0), site: \($0 < 4 ? "alpha" : "gamma"), address: 'ipc://\(root.path)/\($0)'}"
     }
     let workers = (["alpha"] + sites).enumerated().map { "{id: worker-\($0), site: \($1)}" }
     for site in sites {
-      try FileManager.default.createDirectory(atPath: "\(root.path)/\(site)", withIntermediateDirectories: true)
-      _ = try root.write(
+      try root.write(
         """
         model: {analytic: quadratic}
         training: {steps: 5}
@@ -47,7 +44,7 @@ import Testing
 
   private func edit(_ site: String, _ old: String, _ new: String) throws {
     let text = try String(contentsOfFile: topology(site), encoding: .utf8)
-    _ = try root.write(text.replacing(old, with: new), to: "\(site)/topology.yaml")
+    try root.write(text.replacing(old, with: new), to: "\(site)/topology.yaml")
   }
 
   @Test func aSiteLaunchesOnlyWhatItHasCompared() throws {

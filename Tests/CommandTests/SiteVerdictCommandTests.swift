@@ -25,7 +25,7 @@ import Testing
     """
 
   @Test func onlyTheOutvotedSiteIsToldThatTrainingAloneIsBetter() throws {
-    let root = try TemporaryDirectory()
+    let root = TemporaryDirectory()
     let run = "\(root.path)/run"
     let program = try root.write(Self.program, to: "mean.py")
     let joint = try Program.run("simulate", root.write(Self.topology, to: "mean.yaml"), "--run-directory", run)
@@ -33,10 +33,10 @@ import Testing
     let comparison = ["resume", run, "--compare-alone", "--code", program]
     #expect(try Running(comparison).wait().errors.contains("--compare-alone needs a run of launch --site"))
 
-    _ = try root.write("many", to: "run/site")
+    try root.write("many", to: "run/site")
     #expect(try Running(comparison).wait().output.contains("Verdict for many: nothing shows"))
 
-    _ = try root.write("few", to: "run/site")
+    try root.write("few", to: "run/site")
     let outvoted = try Running(comparison).wait()
     #expect(outvoted.status == 0)
     #expect(outvoted.output.contains("POOR for this site.\n  It is worse than training alone"))

@@ -7,9 +7,9 @@ import Testing
 @Suite(.tier(.commands), .serialized) struct SlowSiteTests {
   /// The run completes without the data of this worker. Its log, the summary and the page explain why.
   @Test func aSlowSiteLearnsThatItsDataHardlyCounted() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let files = RunFiles(path: "\(directory.path)/run")
-    _ = try directory.write(
+    try directory.write(
       """
       import byzsgd, numpy as np, time
 

@@ -4,13 +4,12 @@ import Testing
 
 /// Runs in an allocation, with scripts in place of the programs of Slurm. scripts/test hosts uses real ones.
 @Suite(.tier(.commands)) struct SlurmTests {
-  private let directory: TemporaryDirectory
+  private let directory = TemporaryDirectory()
   /// Addresses of this host that are not in use.
   private let network = "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255))"
   private let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
 
   init() throws {
-    directory = try TemporaryDirectory()
     try addProgram(
       "scontrol",
       """

@@ -5,13 +5,8 @@ import Testing
 
 /// Each main use of the program once, in real processes. The tier `commands` has the details.
 @Suite(.serialized) struct SmokeTests {
-  private let directory: TemporaryDirectory
-  private let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  private let directory = TemporaryDirectory()
+  private var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func launch(_ example: String, steps: Int, _ options: String...) throws -> Running {
     let topology = "\(Repository.root)/topologies/\(example).yaml"
@@ -163,7 +158,7 @@ import Testing
   }
 
   @Test(.needsNumPy) func aModelInNumPyLearnsDespiteAnAttacker() throws {
-    _ = try directory.write(
+    try directory.write(
       """
       import byzsgd, numpy as np
 

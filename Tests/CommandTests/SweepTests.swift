@@ -4,17 +4,12 @@ import Testing
 
 /// Sweeps over small grids, as users start them.
 @Suite(.tier(.commands), .serialized) struct SweepTests {
-  let temporary: TemporaryDirectory
+  let temporary = TemporaryDirectory()
   /// The default directory for sweeps.
-  let directory: String
+  var directory: String { temporary["sweep"] }
 
   private let example = "\(Repository.root)/topologies/grids/quadratic.yaml"
   private let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
-
-  init() throws {
-    temporary = try TemporaryDirectory()
-    directory = "\(temporary.path)/sweep"
-  }
 
   // MARK: - Parts of tests
 
@@ -164,8 +159,8 @@ import Testing
 
   /// Custom functions are compared with built-in ones. The same function gives the same results.
   @Test func ownRulesAndAttacks() throws {
-    _ = try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
-    _ = try temporary.write(
+    try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
+    try temporary.write(
       """
       import numpy as np
 
@@ -198,8 +193,8 @@ import Testing
 
   /// The result would be that of a run without the attack.
   @Test func aRunWithAFailedAttackIsRepeated() throws {
-    _ = try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
-    _ = try temporary.write("def away(honest): return honest[len(honest)]\n", to: "own.py")
+    try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
+    try temporary.write("def away(honest): return honest[len(honest)]\n", to: "own.py")
     let grid = try temporary.write(
       """
       topology: run.yaml
@@ -215,7 +210,7 @@ import Testing
     #expect(lines[2].firstMatch(of: #/,\d+,,,,,/#) != nil, "\(lines[2])")
     #expect(result.output.contains("failed"))
 
-    _ = try temporary.write("def away(honest): return honest[0]\n", to: "own.py")
+    try temporary.write("def away(honest): return honest[0]\n", to: "own.py")
     let again = try sweep(grid, "--processes")
     #expect(again.status == 0, "\(again.errors)")
     #expect(try results().split(separator: "\n").dropFirst().allSatisfy { $0.contains(",completed,,30,") })
@@ -223,7 +218,7 @@ import Testing
 
   /// Otherwise the table would mix the results of two versions.
   @Test func editingAFunctionEndsASweep() throws {
-    _ = try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
+    try temporary.write(String(contentsOfFile: quadratic, encoding: .utf8), to: "run.yaml")
     let source = try temporary.write(
       """
       def restless(vectors):

@@ -4,13 +4,8 @@ import Testing
 
 /// Synchronous runs in real processes.
 @Suite(.tier(.commands), .serialized) struct SynchronousRunTests {
-  let directory: TemporaryDirectory
-  let files: RunFiles
-
-  init() throws {
-    directory = try TemporaryDirectory()
-    files = RunFiles(path: "\(directory.path)/run")
-  }
+  let directory = TemporaryDirectory()
+  var files: RunFiles { RunFiles(path: directory["run"]) }
 
   private func start(_ topology: String, _ settings: String...) throws -> Running {
     let path = topology.hasPrefix("/") ? topology : "\(Repository.root)/topologies/\(topology).yaml"

@@ -6,7 +6,7 @@ import Testing
 /// Topologies, run directories and proofs from an attacker. Commands must not execute, read or send files that the user
 /// has not named, and must not wait forever.
 @Suite(.tier(.commands), .serialized) struct TrustTests {
-  private let directory: TemporaryDirectory
+  private let directory = TemporaryDirectory()
   /// The user's files: programs that create the file `ran` when they are executed, data, and files that must not
   /// change.
   private let home: String
@@ -17,15 +17,12 @@ import Testing
   private static let secret = "THE SECRET"
 
   init() throws {
-    directory = try TemporaryDirectory()
     home = "\(directory.path)/home"
     post = "\(directory.path)/post"
-    for path in ["\(home)/data", "\(post)/run/nodes/server-0"] {
-      try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-    }
+    for name in ["home/data", "post/run/nodes/server-0"] { try directory.makeDirectory(name) }
     let mark = "__import__('pathlib').Path('\(home)/ran').touch()"
-    _ = try directory.write("\(mark)  # \(Self.secret)\nf = lambda vectors: vectors[0]\n", to: "home/evil.py")
-    _ = try directory.write(Self.secret, to: "home/precious")
+    try directory.write("\(mark)  # \(Self.secret)\nf = lambda vectors: vectors[0]\n", to: "home/evil.py")
+    try directory.write(Self.secret, to: "home/precious")
     // These pipes never have a writer.
     for part in ["train", "t10k"] {
       for name in ["images-idx3", "labels-idx1"] { mkfifo("\(home)/data/\(part)-\(name)-ubyte", 0o600) }
@@ -149,7 +146,7 @@ import Testing
     let result = try Running(["-c", command], program: "/bin/sh").wait()
     #expect(
       result.status == 64 && result.errors.contains("the topology has no directory of its own"), "\(result.errors)")
-    _ = try directory.write("__import__('pathlib').Path('\(home)/ran').touch()", to: "post/run/evil.py")
+    try directory.write("__import__('pathlib').Path('\(home)/ran').touch()", to: "post/run/evil.py")
     for command in [["simulate", piped], ["node", "server-0", piped, "--run-directory", "\(post)/run", "--resume"]] {
       let result = try Running(["60", Program.path] + command, program: "/usr/bin/timeout").wait()
       #expect(result.status == 64 && result.errors.contains("code in a run directory may come from an attacker"))
@@ -174,12 +171,12 @@ import Testing
 
   @Test func aReceivedRun() throws {
     let run = "\(post)/run"
-    _ = try directory.write(trap, to: "post/topology.yaml")
+    try directory.write(trap, to: "post/topology.yaml")
     #expect(try self.run("keys", "\(post)/topology.yaml").status == 0)
     try FileManager.default.moveItem(atPath: "\(post)/topology.yaml", toPath: "\(run)/topology.yaml")
     // Files in a run directory are not trusted either.
     let here = "{\"ran\": \(Self.secret)}"
-    _ = try directory.write(here, to: "post/run/evil.py")
+    try directory.write(here, to: "post/run/evil.py")
     let model = "\(directory.path)/model.safetensors"
     #expect(try self.run("report", run, "--output", "\(directory.path)/report.html").status == 0)
     let page = try Running(["report", "--page", run])
@@ -211,7 +208,7 @@ import Testing
       ("x = 1  # für\n", false), ("evil()  #\u{1B}[2K\u{1B}[1A\n", true), ("# \u{202E}\n", true),
       ("evil()\rx = 1\n", true), ("if x:\r\n\ty = 1\r\n", false),
     ] {
-      _ = try directory.write(source, to: "post/model.py")
+      try directory.write(source, to: "post/model.py")
       let check = try run("check", "--all", topology)
       #expect(
         check.status == 0 && check.output.contains("digest: not known: 4 nodes lack a public key"), "\(check.errors)")

@@ -8,7 +8,7 @@ import Testing
   private let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   @Test func aBrowserShowsTheRunsNumbers() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let run = try simulated(in: directory)
     let loss = try #require(RunFiles(path: run).summary().loss)
     let report = "\(directory.path)/report.html"
@@ -31,7 +31,7 @@ import Testing
   }
 
   @Test func prometheusAcceptsTheFigures() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let port = try freeMetricsPort()
     let launch = try Running([
       "launch", topology, "--set", "training.steps=100000", "--run-directory", "\(directory.path)/run", "--metrics",
@@ -52,7 +52,7 @@ import Testing
   }
 
   @Test func tensorBoardReadsTheCurves() throws {
-    let directory = try TemporaryDirectory()
+    let directory = TemporaryDirectory()
     let run = try simulated(in: directory)
     let loss = try #require(RunFiles(path: run).summary().loss)
     let files = "\(directory.path)/events"

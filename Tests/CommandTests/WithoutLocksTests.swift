@@ -4,12 +4,11 @@ import Testing
 
 /// Commands on a file system without locks.
 @Suite(.tier(.commands), .serialized, .timeLimit(.minutes(10))) struct WithoutLocksTests {
-  private let directory: TemporaryDirectory
+  private let directory = TemporaryDirectory()
   private let files: RunFiles
   private let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
 
   init() throws {
-    directory = try TemporaryDirectory()
     files = RunFiles(path: "\(directory.path)/run")
     let source = "\(Repository.root)/Tests/FileSystems/without_locks.c"
     let compiler = try Running(

@@ -3,18 +3,15 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// Connections to hosts.
-@Suite final class HostConnectionTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct HostConnectionTests {
+  private let temporary = TemporaryDirectory()
   private let greeting = #"printf '\nbyzsgd host 2\n'"#
-
-  init() throws { try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true) }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   private func connection(
     _ script: String, sending requests: [UInt8] = [], archive: Data? = nil
@@ -29,10 +26,10 @@ import Testing
         servers: {count: 1, byzantine: 0}
         workers: {count: 1, byzantine: 0}
         """, file: "test.yaml")
-    let files = HostFiles(of: [.server(0)], in: RunDirectory(path: rootPath), topology)
+    let files = HostFiles(of: [.server(0)], in: RunDirectory(path: temporary.path), topology)
     return try HostConnection(
       RemoteHost(name: "a", label: "a", nodes: [.server(0)]), command: (["/bin/sh", "-c", script], "ssh a"),
-      sending: [Data(requests)], archive: archive, files: files, log: "\(rootPath)/a.log")
+      sending: [Data(requests)], archive: archive, files: files, log: temporary["a.log"])
   }
 
   /// Lets the link work until `isEnough`, for ten seconds at most.
@@ -49,12 +46,12 @@ import Testing
     let archive = Data((0..<1_000_000).map { UInt8(truncatingIfNeeded: $0 &* $0 >> 8) })
     let requests = try HostFrame.encode(HostRequest.preflight)
     let script = """
-      echo Welcome; printf '\\nbyzsgd wants its program\\n'; head -c \(archive.count) >'\(rootPath)/got'
-      \(greeting); head -c \(requests.count) >'\(rootPath)/heard'; exec sleep 60
+      echo Welcome; printf '\\nbyzsgd wants its program\\n'; head -c \(archive.count) >'\(temporary.path)/got'
+      \(greeting); head -c \(requests.count) >'\(temporary.path)/heard'; exec sleep 60
       """
     let connection = try connection(script, sending: requests, archive: archive)
     defer { end(connection) }
-    func read(_ name: String) -> Data { FileManager.default.contents(atPath: "\(rootPath)/\(name)") ?? Data() }
+    func read(_ name: String) -> Data { FileManager.default.contents(atPath: temporary[name]) ?? Data() }
     work(connection) { read("heard").count == requests.count }
     #expect(connection.hasAnswered)
     #expect(read("got") == archive)
@@ -94,7 +91,7 @@ import Testing
   }
 
   @Test func exitsOfAShutdownAreRevoked() throws {
-    let host = HostDirectory(path: rootPath)
+    let host = HostDirectory(path: temporary.path)
     let exits: [NodeExit] = [.ended(.exited(0)), .ended(.exited(1)), .stopped, .ended(.exited(4))]
     let nodes = exits.indices.map(NodeID.worker)
     for (node, nodeExit) in zip(nodes, exits) {

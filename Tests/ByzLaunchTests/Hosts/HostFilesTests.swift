@@ -4,13 +4,14 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// The files that a host sends, and those that it must not send.
-@Suite final class HostFilesTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct HostFilesTests {
+  private let temporary = TemporaryDirectory()
   private let topology: Topology
   private let directory: RunDirectory
   private let remote: RunDirectory
@@ -24,13 +25,11 @@ import Testing
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
-    directory = RunDirectory(path: "\(rootPath)/here")
-    remote = RunDirectory(path: "\(rootPath)/there")
+    directory = RunDirectory(path: temporary["here"])
+    remote = RunDirectory(path: temporary["there"])
     for node in topology.quorums.nodeIDs { try directory.makeDirectory(of: node) }
     for node in nodes { try remote.makeDirectory(of: node) }
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   private func write(_ bytes: [UInt8], to file: String, of node: NodeID = .server(0)) throws {
     try Data(bytes).write(to: URL(filePath: "\(remote.nodeDirectory(of: node))/\(file)"))
@@ -212,9 +211,9 @@ import Testing
     ("server-0", "checkpoint-5.safetensors", 1), ("server-0", "checkpoint-5.safetensors.sending", 0),
   ]) func violationsAreRejected(node: String, file: String, offset: Int) throws {
     var files = HostFiles(of: nodes, in: directory, topology)
-    let before = try FileManager.default.subpathsOfDirectory(atPath: rootPath)
+    let before = try FileManager.default.subpathsOfDirectory(atPath: temporary.path)
     #expect(throws: Failure.self) { try files.write([1], node: node, file: file, offset: offset) }
-    #expect(try FileManager.default.subpathsOfDirectory(atPath: rootPath) == before)
+    #expect(try FileManager.default.subpathsOfDirectory(atPath: temporary.path) == before)
     #expect(files.lengths.isEmpty && files.exits.isEmpty)
   }
 
@@ -340,8 +339,7 @@ import Testing
   }
 
   @Test func linksAreNotFollowed() throws {
-    let victim = "\(rootPath)/victim"
-    try Data().write(to: URL(filePath: victim))
+    let victim = try temporary.write("", to: "victim")
     var files = HostFiles(of: nodes, in: directory, topology)
     try FileManager.default.createSymbolicLink(
       atPath: "\(directory.nodeDirectory(of: .server(0)))/log.txt", withDestinationPath: victim)

@@ -4,13 +4,14 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// How the run's model gets from hosts with one server each to the launcher.
 @Suite final class ModelStreamTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+  private let temporary = TemporaryDirectory()
   private let directory: RunDirectory
   private let remote: RunDirectory
   private var topology: Topology
@@ -20,12 +21,10 @@ import Testing
 
   init() throws {
     topology = try Self.topology(dimension: 1)
-    directory = RunDirectory(path: "\(rootPath)/here")
-    remote = RunDirectory(path: "\(rootPath)/there")
+    directory = RunDirectory(path: temporary["here"])
+    remote = RunDirectory(path: temporary["there"])
     for run in [directory, remote] { try run.makeDirectories(for: topology) }
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   private static func topology(dimension: Int) throws -> Topology {
     try Topology(

@@ -1,18 +1,16 @@
 import ByzRecord
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// What the summary says about hosts that a launcher did not see.
-@Suite final class OutageLogTests {
-  private let directory = RunDirectory(path: NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)")
+@Suite struct OutageLogTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
 
-  init() throws {
-    try FileManager.default.createDirectory(atPath: "\(directory.path)/hosts", withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: directory.path) }
+  init() throws { try temporary.makeDirectory("run/hosts") }
 
   @Test func hostsThatAreAwayTogetherHaveOneOutage() {
     var log = OutageLog(in: directory, now: 0)

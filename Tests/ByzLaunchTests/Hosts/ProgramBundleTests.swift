@@ -1,10 +1,13 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// The program that is copied to a host.
 @Suite struct ProgramBundleTests {
+  private let temporary = TemporaryDirectory()
+
   /// A user ID from here may belong to another user there, who could then change programs that root runs. Only as
   /// root does this test detect that tar keeps owners.
   @Test func unpackedFilesBelongToTheRemoteAccount() throws {
@@ -27,8 +30,7 @@ import Testing
 
   @Test func versionsThatNothingUsesAreRemoved() throws {
     let manager = FileManager.default
-    let cache = URL(filePath: NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString)").resolvingSymlinksInPath()
-    defer { try? manager.removeItem(at: cache) }
+    let cache = URL(filePath: temporary.path).resolvingSymlinksInPath()
     func digest(_ digit: Character) -> String { String(repeating: digit, count: 16) }
     let now = Date()
     let running = digest("a")
@@ -59,11 +61,8 @@ import Testing
   private func said(by script: String, setting variables: [String] = [], in relocate: (String) throws -> String) throws
     -> String
   {
-    let home = NSTemporaryDirectory() + "byzsgd-test-\(UUID().uuidString.prefix(8))"
-    defer { try? FileManager.default.removeItem(atPath: home) }
-    try FileManager.default.createDirectory(atPath: "\(home)/packed", withIntermediateDirectories: true)
-    try "#!/bin/sh\n\(script)\n".write(toFile: "\(home)/packed/byzsgd", atomically: true, encoding: .utf8)
-    chmod("\(home)/packed/byzsgd", 0o755)
+    let home = temporary.path
+    chmod(try temporary.write("#!/bin/sh\n\(script)\n", to: "packed/byzsgd"), 0o755)
     try run(
       ["tar", "-czf", "\(home)/archive", "--owner=1234", "--group=1234", "-C", "\(home)/packed", "byzsgd"], in: home)
     let bundle = ProgramBundle(name: "x", archive: try Data(contentsOf: URL(filePath: "\(home)/archive")))

@@ -3,18 +3,19 @@ import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// When a launcher considers a run on other hosts as ended.
-@Suite final class RemoteNodesTests {
-  private let rootPath = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
+@Suite struct RemoteNodesTests {
+  private let temporary = TemporaryDirectory()
   private let directory: RunDirectory
   private let topology: Topology
 
   init() throws {
-    directory = RunDirectory(path: "\(rootPath)/run")
+    directory = RunDirectory(path: temporary["run"])
     topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 2}
@@ -23,8 +24,6 @@ import Testing
         workers: {count: 1, byzantine: 0}
         """, file: "test.yaml")
   }
-
-  deinit { try? FileManager.default.removeItem(atPath: rootPath) }
 
   /// The nodes of one host, which sends only statuses with these phases.
   private func nodeGroup(
@@ -38,12 +37,12 @@ import Testing
       HostEvent.status(HostStatus(launchedAt: $0 == .absent ? nil : record.launchedAt, phase: $0, isSent: true))
     }
     let said = try Array(HostFrame.greeting.utf8) + events.flatMap { try HostFrame.encode($0) }
-    try Data(said).write(to: URL(filePath: "\(rootPath)/said"))
+    try Data(said).write(to: URL(filePath: temporary["said"]))
     // In place of ssh.
-    try Data("cat '\(rootPath)/said'\n".utf8).write(to: URL(filePath: "\(rootPath)/ssh"))
+    let ssh = try temporary.write("cat '\(temporary.path)/said'\n", to: "ssh")
     return try RemoteNodes(
       topology, in: directory, record,
-      program: HostProgram(at: "byzsgd", over: .ssh(command: "/bin/sh '\(rootPath)/ssh'")),
+      program: HostProgram(at: "byzsgd", over: .ssh(command: "/bin/sh '\(ssh)'")),
       display: Display(isQuiet: true, output: output))
   }
 
@@ -67,8 +66,7 @@ import Testing
 
   /// A launcher that gives up records exits itself. Checkpoints may still be on the host then.
   @Test(arguments: [true, false]) func aHostWithMoreFilesIsAskedAgain(isOver: Bool) throws {
-    try FileManager.default.createDirectory(atPath: rootPath, withIntermediateDirectories: true)
-    let output = try FileHandle.appending(to: "\(rootPath)/messages")
+    let output = try FileHandle.appending(to: temporary["messages"])
     let nodeGroup = try nodeGroup(isOver ? [.running, .ended] : [.running], telling: output)
     nodeGroup.start()
     _ = nodeGroup.settle("connecting") { false }

@@ -1,16 +1,16 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
 /// The saved ways to reach hosts.
-@Suite final class RemoteShellSettingsTests {
-  private let directory = NSTemporaryDirectory() + "byzsgd-\(UUID().uuidString)"
-
-  deinit { try? FileManager.default.removeItem(atPath: directory) }
+@Suite struct RemoteShellSettingsTests {
+  private let temporary = TemporaryDirectory()
 
   /// Another run, perhaps of another user, does not get these settings.
   @Test func eachRunHasItsOwnSettings() throws {
+    let directory = temporary["settings"]
     let settings = RemoteShellSettings(ssh: "ssh -F 'my file'", program: nil)
     let record = LaunchRecord(name: "test", shell: .ssh, hosts: [])
     let other = LaunchRecord(name: "test", shell: .ssh, hosts: [])
@@ -24,14 +24,12 @@ import Testing
   }
 
   @Test func theOldestFilesAreRemoved() throws {
-    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     for (index, name) in ["b.gz", "a.gz", "c.gz", "old.txt"].enumerated() {
-      let path = "\(directory)/\(name)"
-      try Data().write(to: URL(filePath: path))
+      let path = try temporary.write("", to: name)
       try FileManager.default.setAttributes(
         [.modificationDate: Date(timeIntervalSince1970: 1_000_000 + Double(index))], ofItemAtPath: path)
     }
-    try ProgramBundle.removeOldFiles(in: URL(filePath: directory), withExtension: "gz", keeping: 2)
-    #expect(try FileManager.default.contentsOfDirectory(atPath: directory).sorted() == ["a.gz", "c.gz", "old.txt"])
+    try ProgramBundle.removeOldFiles(in: URL(filePath: temporary.path), withExtension: "gz", keeping: 2)
+    #expect(try FileManager.default.contentsOfDirectory(atPath: temporary.path).sorted() == ["a.gz", "c.gz", "old.txt"])
   }
 }

@@ -4,6 +4,7 @@ import ByzRecord
 import ByzTopology
 import ByzTransport
 import Foundation
+import TestSupport
 
 /// A run over TCP with honest nodes as real processes. The test plays the others.
 final class Victims {
@@ -12,7 +13,7 @@ final class Victims {
 
   let topology: Topology
   private let ports: [Int]
-  fileprivate let directory: TemporaryDirectory
+  fileprivate let directory = TemporaryDirectory()
   fileprivate var processes: [NodeID: Process] = [:]
   /// The size of each node's metrics, and when it last changed.
   fileprivate var progress: [NodeID: (size: Int?, since: ContinuousClock.Instant)] = [:]
@@ -30,7 +31,6 @@ final class Victims {
   init(
     _ job: String? = nil, dimension: Int = 10, steps: Int = 1_000_000_000, hasKeys: Bool = true, fault: String? = nil
   ) throws {
-    directory = try TemporaryDirectory()
     ports = try freePorts(5)
     let servers = ports.enumerated().map { "{id: server-\($0.offset), address: 'tcp://127.0.0.1:\($0.element)'}" }
     let workers = (0..<7).map { "{id: worker-\($0)}" }
