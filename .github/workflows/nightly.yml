@@ -49,7 +49,7 @@ jobs:
       - run: ${{ matrix.command }}
 
   speed:
-    name: Tests/Measurements/compare-commit
+    name: scripts/measurements/compare-commit
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -63,6 +63,6 @@ jobs:
           fetch-depth: 0
       - run: git config --system safe.directory '*'
       - run: scripts/setup python3
-      - run: Tests/Measurements/compare-commit | tee --append "$GITHUB_STEP_SUMMARY"
+      - run: scripts/measurements/compare-commit | tee --append "$GITHUB_STEP_SUMMARY"
         # With pipefail.
         shell: bash

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What can be tested without a cluster. Tests/Kubernetes/run has one.
+/// What can be tested without a cluster. Tests/Tiers/kubernetes/run has one.
 @Suite struct ManifestsTests {
   private let directory = TemporaryDirectory()
   private let topology: String
@@ -35,7 +35,7 @@ import Testing
       "--site", "alpha", "--data-claim", "test", "--data-claim", "worker-0=own", "--gpus", "1",
     ])
     try #require(result.status == 0, "\(result.errors)")
-    let path = "Tests/Kubernetes/manifests.yaml"
+    let path = "Tests/Tiers/kubernetes/manifests.yaml"
     if getenv("BYZSGD_UPDATE_SNAPSHOTS") != nil {
       try result.output.write(toFile: "\(Repository.root)/\(path)", atomically: true, encoding: .utf8)
     }

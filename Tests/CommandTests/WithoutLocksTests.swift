@@ -10,7 +10,7 @@ import Testing
 
   init() throws {
     files = RunFiles(path: "\(directory.path)/run")
-    let source = "\(Repository.root)/Tests/FileSystems/without_locks.c"
+    let source = "\(Repository.root)/scripts/preloads/without_locks.c"
     let compiler = try Running(
       ["-shared", "-fPIC", source, "-o", "\(directory.path)/locks.so"], program: "/usr/bin/cc")
     try #require(try compiler.wait().status == 0)

@@ -1,7 +1,7 @@
 """A script's training loop as a state machine: events go in, actions come out.
 
 It has no tensors, and does no input or output. `loop.py` calls a method for each event, and performs the returned
-actions in their order. Tests/Python/transcripts has commented examples.
+actions in their order. Tests/Tiers/python/transcripts has commented examples.
 
 A *position* is the number of a step of the script's optimizer, counted in the whole run. A step of the run covers
 `training.local_steps` positions. The run is the script's only clock: a late worker skips steps of the run, and a slow
