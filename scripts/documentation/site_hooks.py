@@ -9,7 +9,7 @@ import textwrap
 
 from mkdocs.structure.files import File, InclusionLevel
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 INDEX = "Documentation/README.md"
 OTHER_PAGES = ["*.md", ".github/*.md", "Datasets/**/*.md"]
 GLOSSARY = "Documentation/reference/glossary.md"

@@ -1,14 +1,10 @@
-# The site that scripts/site builds. Its navigation comes from README.md in this directory, by site_hooks.py.
+# The site that scripts/site builds. Its navigation comes from Documentation/README.md, by site_hooks.py.
 site_name: ByzSGD
-docs_dir: ../.build-site/pages
-site_dir: ../.build-site/html
+docs_dir: ../../.build-site/pages
+site_dir: ../../.build-site/html
 hooks: [site_hooks.py, site_reference.py]
-watch: [., ../README.md, ../CHANGELOG.md, ../.github, ../Sources/Python]
+watch: [., ../../Documentation, ../../README.md, ../../CHANGELOG.md, ../../.github, ../../Sources/Python]
 exclude_docs: |
-  mkdocs.yml
-  site_*.py
-  *pictures.py
-  __pycache__/
   !/.github/
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
 
@@ -31,7 +27,7 @@ plugins:
   - mkdocstrings:
       handlers:
         python:
-          paths: [../Sources/Python]
+          paths: [../../Sources/Python]
           options:
             # The sources are read, never imported, so the site needs no PyTorch.
             allow_inspection: false

@@ -10,7 +10,7 @@ import re
 
 import griffe
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = "Documentation/reference/python.md"
 # An entry of the page, as a code host shows it.
 ENTRY = re.compile(r"^### (?P<name>[\w.]+)\n\nSee the docstring in \[.+\]\(\.\./\.\./(?P<source>.+)\)\.$", re.M)

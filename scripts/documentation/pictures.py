@@ -25,7 +25,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import FancyBboxPatch
 from PIL import Image, ImageOps
 
-PAGES = Path(__file__).resolve().parent
+PAGES = Path(__file__).resolve().parents[2] / "Documentation"
 PICTURES = PAGES / "pictures"
 
 GREY = "#747d88"
