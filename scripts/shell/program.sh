@@ -8,14 +8,20 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath --canonicalize-missing "${BYZSGD_BUILD:-$root/.build/release}")
 program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
 
-# require_built FILE...: call it after all that may need root, since a build takes minutes.
+# build_project [OPTION OF swift build]...: uses the directory and options of scripts/run and pip, so that all share one
+# build. Call it after all that may need root, since a build takes minutes.
+build_project() {
+  [ -z "${BYZSGD_BUILD:-}" ] || return 0
+  "$root/scripts/setup"
+  # With large pages of memory, the compiler is quicker.
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1 swift build --package-path "$root" --configuration release "$@" >&2
+  export BYZSGD_BUILD=$build
+}
+
+# require_built FILE...
 require_built() {
   local file
-  if [ -z "${BYZSGD_BUILD:-}${BYZSGD_EXECUTABLE:-}" ]; then
-    "$root/scripts/setup"
-    swift build --package-path "$root" --configuration release >&2
-    export BYZSGD_BUILD=$build
-  fi
+  [ -n "${BYZSGD_EXECUTABLE:-}" ] || build_project
   for file in "$@"; do
     [ ! -e "$file" ] || continue
     echo "$file is missing: build it, or unset BYZSGD_BUILD and BYZSGD_EXECUTABLE." >&2
