@@ -9,6 +9,8 @@ struct RunWatch {
   private let topology: Topology
   private let directory: RunDirectory
   private let advise: ([String]) -> String?
+  /// Advice takes a process, and a hostile host could fail again and again. So a node gets it once.
+  private var advised: Set<NodeID> = []
   /// The nodes that this launcher has started.
   private let nodes: [NodeID]
   /// Whether they are those of one site, which believes each of them.
@@ -187,7 +189,8 @@ struct RunWatch {
     }
     let log = directory.log(of: node)
     let lines = directory.lastLines(ofLogOf: node)
-    let advice = reason.flatMap { advise([$0]) }.map { "\n\($0)" } ?? ""
+    let isFirstFailure = advised.insert(node).inserted
+    let advice = reason.flatMap { isFirstFailure ? advise([$0.harmless(atMost: 2000)]) : nil }.map { "\n\($0)" } ?? ""
     return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.harmless)" } ?? "")"
       + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)") + advice
   }

@@ -127,6 +127,17 @@ import Testing
     #expect(refusal { try value("beta") }.contains("launch.files"))
   }
 
+  @Test func theTermsCoverWhatAListedModuleImports() throws {
+    try exchangeKeys()
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\nlaunch: {files: [nets/small.py]}")
+    try root.write("", to: "beta/model.py")
+    try root.write("import nets.extra", to: "beta/nets/small.py")
+    try root.write("", to: "beta/nets/extra.py")
+    let agreed = try value("beta")
+    try root.write("other code", to: "beta/nets/extra.py")
+    #expect(try value("beta") != agreed)
+  }
+
   @Test func aCompiledCopyDoesNotReplaceWhatTheSitesHaveRead() throws {
     try exchangeKeys()
     try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")

@@ -116,6 +116,14 @@ import Testing
     #expect(result.errors.contains("but not sent: goal.csv; add to launch.files"), "\(result.errors)")
   }
 
+  @Test func dataDoNotLeaveUnderTheNameOfAModule() throws {
+    try directory.write("import util", to: "main.py")
+    try FileManager.default.createSymbolicLink(atPath: directory["util.py"], withDestinationPath: "goal.csv")
+    let result = try launch("--dry-run")
+    #expect(result.status != 0)
+    #expect(result.errors.contains("util.py is a link to goal.csv, which is not a module"), "\(result.errors)")
+  }
+
   @Test func aNodeThatFailsLaterNamesTheModuleThatWasNotSent() throws {
     defer { hosts.cleanUp() }
     try directory.write("", to: "plugin.py")

@@ -23,8 +23,12 @@ package struct AgreedFiles {
     let neighbours = CodeConsent(beside: code.path).importable(by: code).flatMap {
       Self.modules(at: "\(directory)/\($0)")
     }
+    let listed = try Self.listed(in: topology, beside: directory)
+    // A listed module runs with its imports. The name of a module has no character of a pattern.
+    let modules = (topology.launch.files ?? []).filter { $0.hasSuffix(".py") && Set($0).isDisjoint(with: "*?[") }
     let imported = try PythonNeeds(of: [code.path] + neighbours.filter { $0.hasSuffix(".py") }, patterns: [])
-    let paths = try imported.files.map(\.path) + neighbours + Self.listed(in: topology, beside: directory)
+    let importedByListed = try modules.isEmpty ? [] : PythonNeeds(of: [code.path], patterns: modules).files
+    let paths = (imported.files + importedByListed).map(\.path) + neighbours + listed
     self.code = code
     self.directory = directory
     names = Set(paths.map { $0.pathNames.dropFirst(directory.pathNames.count).joined(separator: "/") }).sorted()

@@ -67,7 +67,7 @@ extension Outliers {
     let last = unexpected.last(where: \.isFiltered)?.worker
     return unexpected.map { finding -> String in
       guard finding.worker == last, let advice else { return finding.sentence }
-      return "\(finding.sentence); \(explanation); \(advice)"
+      return "\(finding.sentence); \(run.attackAsCause ?? explanation); \(advice)"
     }
   }
 

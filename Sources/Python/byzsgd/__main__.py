@@ -43,7 +43,7 @@ def install(module: str) -> str:
 def advice_in_pod(error: BaseException) -> str:
     """What to do about a file that a pod of Kubernetes lacks. On other hosts, the launcher says that."""
     # All pods of `byzsgd manifests` have this variable.
-    if "BYZSGD_SECRET" in os.environ and isinstance(error, (FileNotFoundError, ModuleNotFoundError)):
+    if "BYZSGD_SECRET" in os.environ and isinstance(error, (OSError, ModuleNotFoundError)):
         return "; if it is in the program's directory, and the pods may have it, add it to launch.files"
     return ""
 

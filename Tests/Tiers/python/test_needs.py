@@ -93,6 +93,7 @@ class NeedsTests(unittest.TestCase):
 
     def test_errors_of_hosts_name_the_files_that_were_not_sent(self):
         names = ["a.csv", "my b.csv", "listed.csv", ".env", "data/c.csv", "images/1.png", "nets/small.py", "lib/own.py"]
+        names += ["words/listed.json", "words/unlisted.txt"]
         absent = "FileNotFoundError: [Errno 2] No such file or directory:"
         with project("", dict.fromkeys([*names, "../outside.csv"], "")) as directory:
             copy = f"/home/ada/byzsgd-runs/run/alpha/files{directory}"
@@ -104,14 +105,17 @@ class NeedsTests(unittest.TestCase):
                 "ValueError: The provided filename a.csv does not exist": ["a.csv"],
                 "/usr/bin/python3 lacks the module nets.small: put": ["nets/small.py"],
                 "Python lacks the modules nets, own, and no other Python was found": ["lib/own.py", "nets"],
+                "Python lacks the module .": [],
+                "OSError: cannot load 'words'": ["words"],
                 "ValueError: 'listed.csv' has no images": [],
                 f"{absent} '/elsewhere/a.csv'": [],
                 f"{absent} '{directory}/data/c.csv'": [],
                 f"'absent.csv' '.env' '../outside.csv' '*' '\0' '{'x' * 5000}'": [],
             }.items():
                 with self.subTest(error[:100]):
+                    listed = ["listed.csv", "words/*.json"]
                     unsent = needs.unsent(
-                        [f"{directory}/main.py"], ["listed.csv"], [f"{directory}/data"], [f"{copy}/main.py: {error}"]
+                        [f"{directory}/main.py"], listed, [f"{directory}/data"], [f"{copy}/main.py: {error}"]
                     )
                     self.assertEqual(unsent, expected)
 
@@ -120,9 +124,9 @@ class NeedsTests(unittest.TestCase):
 
     def test_possible_modules_include_those_with_computed_names(self):
         certain = {"main.py", "helper.py"}
-        possible = {"beside.py", "lib/deep/__init__.py", "nets/fast.so"}
+        possible = {"beside.py", "lib/deep/__init__.py", "nets/fast.so", "venv/own.py"}
         files = dict.fromkeys(
-            [*possible, "helper.py", "../shared/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib.py"], ""
+            [*possible, "helper.py", "../shared/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib/a.py"], ""
         )
         links = {"linked": "-> ../shared", "lib/cycle": "-> .."}
         with project("import helper", files | links) as directory:

@@ -22,7 +22,7 @@ package struct PreflightResults: CustomStringConvertible {
         unreachable.append((contact.host, line ?? "it has sent no result"))
       }
     }
-    let problems = Set(reports.map(\.report.problems))
+    let problems = Set(reports.map(\.report.shownProblems))
     advice = Set(problems.compactMap(advise)).sorted()
   }
 
@@ -42,9 +42,8 @@ package struct PreflightResults: CustomStringConvertible {
       let state =
         report.isComplete
         ? "ready" : "no error in \(PreflightReport.maxMilliseconds / 1000) s; the preflight check was cut short"
-      for (index, text) in (report.allProblems.isEmpty ? [state] : report.allProblems.prefix(10)).enumerated() {
-        rows.append(
-          (index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text.harmless(atMost: 1000)])
+      for (index, text) in (report.allProblems.isEmpty ? [state] : report.shownProblems).enumerated() {
+        rows.append((index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text])
       }
     }
     rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
@@ -55,4 +54,8 @@ package struct PreflightResults: CustomStringConvertible {
     }
     return (lines + advice).joined(separator: "\n")
   }
+}
+
+extension PreflightReport {
+  fileprivate var shownProblems: [String] { allProblems.prefix(10).map { $0.harmless(atMost: 1000) } }
 }

@@ -67,6 +67,14 @@ package struct Upload {
           "launch.files: '\(pattern)' matches no file in the program's directory; hidden files, secret keys, run "
           + "directories, Python environments and links that lead out of it are never sent")
     }
+    // Otherwise a partner's archive could pass the site's data off as a module.
+    for file in needs.files where CodeFile.isModule(file.path) {
+      let target = URL(filePath: file.path).resolvingSymlinksInPath().lastPathComponent
+      if CodeFile.isModule(target) || target.contains(".so.") { continue }
+      throw Failure(
+        description: "\(RunDirectory.shown(file.path).harmless) is a link to \(target.harmless), which is not a "
+          + "module; remove the link, or replace it by a copy if all hosts may read that file")
+    }
     // A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have
     // written the topology.
     let others = needs.files.filter { !$0.path.hasSuffix(".py") }
@@ -141,10 +149,10 @@ extension Upload {
     let data = [topology.model.python?.dataPath] + topology.nodes.values.map(\.dataPath)
     // The errors are shown in any case, also where no Python can be started.
     let names = try? PythonNeeds.unsentFiles(
-      namedIn: errors.prefix(10).map { $0.harmless(atMost: 2000) }, of: sources,
+      namedIn: errors, of: sources,
       patterns: topology.launch.files ?? [], data: data.compactMap(\.self))
     guard let names, !names.isEmpty else { return nil }
-    return "in the program's directory, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
+    return "named in a host's error, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
       + "what all hosts need and may read"
   }
 }

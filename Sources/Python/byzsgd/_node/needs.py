@@ -26,9 +26,14 @@ import importlib.util
 import itertools
 import json
 import re
+import time
 from collections.abc import Callable, Iterable, Iterator
 
 MAX_FILES = 20000
+# PythonNeeds.swift waits for a minute.
+MAX_SEARCH_SECONDS = 45
+# What venv and conda make. A user's modules may lie beside these.
+DIRECTORIES_OF_ENVIRONMENT = ("bin", "envs", "include", "lib", "lib64", "pkgs", "share")
 
 
 class Source:
@@ -211,7 +216,9 @@ def paths_in(error: str, directory: str) -> Iterator[str]:
     for base in directory, os.getcwd():
         yield from (os.path.join(base, name) for name in names)
     lacking = re.search(r"lacks the modules? ([\w.-]+(?:, [\w.-]+){0,10})", error)
-    stems = lacking[1].replace(".", "/").split(", ") if lacking else []
+    modules = [module.split(".") for module in lacking[1].split(", ")] if lacking else []
+    # An empty part would match every directory, and so let a host find those whose names it does not know.
+    stems = ["/".join(parts) for parts in modules if all(parts)]
     # The program may have added a subdirectory to `sys.path`.
     for parent, stem, suffix in itertools.product(["", "*/", "*/*/"], stems, ["", ".py", ".*so"]):
         yield from glob.glob(f"{glob.escape(directory)}/{parent}{stem}{suffix}")
@@ -229,9 +236,17 @@ def unsent(sources: list[str], patterns: list[str], data: list[str], errors: lis
         for path in {os.path.normpath(path) for error in errors for path in paths_in(error, directory)}:
             if not os.path.exists(path) or not may_leave(path, directory) or f"{path}/".startswith(own_data):
                 continue
-            if not any(f"{file}/".startswith(f"{path}/") for file in sent):
+            if not is_sent(path, sent, directory):
                 names.add(os.path.relpath(path, directory))
     return sorted(names)
+
+
+def is_sent(path: str, sent: set[str], directory: str) -> bool:
+    """Whether hosts have a file, or a directory with all files in it, without regard to its subdirectories."""
+    if not os.path.isdir(path):
+        return path in sent
+    files = (entry.path for entry in os.scandir(path) if entry.is_file() and may_leave(entry.path, directory))
+    return any(file.startswith(f"{path}/") for file in sent) and sent.issuperset(files)
 
 
 def modules_of(program: str) -> set[str]:
@@ -242,15 +257,22 @@ def modules_of(program: str) -> set[str]:
 
 
 def modules_below(top: str) -> Iterator[str]:
-    """All modules in a directory and below, also through links, but not hidden ones and those of environments."""
+    """All modules in a directory and below, also through links, but not hidden ones and installed packages."""
     seen: set[str] = set()
+    deadline = time.monotonic() + MAX_SEARCH_SECONDS
     for directory, directories, names in os.walk(top, followlinks=True):
+        if time.monotonic() > deadline:
+            raise OSError(
+                f"{top} has too many files to find all modules in it, such as those in {directory}: move the data or "
+                "the program to a directory of their own"
+            )
         # Links may form cycles.
-        if os.path.realpath(directory) in seen or directory != top and is_environment(directory):
+        if os.path.realpath(directory) in seen:
             directories.clear()
             continue
         seen.add(os.path.realpath(directory))
-        directories[:] = sorted(name for name in directories if not name.startswith("."))
+        installed = DIRECTORIES_OF_ENVIRONMENT if directory != top and is_environment(directory) else ()
+        directories[:] = sorted(name for name in directories if not name.startswith(".") and name not in installed)
         modules = (name for name in names if name.endswith((".py", ".so")) and not name.startswith("."))
         yield from filter(os.path.isfile, (os.path.join(directory, name) for name in modules))
 
