@@ -13,7 +13,9 @@ undo_later() { undoing=("$*" "${undoing[@]}"); }
 
 undo_all() {
   local status=$? command
-  trap - EXIT INT TERM HUP
+  trap - EXIT
+  # A second signal must not end the clean-up.
+  trap : INT TERM HUP
   for command in "${undoing[@]}"; do $command || true; done
   if [ "$status" -ne 0 ] && [ -n "${BYZSGD_KEEP:-}" ]; then
     echo "The files of the failed test are in $work." >&2

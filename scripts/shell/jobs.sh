@@ -3,11 +3,18 @@
 
 logs=${root:?}/.build/test-logs
 mkdir -p "$logs"
-# With their process groups, so that all their processes end.
-end_jobs() { for job in $(jobs -pr); do kill -- "-$job" || true; done; }
-trap end_jobs EXIT
-
 declare -A jobs_by_name=()
+
+# Ends the jobs that were not awaited, each with its process group. They may have failed, so their output is printed.
+end_jobs() {
+  local name
+  for name in "${!jobs_by_name[@]}"; do
+    kill -- "-${jobs_by_name[$name]}" 2>/dev/null || true
+    echo "The output of $name so far:"
+    await "$name" || true
+  done
+}
+trap end_jobs EXIT
 
 # in_background FUNCTION: starts it. `await FUNCTION` prints its output, and returns its status.
 in_background() {
@@ -20,6 +27,7 @@ in_background() {
 await() {
   local status=0
   wait "${jobs_by_name[$1]}" || status=$?
+  unset "jobs_by_name[$1]"
   cat "$logs/$1.txt"
   return $status
 }

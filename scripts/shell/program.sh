@@ -11,17 +11,24 @@ program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
 # build_project [OPTION OF swift build]...: uses the directory and options of scripts/run and pip, so that all share one
 # build. Call it after all that may need root, since a build takes minutes.
 build_project() {
-  [ -z "${BYZSGD_BUILD:-}" ] || return 0
+  if [ -n "${BYZSGD_BUILD:-}" ]; then
+    echo "Nothing is built, since BYZSGD_BUILD names $build." >&2
+    return
+  fi
   "$root/scripts/setup"
   # With large pages of memory, the compiler is quicker.
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1 swift build --package-path "$root" --configuration release "$@" >&2
   export BYZSGD_BUILD=$build
 }
 
-# require_built FILE...
+# require_built FILE...: builds them, unless a variable names them.
 require_built() {
-  local file
   [ -n "${BYZSGD_EXECUTABLE:-}" ] || build_project
+  require_files "$@"
+}
+
+require_files() {
+  local file
   for file in "$@"; do
     [ ! -e "$file" ] || continue
     echo "$file is missing: build it, or unset BYZSGD_BUILD and BYZSGD_EXECUTABLE." >&2

@@ -10,8 +10,8 @@ cd "$root" || exit
 require_tests() {
   # No test uses XCTest, whose runner would be generated and compiled at the end, on one processor.
   build_project --build-tests --disable-xctest
-  require_built "$build/byzsgdPackageTests.xctest"
-  echo "After $SECONDS s: built." >&2
+  require_files "$build/byzsgdPackageTests.xctest"
+  echo "After $SECONDS s: the tests begin." >&2
 }
 
 # swift_tests NAME SELECTION [OPTION]...: runs the tests that match the regular expression SELECTION, unless the options
