@@ -228,6 +228,12 @@ let unoptimized = [
 /// SwiftPM rejects a dependency on a version whose targets have unsafe flags.
 let isDependency = Context.packageDirectory.split(separator: "/").dropLast().last == "checkouts"
 
+/// SwiftPM passes `-g` after a target's flags, and the compiler's frontend gets its own flags later still. A debug
+/// build keeps all debug information.
+func debugInformation(_ flag: String) -> SwiftSetting {
+  .unsafeFlags(["-Xfrontend", flag], .when(configuration: .release))
+}
+
 for target in package.targets where target.type != .system && !isDependency {
   if target.type == .test {
     // One compiler process for a target needs the least processor time. But CommandTests is built last, when other
@@ -235,7 +241,12 @@ for target in package.targets where target.type != .system && !isDependency {
     let mode =
       target.name == "CommandTests"
       ? ["-no-whole-module-optimization", "-enable-batch-mode"] : ["-no-emit-module-separately-wmo"]
-    target.swiftSettings = [.unsafeFlags(["-Onone"]), .unsafeFlags(mode, .when(configuration: .release))]
+    // The naive versions of the rules would run for longer than it takes to optimize them.
+    let optimization = target.name == "ByzAggregationTests" ? "-O" : "-Onone"
+    target.swiftSettings = [
+      .unsafeFlags([optimization, "-index-ignore-system-modules"]), .unsafeFlags(mode, .when(configuration: .release)),
+      debugInformation("-gnone"),
+    ]
   } else if target.name.hasPrefix("C") {
     target.cSettings = [.unsafeFlags(["-O2"])]
   } else {
@@ -245,6 +256,8 @@ for target in package.targets where target.type != .system && !isDependency {
       // Testable in both configurations, so that `scripts/test` reuses the build of `scripts/run`.
       .unsafeFlags(optimization + ["-enable-testing"]),
       .unsafeFlags(["-assert-config", "Debug"], .when(configuration: .debug)),
+      // Enough for the backtrace of a crash.
+      debugInformation("-gline-tables-only"),
     ]
     if target.name == "ByzSimulation" {
       // These checks at run time would take a tenth of a swarm's time. A debug build keeps them.

@@ -70,13 +70,13 @@ import Testing
     rows[1].state = .lost("its process exited with status 70 without a result")
     let lines = SweepRow.csv(rows, of: grid).split(separator: "\n")
     let ids = rows.map { $0.run?.id ?? "none" }
-    #expect(
-      lines[0]
-        == "training.aggregation,\"faults.worker-0, faults.worker-1\",made,case,outcome,reason,steps,accuracy,"
-        + "best_accuracy,loss,model_spread,seconds,real_seconds,steps_per_second,models_per_step,pulled_certified,"
-        + "pulled_filtered,pulled_median,byzantine_workers_arrived,byzantine_workers_selected,"
-        + "byzantine_servers_arrived,forged_overheard,forged_estimated,beyond_bounds,excluded"
-    )
+    // In an expectation, this sum of literals would take the compiler 12 s.
+    let heading: String =
+      "training.aggregation,\"faults.worker-0, faults.worker-1\",made,case,outcome,reason,steps,accuracy,"
+      + "best_accuracy,loss,model_spread,seconds,real_seconds,steps_per_second,models_per_step,pulled_certified,"
+      + "pulled_filtered,pulled_median,byzantine_workers_arrived,byzantine_workers_selected,"
+      + "byzantine_servers_arrived,forged_overheard,forged_estimated,beyond_bounds,excluded"
+    #expect(lines[0] == heading)
     #expect(
       lines[1]
         == "mda,none,simulated,\(ids[0]),completed,\"because; of \"\"that\"\"\",200,0.30000000000000004,,0.5,1e-20,4.0,"

@@ -185,10 +185,10 @@ public struct AttackPlan {
     // `simulate` rejects a file of `--code` that only another rule uses.
     let run = try? combinations.first { $0.labels == labels }?.topology.get()
     let used = Set((run?.code() ?? []).map(\.name))
-    let words =
-      ["byzsgd", "simulate", source.path] + (assignments + ["seed=\(seed)"]).flatMap { ["--set", $0] }
-      + faults.flatMap { ["--fault", $0] }
-      + source.code.filter { used.contains(CodeFile.name(of: $0)) }.flatMap { ["--code", $0] }
+    var words = ["byzsgd", "simulate", source.path]
+    words += (assignments + ["seed=\(seed)"]).flatMap { ["--set", $0] }
+    words += faults.flatMap { ["--fault", $0] }
+    words += source.code.filter { used.contains(CodeFile.name(of: $0)) }.flatMap { ["--code", $0] }
     return words.map(\.shellQuoted).joined(separator: " ")
   }
 
