@@ -9,6 +9,25 @@ reference=$1
 steps=200
 tolerance=0.01
 
+# For tests that do not depend on the size of vectors. Encrypting those of the main job takes most of a run's processor
+# time, and this model has a tenth of its parameters.
+small_model=(--set model.architecture=logistic)
+
+# limit_links RATE: limits what each host sends, so that a run outlasts its disturbances on any processor.
+limit_links() {
+  local host
+  for host in "${hosts[@]}"; do
+    tc -n "$(namespace "$host")" qdisc replace dev eth0 root tbf rate "$1" burst 64kb latency 400ms
+  done
+}
+
+# Replaces the reference run by one with the small model.
+simulate_small_reference() {
+  reference=$work/reference
+  "$program" simulate "$root/topologies/mnist.yaml" "${small_model[@]}" --set 'faults={}' \
+    --set "training.steps=$steps" --run-directory "$reference" --quiet >"$work/reference.txt"
+}
+
 # The accuracy of the reference run after the same number of steps.
 expected_accuracy() { jq "select(.evaluated == $steps).accuracy" "$reference/nodes/server-0/metrics.jsonl"; }
 
