@@ -85,7 +85,7 @@ extension Cluster {
       guard case .received(let message, let sender, _) = received, words.skip("to") else {
         throw Failure(description: "expected 'forge MESSAGE from NODE to NODES'")
       }
-      send(message, from: sender, to: try nodes(in: &words))
+      forge(message, from: sender, to: try nodes(in: &words))
     case "status":
       output = nodes.sorted { $0.key < $1.key }.map { "\($0) in generation \($1.session.generation): \($1.status)" }
     case let name: throw Failure(description: "no command '\(name)'")

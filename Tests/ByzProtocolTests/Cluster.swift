@@ -75,7 +75,8 @@ extension Cluster {
   /// Starts a new node. Servers begin with the model [0].
   mutating func start(_ id: NodeID) throws {
     guard nodes[id]?.machine == nil else { throw Failure(description: "\(id) is running") }
-    nodes[id]?.machine = configuration.honestMachine(of: id) { Vector([0]) }
+    let machine = configuration.honestMachine(of: id) { Vector([0]) }
+    nodes[id]?.machine = machine
     if id.role == .server { nodes[id]?.checkpoints = [Checkpoint(step: 0, model: Vector([0]))] }
     nodes[id]?.status = "started"
     try show("\(id) starts", feed(.start, to: id))
@@ -194,10 +195,17 @@ extension Cluster {
 
 extension Cluster {
   /// Puts a message in flight. Those to nodes that do not run are lost.
-  mutating func send(_ message: Message, from sender: NodeID, to receivers: [NodeID]) {
-    for (peer, envelope) in nodes[sender]?.session.send(message, to: receivers) ?? [] where nodes[peer]?.machine != nil {
+  private mutating func send(_ message: Message, from sender: NodeID, to receivers: [NodeID]) {
+    let envelopes = nodes[sender]?.session.send(message, to: receivers) ?? []
+    for (peer, envelope) in envelopes where nodes[peer]?.machine != nil {
       packets.append(Packet(sender: sender, receiver: peer, envelope: envelope))
     }
+  }
+
+  /// Puts a message of a Byzantine node in flight. Its session would not send a second vector of a step.
+  mutating func forge(_ message: Message, from sender: NodeID, to receivers: [NodeID]) {
+    let envelope = Envelope(message, generation: nodes[sender]?.session.generation ?? 0)
+    packets += receivers.map { Packet(sender: sender, receiver: $0, envelope: envelope) }
   }
 
   /// Removes the chosen messages from those in flight, and returns them.
