@@ -117,7 +117,7 @@ import Testing
   }
 
   @Test func dataDoNotLeaveUnderTheNameOfAModule() throws {
-    try directory.write("import util", to: "main.py")
+    try directory.write("def clean(word): return word\ndef unused(): import util", to: "text/clean.py")
     try FileManager.default.createSymbolicLink(atPath: directory["util.py"], withDestinationPath: "goal.csv")
     let result = try launch("--dry-run")
     #expect(result.status != 0)

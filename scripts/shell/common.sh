@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Functions of all tests in shell: a temporary directory, checks, and waiting. Sourced, not run.
 
-# shellcheck source=SCRIPTDIR/../shell/program.sh
+# shellcheck source=scripts/shell/program.sh
 source "$(dirname "${BASH_SOURCE[0]}")/program.sh"
 # Short, because the paths of sockets can have at most 107 characters.
 work=$(mktemp -d /tmp/byzsgd-hosts-XXXXXX)

@@ -10,6 +10,7 @@ program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
 
 # build_project [OPTION OF swift build]...: uses the directory and options of scripts/run and pip, so that all share one
 # build. Call it after all that may need root, since a build takes minutes.
+# shellcheck disable=SC2120  # swift.sh passes options.
 build_project() {
   if [ -n "${BYZSGD_BUILD:-}" ]; then
     echo "Nothing is built, since BYZSGD_BUILD names $build." >&2

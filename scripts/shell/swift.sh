@@ -1,15 +1,14 @@
 # shellcheck shell=bash
 # What the tiers with tests in Swift share. Sourced, not run. It changes to the top of the project.
 
-# shellcheck source=SCRIPTDIR/program.sh
+# shellcheck source=scripts/shell/program.sh
 source "$(dirname "${BASH_SOURCE[0]}")/program.sh"
-# shellcheck source=SCRIPTDIR/jobs.sh
+# shellcheck source=scripts/shell/jobs.sh
 source "$(dirname "${BASH_SOURCE[0]}")/jobs.sh"
 cd "$root" || exit
 
 require_tests() {
-  # No test uses XCTest, whose runner would be generated and compiled at the end, on one processor.
-  build_project --build-tests --disable-xctest
+  build_project --build-tests
   require_files "$build/byzsgdPackageTests.xctest"
   echo "After $SECONDS s: the tests begin." >&2
 }

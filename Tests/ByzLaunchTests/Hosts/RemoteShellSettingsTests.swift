@@ -30,6 +30,7 @@ import Testing
         [.modificationDate: Date(timeIntervalSince1970: 1_000_000 + Double(index))], ofItemAtPath: path)
     }
     try ProgramBundle.removeOldFiles(in: URL(filePath: temporary.path), withExtension: "gz", keeping: 2)
-    #expect(try FileManager.default.contentsOfDirectory(atPath: temporary.path).sorted() == ["a.gz", "c.gz", "old.txt"])
+    #expect(
+      try FileManager.default.contentsOfDirectory(atPath: temporary.path).sorted() == ["a.gz", "c.gz", "old.txt"])
   }
 }

@@ -126,7 +126,8 @@ class NeedsTests(unittest.TestCase):
         certain = {"main.py", "helper.py"}
         possible = {"beside.py", "lib/deep/__init__.py", "nets/fast.so", "venv/own.py"}
         files = dict.fromkeys(
-            [*possible, "helper.py", "../shared/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib/a.py"], ""
+            [*possible, "helper.py", "../shared/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib/a.py"],
+            "",
         )
         links = {"linked": "-> ../shared", "lib/cycle": "-> .."}
         with project("import helper", files | links) as directory:
