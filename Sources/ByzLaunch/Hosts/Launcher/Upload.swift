@@ -153,7 +153,7 @@ extension Upload {
       patterns: topology.launch.files ?? [], data: data.compactMap(\.self))
     guard let names, !names.isEmpty else { return nil }
     return "named in a host's error, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
-      + "what all hosts need and may read"
+      + "what all hosts need and may read. Put private data on their own hosts, and name their directory in data.path"
   }
 }
 
