@@ -89,6 +89,11 @@ struct RunFiles {
     (try? String(contentsOfFile: "\(nodeDirectory(of: node))/log.txt", encoding: .utf8)) ?? ""
   }
 
+  /// Whether a server has resumed from its checkpoint. One that was behind at the stop catches up with those instead.
+  var hasResumedServer: Bool {
+    Hosts.servers.contains { log(of: $0).contains("resumed from its checkpoint of step") }
+  }
+
   /// The last process ID in a node's log.
   func process(of node: String) -> pid_t? {
     let words = log(of: node).split(whereSeparator: \.isWhitespace)

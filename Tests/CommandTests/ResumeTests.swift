@@ -209,6 +209,7 @@ import Testing
     #expect(again.status == 0, "\(again.errors)")
     let summary = try hosts.files.summary()
     #expect(summary.outcome == .completed && summary.steps == reached + 100 && summary.lost.isEmpty)
-    #expect(hosts.files.log(of: "server-0").contains("resumed from its checkpoint of step"))
+    #expect(hosts.files.log(of: "server-0").contains("found checkpoints of steps"))
+    #expect(hosts.files.hasResumedServer)
   }
 }

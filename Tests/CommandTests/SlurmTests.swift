@@ -91,7 +91,7 @@ import Testing
       #expect(result.status == 130 && result.errors.contains("the job was requeued") == (restarts > 0), "\(result)")
       let runs = try FileManager.default.contentsOfDirectory(atPath: "\(directory.path)/runs")
       let files = RunFiles(path: "\(directory.path)/runs/\(runs[0])")
-      #expect(runs.count == 1 && files.log(of: "server-0").contains("resumed from") == (restarts > 0))
+      #expect(runs.count == 1 && files.hasResumedServer == (restarts > 0))
     }
   }
 

@@ -101,7 +101,7 @@ import Testing
     let resumed = try Program.run("resume", files.path, "--set", "training.steps=\(steps)")
     let summary = try files.summary()
     #expect(resumed.status == 0 && summary.steps == steps && summary.lost.isEmpty, "\(resumed.errors)")
-    #expect(files.log(of: "server-0").contains("resumed from its checkpoint of step"))
+    #expect(files.hasResumedServer)
     let exported = try Program.run("export", files.path, "\(directory.path)/model.safetensors")
     #expect(exported.output.contains(" models after step \(steps)\n"), "\(exported)")
   }

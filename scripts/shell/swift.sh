@@ -40,13 +40,14 @@ swift_tests() {
 suites_of() {
   local line names=()
   while read -r line; do
-    if ! [[ $line =~ @Suite.*\ (struct|class)\ ([A-Za-z]+) ]]; then
+    if ! [[ $line =~ ^Tests/([A-Za-z]+)/.*@Suite.*\ (struct|class)\ ([A-Za-z]+) ]]; then
       echo "No tier would run this test. Put .tier on the line that declares its suite: $line" >&2
       return 1
     fi
-    names+=("${BASH_REMATCH[2]}")
+    # With its module, since other modules have suites of the same names.
+    names+=("${BASH_REMATCH[1]}\.${BASH_REMATCH[3]}")
   done < <(grep --recursive --include='*.swift' --fixed-strings ".tier(.$1)" Tests)
-  BYZSGD_TIER=$1 swift_tests "$1" "\.($(IFS='|' && echo "${names[*]}"))/" "${@:2}"
+  BYZSGD_TIER=$1 swift_tests "$1" "^($(IFS='|' && echo "${names[*]}"))/" "${@:2}"
 }
 
 # random_scenarios COUNT: new ones in each run. One that fails is printed with the command that replays it.
