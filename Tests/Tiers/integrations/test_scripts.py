@@ -60,15 +60,15 @@ def execute(directory, *command):
     return process.stderr + process.stdout
 
 
-def prepared(directory, script, steps, model="", more=""):
-    """Makes a directory with a topology of one server and one worker."""
+def prepared(directory, model, steps):
+    """Makes a directory with a topology of one server and one worker, whose first line is `model`."""
     directory.mkdir()
     (directory / "run.yaml").write_text(
-        f"model: {{python: {DIRECTORY / script}{model}}}\n"
+        f"{model}\n"
         f"training: {{steps: {steps // LOCAL_STEPS}, local_steps: {LOCAL_STEPS}, evaluate_every: 9}}\n"
         "servers: {count: 1, byzantine: 0}\n"
-        + (more or "workers: {count: 1, byzantine: 0}\n")
-        + "checkpoint: {every: 4}\n"
+        "workers: {count: 1, byzantine: 0}\n"
+        "checkpoint: {every: 4}\n"
     )
     return directory
 
@@ -109,15 +109,18 @@ def compare(directory, alone, tolerance):
     assert abs(result["loss"] - alone["loss"]) <= LOSS
 
 
-def check(tmp_path, command, steps, starter=(), model=""):
+def check(tmp_path, command, steps, starter=(), fields=""):
     script, *arguments = command.split()
     execute(tmp_path, sys.executable, *starter, DIRECTORY / script, *arguments)
     alone = json.loads((tmp_path / "result.json").read_text())
     tolerance = WEIGHTS[16 if "bf16" in command else 32]
     rest = ["run.yaml", "--run-directory", "run", "--code", DIRECTORY / script, "--", *arguments]
+    model = f"model: {{python: {DIRECTORY / script}{fields}}}"
     for mode in "simulate", "launch":
-        directory = prepared(tmp_path / mode, script, steps, model)
+        directory = prepared(tmp_path / mode, model, steps)
         output = execute(directory, *BYZSGD, mode, *rest)
+        # With the script's description, later launchers need not import its framework.
+        model = re.search("^model: .*", (directory / "run/topology.yaml").read_text(), re.M)[0]
         compare(directory, alone, tolerance)
         if script in ("with_trainer.py", "with_lightning.py"):
             # Workers have validated in the middle of epochs, which has not changed the weights.
@@ -129,7 +132,7 @@ def check(tmp_path, command, steps, starter=(), model=""):
             loss = float(re.search(r"completed: .*loss ([0-9.e-]+)", output)[1])
             assert loss == pytest.approx(alone["loss"], abs=max(tolerance, 1e-3))
 
-    directory = prepared(tmp_path / "resume", script, steps, model)
+    directory = prepared(tmp_path / "resume", model, steps)
     batch = random.randint(1, steps)
     print(f"killing all processes at batch {batch}")
     kill_at(batch, directory, [*BYZSGD, "launch", *rest])
