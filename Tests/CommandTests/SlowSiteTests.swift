@@ -44,9 +44,10 @@ import Testing
     let log = files.log(of: "worker-2")
     #expect(log.contains(" steps: it needs 2"), "\(log)")
     #expect(log.contains("counted steps, the work of worker-2 was in time in "), "\(log)")
-    // Workers that are in time get no warning.
+    // Workers that are in time are not told that they are late. By chance, the rule may leave one out for a while.
     let other = files.log(of: "worker-0")
     #expect(other.contains("counted steps, the work of worker-0 was in time in "), "\(other)")
-    #expect(!other.contains("of the last"), "\(other)")
+    #expect(!other.contains("steps: it needs"), "\(other)")
+    #expect(!other.contains("steps: nothing arrived"), "\(other)")
   }
 }
