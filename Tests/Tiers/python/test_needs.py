@@ -126,10 +126,10 @@ class NeedsTests(unittest.TestCase):
         certain = {"main.py", "helper.py"}
         possible = {"beside.py", "lib/deep/__init__.py", "nets/fast.so", "venv/own.py"}
         files = dict.fromkeys(
-            [*possible, "helper.py", "../shared/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib/a.py"],
+            [*possible, "helper.py", "../common/far.py", "a.csv", ".git/hook.py", "venv/pyvenv.cfg", "venv/lib/a.py"],
             "",
         )
-        links = {"linked": "-> ../shared", "lib/cycle": "-> .."}
+        links = {"linked": "-> ../common", "lib/cycle": "-> .."}
         with project("import helper", files | links) as directory:
             for question, expected in ("modules", certain), ("possible", certain | possible | {"linked/far.py"}):
                 found = ask(question, f"{directory}/main.py")
