@@ -49,12 +49,16 @@ def advice_in_pod(error: BaseException) -> str:
 
 
 @contextlib.contextmanager
-def collector_paused() -> Iterator[None]:
-    """Pauses the garbage collector, which would search the objects of a large import again and again, in vain."""
+def hidden_from_collector() -> Iterator[None]:
+    """Keeps the objects of a large import from the garbage collector, which would search them again and again in vain.
+
+    All objects that exist at the end are still freed with their last reference, but no longer as parts of a cycle.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
+        gc.freeze()
     finally:
         if was_enabled:
             gc.enable()
@@ -83,7 +87,7 @@ class SeedTorch:
             execute = spec.loader.exec_module
 
             def execute_and_seed(module: Any) -> None:
-                with collector_paused():
+                with hidden_from_collector():
                     execute(module)
                 module.manual_seed(self.seed)
 
