@@ -47,7 +47,7 @@ public struct Topology: Sendable, Equatable {
     set { source.statesSteps = newValue }
   }
 
-  private var source = Source()
+  var source = Source()
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload
 
@@ -151,8 +151,10 @@ public struct NodePlacement: Hashable, Sendable {
 }
 
 /// How a topology was written. That makes no difference between two runs.
-private struct Source: Sendable, Equatable {
+struct Source: Sendable, Equatable {
   var statesSteps = true
+  var statesSignatures = true
+  var statesGatherInterval = true
 
   static func == (left: Self, right: Self) -> Bool { true }
 }
@@ -197,18 +199,6 @@ extension Topology {
     }
   }
 
-  /// Why signatures are impossible in a real run; nil if they are possible or not needed.
-  package var signatureProblem: String? {
-    guard settings.areVectorsSigned, security == .none else { return nil }
-    let problem =
-      "quorum.signatures: nodes need keys to sign: make them with byzsgd keys, or start all nodes on this host with "
-      + "byzsgd launch"
-    guard quorums.needsSignatures(in: training.mode) else { return problem }
-    return problem
-      + "; nodes sign by default because q_ps = \(quorums.servers.quorum) is below 3 f_ps + 1: with quorum: "
-      + "{signatures: false} they need no keys, but Byzantine servers can stall the run"
-  }
-
   package func computing(with model: any Workload) -> Topology {
     with {
       $0.model = model
@@ -251,7 +241,7 @@ extension Topology {
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
-      + ignoredFields
+      + signatureWarnings + ignoredFields
       + weakQuorums(in: faults.keys).map { quorum in
         let faulty = quorum.nodes.count
         let role = quorum.role.rawValue

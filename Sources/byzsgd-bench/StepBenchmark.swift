@@ -117,7 +117,7 @@ extension Topology {
 
   /// This run on one host, without faults, after `change`.
   func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
-    onOneHost.with {
+    onOneHost.resolvingSignatures(withKeys: false).with {
       $0.name = name
       $0.faults = [:]
       $0.security = .none

@@ -115,8 +115,8 @@ import Testing
     #expect(topology.digest != changed.digest)
     #expect(
       topology.agreement.hasSuffix(
-        "retained steps 3\nkey server-0 \(Self.keys[0])\nkey server-1 \(Self.keys[1])\nkey worker-0 \(Self.keys[2])\n"
-          + "key worker-1 \(Self.keys[3])\n"
+        "retained steps 3\nsignatures true\nkey server-0 \(Self.keys[0])\nkey server-1 \(Self.keys[1])\n"
+          + "key worker-0 \(Self.keys[2])\nkey worker-1 \(Self.keys[3])\n"
       ))
     // Addresses are not part of the digest.
     #expect(try Examples.read(text().replacing("192.0.2.1", with: "192.0.2.9")).digest == topology.digest)

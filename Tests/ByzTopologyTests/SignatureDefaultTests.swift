@@ -1,9 +1,10 @@
+import ByzKeys
 import ByzProtocol
 import Testing
 
 @testable import ByzTopology
 
-/// Nodes sign by default where only that prevents a stall.
+/// Nodes sign by default if they have keys, and where only that prevents a stall.
 @Suite struct SignatureDefaultTests {
   private func topology(_ count: Int, _ byzantine: Int, _ set: String...) throws -> Topology {
     try Examples.read(
@@ -42,5 +43,45 @@ import Testing
   @Test func nodesWithoutKeysLearnBothWaysOut() throws {
     let problem = try #require(topology(8, 2).signatureProblem)
     #expect(problem.contains("byzsgd keys") && problem.contains("{signatures: false}"))
+  }
+
+  private let keys = (0..<9).map { _ in SecretKey().publicKey }
+
+  private func keyed(_ count: Int, _ byzantine: Int, at host: String = "alpha", _ set: String...) throws -> Topology {
+    let servers = (0..<count).map { "{id: server-\($0), address: 'tcp://\(host):700\($0)', public_key: '\(keys[$0])'}" }
+    return try Examples.read(
+      """
+      model: {analytic: quadratic}
+      servers: {byzantine: \(byzantine), nodes: [\(servers.joined(separator: ", "))]}
+      workers: {nodes: [{id: worker-0, public_key: '\(keys[8])'}]}
+      """, set: set)
+  }
+
+  @Test(arguments: ["alpha", "127.0.0.1"]) func severalServersWithKeysSign(host: String) throws {
+    #expect(try keyed(5, 1, at: host).digest == keyed(5, 1, "quorum.signatures=true").digest)
+    #expect(try keyed(5, 1, at: host).training.gatherEvery == 10)
+    #expect(try keyed(2, 0, at: host).settings.areVectorsSigned)
+  }
+
+  @Test func otherRunsWithKeysNeitherSignNorWarn() throws {
+    for topology in try [keyed(1, 0), keyed(5, 1, "training.mode=synchronous"), keyed(5, 1, "security=none")] {
+      #expect(!topology.settings.areVectorsSigned)
+      #expect(topology.signatureWarnings.isEmpty)
+    }
+  }
+
+  @Test func turningThemOffCausesAWarning() throws {
+    #expect(try keyed(5, 1, "quorum.signatures=false").warnings.contains { $0.hasPrefix("signatures are turned off") })
+  }
+
+  @Test func keysThatComeLaterCount() throws {
+    #expect(try keyed(5, 1, "security=none").expectingKeys == keyed(5, 1))
+    #expect(try topology(5, 1, "training.gather_every=5").expectingKeys.training.gatherEvery == 5)
+  }
+
+  @Test func anUnsignedRunStaysSoUnlessTheTopologyOrAStallDecides() throws {
+    #expect(try keyed(5, 1).continuingUnsigned == keyed(5, 1, "quorum.signatures=false", "training.gather_every=5"))
+    #expect(try keyed(5, 1, "quorum.signatures=true").continuingUnsigned == nil)
+    #expect(try keyed(8, 2).continuingUnsigned == nil)
   }
 }

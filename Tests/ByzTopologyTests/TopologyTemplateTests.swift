@@ -53,11 +53,11 @@ import Testing
     #expect(refusal(template)?.contains("--model must be a Python program") == true)
   }
 
-  /// The job of topologies/mnist.yaml, with signatures.
+  /// The job of topologies/mnist.yaml.
   @Test func theJobIsTheDocumentedOne() throws {
     let topology = try read(TopologyTemplate(hosts: ["127.0.0.1"], servers: 5, workers: 7))
     let documented = try Examples.read(
-      Examples.documented, set: ["faults={}", "quorum.signatures=true", "training.aggregation=guarded-mda"])
+      Examples.documented, set: ["faults={}", "training.gather_every=null", "training.aggregation=guarded-mda"])
     #expect(topology.digest == documented.digest && topology.settings == documented.settings)
     #expect(
       (topology.model as? NeuralNetwork)?.dataPath == "/f/Datasets/mnist" && topology.training == documented.training)

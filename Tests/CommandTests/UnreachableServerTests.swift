@@ -16,9 +16,8 @@ import Testing
       try Running(
         [
           "node", node, closed, "--quiet", "--run-directory", hosts.files.path, "--set", "faults={}", "--set",
-          "training.steps=50",
-        ] + (isSigned ? ["--set", "quorum.signatures=a-run"] : [])
-          + (Hosts.servers.dropFirst().contains(node) ? ["--set", "quorum.linger_ms=60000"] : []))
+          "training.steps=50", "--set", "quorum.signatures=\(isSigned)",
+        ] + (Hosts.servers.dropFirst().contains(node) ? ["--set", "quorum.linger_ms=60000"] : []))
     }
     defer {
       for node in nodes where node.process.isRunning { node.process.terminate() }

@@ -409,9 +409,9 @@ extension ProtocolSettings {
       "signatures", agreed: .neededUnlessDefault,
       "With `true`, nodes [sign their vectors](../concepts/signatures.md), which exposes a node that tells "
         + "different things to different nodes. Instead of `true`, you can give a name for this run; `launch` "
-        + "chooses a new one each time. `byzsgd init` turns signatures on. Without this field, they are on only in "
-        + "an asynchronous run whose quorum of servers is below 3f + 1, which Byzantine servers could otherwise "
-        + "stall.",
+        + "chooses a new one each time. Without this field, an asynchronous run signs if it has keys and several "
+        + "servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise stall. Keys "
+        + "do not change a run that began unsigned.",
       schema: ["type": ["boolean", "string", "null"]], hasFixedDefault: false, yaml: { $0.signatures ?? "false" },
       read: { field, settings in
         guard let name = field.text() else { return }

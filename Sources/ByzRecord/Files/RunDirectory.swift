@@ -249,6 +249,9 @@ extension RunDirectory {
     access(metrics(of: node), F_OK) == 0 && !hasCompleted(node, in: topology)
   }
 
+  /// Whether `node` has run here without signatures. Otherwise its restart record is beside its key.
+  package func hasRunUnsigned(_ node: NodeID) -> Bool { names(of: node).contains(NodeFile.generations.name) }
+
   /// Whether `node` has completed the run here.
   public func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {
     readSummary(of: node, in: topology)?.outcome == .completed

@@ -25,11 +25,11 @@ struct QuorumValues {
     ).numbered(servers: servers.indices, workers: workers.indices)
   }
 
-  /// The settings of a run with `quorums`. Unless the topology decides, nodes sign where only that prevents a stall.
-  func settings(for quorums: Quorums, _ training: TrainingParameters) -> ProtocolSettings {
+  var statesSignatures: Bool { section["signatures"].value != nil }
+
+  /// The settings with the defaults that depend on `training`.
+  func settings(for training: TrainingParameters) -> ProtocolSettings {
     var settings = settings
-    // This changes no quorum: only that of a trusted server depends on signatures.
-    if section["signatures"].value == nil, quorums.needsSignatures(in: training.mode) { settings.signatures = "true" }
     if let privacy = training.privacy, !statesCheckpointEvery {
       settings.checkpointEvery = min(settings.checkpointEvery, privacy.checkpointInterval(steps: training.steps))
     }

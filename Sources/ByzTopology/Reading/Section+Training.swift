@@ -29,14 +29,10 @@ struct TrainingValues {
         + "\(parameters.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
   }
 
-  /// `parameters` with the defaults that depend on the rest of the topology.
-  func parameters(for model: any Workload, _ quorums: Quorums, _ settings: ProtocolSettings) -> TrainingParameters {
+  /// `parameters` with the defaults that depend on the model.
+  func parameters(for model: any Workload) -> TrainingParameters {
     var parameters = parameters
     if model.isDescribed { parameters.resolveDefaults(hasOwnOptimizer: model.hasOwnOptimizer) }
-    let canSplitViews = quorums.servers.byzantine > 0 && !parameters.mode.isSynchronous && !settings.areVectorsSigned
-    if section["gather_every"].value == nil, canSplitViews {
-      parameters.gatherEvery = TrainingParameters.protectiveGatherInterval
-    }
     return parameters
   }
 }

@@ -103,8 +103,8 @@ extension Topology {
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
-    let settings = quorum.settings(for: quorums, training.parameters)
-    let parameters = training.parameters(for: model.workload, quorums, settings)
+    let settings = quorum.settings(for: training.parameters)
+    let parameters = training.parameters(for: model.workload)
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,
       settings: settings, security: chosenSecurity,
@@ -113,6 +113,9 @@ extension Topology {
     self.initialModel = initialModel
     self.launch = launch
     statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
+    source.statesSignatures = quorum.statesSignatures
+    source.statesGatherInterval = training.section["gather_every"].value != nil
+    self = resolvingSignatures(withKeys: chosenSecurity == .curve)
     self.model = self.model(of: nil)
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = balanceProblem { training.section["balance"].report(problem) }

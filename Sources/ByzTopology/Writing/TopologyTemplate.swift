@@ -144,9 +144,8 @@ extension TopologyTemplate {
         weight_decay: 1.0e-4
         aggregation: guarded-mda
         evaluate_every: 50
-      # Nodes sign their vectors, which convicts nodes that equivocate. For nodes that you start by hand, put a new \
-      name here for each run.
-      quorum: {signatures: true}
+      # If you start nodes by hand, each further run with the same keys needs a new name:
+      # quorum: {signatures: second-run}
       servers:
         # f_ps, the number of servers that may be Byzantine: there must be at least 3 f_ps + 2 servers.
         byzantine: \(byzantineServers)

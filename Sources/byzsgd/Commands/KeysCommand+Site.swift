@@ -21,6 +21,7 @@ extension KeysCommand {
     }
     let missing = try exchange.missingSites()
     if missing.isEmpty { return try showTerms(of: path, to: exchange.site, savingIn: directory) }
+    try warnIfUnsigned(path)
     try say("the keys of \(list(missing)) are missing; add them with: byzsgd keys \(path.shellQuoted) --import FILE...")
   }
 

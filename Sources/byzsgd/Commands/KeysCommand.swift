@@ -113,5 +113,13 @@ struct KeysCommand: Command {
     if assignment.topology?.security == Security.none {
       note("\(path) contains security: none, so its keys are not used; remove that line")
     }
+    try warnIfUnsigned(path)
+  }
+
+  /// The topology at `path` may still lack keys.
+  func warnIfUnsigned(_ path: String) throws {
+    for warning in try TopologyDraft(file: path).topology.expectingKeys.signatureWarnings {
+      note("warning: \(warning)")
+    }
   }
 }

@@ -83,9 +83,10 @@ struct NodeCommand: Command {
     setenv("BYZSGD_NODE", id, 1)
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    let topology = try code.prepare(
+    let written = try code.prepare(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
       running: { _ in [NodeID(id)].compactMap(\.self) })
+    let topology = continued(written)
     let node = try findNode(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
     try require(keys?.isEmpty != true, "--keys is empty; name a directory")
@@ -110,13 +111,11 @@ struct NodeCommand: Command {
         printing: "\(node) has completed the run in \(RunDirectory.shown(directory.path)); there is nothing to resume\n"
       )
     }
-    try require(
-      resume || signingRecord?.reserved ?? SigningPosition() == SigningPosition()
-        || directory.isUnfinished(for: node, in: topology),
-      "\(node) has already signed vectors of a run of this topology; to continue that run, pass its directory with "
-        + "--run-directory and --resume; for a new run, change quorum.signatures in all copies of the topology, for "
-        + "example to second-run"
-    )
+    let hasSigned = signingRecord?.reserved ?? SigningPosition() != SigningPosition()
+    let reusedName =
+      hasSigned && !directory.isUnfinished(for: node, in: topology)
+      ? adviceOnReusedName(of: topology, by: node, recordsIn: recordDirectory) : nil
+    if let reusedName, !resume { throw UsageFailure(description: reusedName) }
     let placement = VectorPlacement(topology)
     // Without nodes, only the environment variables can be wrong.
     if let problem = placement.problem(running: [], in: directory.path) { throw UsageFailure(description: problem) }
@@ -148,6 +147,9 @@ struct NodeCommand: Command {
       }
     }
     for warning in topology.warnings { logger.warning("\(warning)") }
+    if topology.settings != written.settings { logger.warning("\(Self.unsignedAdvice)") }
+    // This is no error, since the node may have lost its files. A launcher has chosen or checked the name.
+    if let reusedName, launcher.launchedBy == nil { logger.warning("\(reusedName)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
     do {
       let process = try Node(

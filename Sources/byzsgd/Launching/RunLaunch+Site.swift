@@ -25,6 +25,11 @@ extension RunLaunch {
     let consent = try options.code.consent(
       beside: topologyPath, assignments: options.assignments, faults: faults, isInRun: isTopologyOfRun)
     let read = try TopologyFile(path: topologyPath).read(overriding: options.assignments, faults: faults)
+    // The terms follow from the file alone: a site that joins now does not know how the run began.
+    try require(
+      !beganUnsigned || read.continuingUnsigned == nil,
+      "\(topologyPath): the run began without signatures, and this topology would turn them on. To continue as "
+        + "before, all sites write quorum: {signatures: false} into their topology; with true, they sign from now on")
     let topology = try consent.permit(read, from: topologyPath)
     let terms = try Terms(of: topology, at: topologyPath)
     try checkUnchanged(terms, of: site)

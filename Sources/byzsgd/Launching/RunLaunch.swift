@@ -33,6 +33,8 @@ struct RunLaunch {
 
   var isResuming: Bool { previous != nil }
 
+  var beganUnsigned: Bool { previous?.topology.settings.areVectorsSigned == false }
+
   /// Whether the topology is in a run directory, which may come from another user.
   var isTopologyOfRun: Bool {
     guard let previous else { return false }
@@ -59,8 +61,7 @@ struct RunLaunch {
   func prepareTopology() throws -> Topology {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
-    // With Slurm, all nodes get keys, so they can sign.
-    var defaults = shell == .slurm ? ["quorum.signatures=true"] : []
+    var defaults: [String] = []
     var assignments = options.assignments
     // The terms of sites follow from their files alone.
     if let previous, site == nil {
@@ -73,6 +74,9 @@ struct RunLaunch {
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
       assuming: defaults)
+    // With Slurm, all nodes get keys later.
+    if shell == .slurm { topology = topology.resolvingSignatures(withKeys: true) }
+    if beganUnsigned { topology = topology.continuingUnsigned ?? topology }
     // Each execution signs under a new name.
     if site == nil, topology.settings.areVectorsSigned {
       topology.settings.signatures = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"

@@ -37,7 +37,7 @@ final class Victims {
     let small = """
       model: {analytic: quadratic, dimension: \(dimension), noise: 1}
       training: {steps: \(steps), evaluate_every: \(min(steps, 1_000_000))}
-      quorum: {start_grace_ms: 300, linger_ms: 300}
+      quorum: {start_grace_ms: 300, linger_ms: 300, signatures: false}
       """
     let faults = fault.map { fault in Self.played.map { "\($0): \(fault)" } } ?? []
     let path = try directory.write(

@@ -1,0 +1,59 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// Runs with keys, whose topology says nothing about signatures.
+@Suite(.tier(.commands)) struct KeyedRunTests {
+  private let directory = TemporaryDirectory()
+  private let topology: String
+  private let unsigned = ["--set", "quorum.signatures=false"]
+
+  init() throws {
+    let servers = try freePorts(2).enumerated().map { "{id: server-\($0), address: 'tcp://127.0.0.1:\($1)'}" }
+    topology = try directory.write(
+      """
+      model: {analytic: quadratic}
+      training: {steps: 10}
+      quorum: {linger_ms: 60000}
+      servers: {nodes: [\(servers.joined(separator: ", "))]}
+      workers: {nodes: [{id: worker-0}]}
+      """, to: "topology.yaml")
+    try #require(try Program.run("keys", topology).status == 0)
+  }
+
+  private func start(_ node: String, in run: String, _ options: [String] = []) throws -> Running {
+    try Running(["node", node, topology, "--resume", "--run-directory", directory[run]] + options)
+  }
+
+  /// Runs all nodes to their end, and returns what they have logged.
+  @discardableResult private func complete(_ run: String, _ options: [String] = []) throws -> String {
+    let results = try ["server-0", "server-1", "worker-0"].map { try start($0, in: run, options) }.map { try $0.wait() }
+    try #require(results.allSatisfy { $0.status == 0 }, "\(results)")
+    return results.map(\.errors).joined()
+  }
+
+  @Test func aSecondRunIsToldItsNewName() throws {
+    #expect(try !complete("first").contains("has already signed"))
+    let node = try start("server-0", in: "second")
+    #expect(node.waits(for: " --set quorum.signatures=run-2"))
+    node.process.interrupt()
+    _ = try node.wait()
+    #expect(try !complete("second", ["--set", "quorum.signatures=run-2"]).contains("has already signed"))
+  }
+
+  @Test func nodesThatBeganUnsignedContinueSo() throws {
+    let longer = ["--set", "training.steps=20"]
+    try complete("run", unsigned)
+    #expect(try complete("run", longer).contains("began without signatures"))
+    let collect = ["collect", topology, directory["run"]] + longer + ["--run-directory"]
+    #expect(try Running(collect + [directory["refused"]]).wait().errors.contains("pass --set quorum.signatures=false"))
+    #expect(try Running(collect + [directory["whole"]] + unsigned).wait().status == 0)
+  }
+
+  @Test func checkAndKeysWarnIfSignaturesAreOff() throws {
+    let text = try String(contentsOfFile: topology, encoding: .utf8)
+    try directory.write(text.replacing("quorum: {", with: "quorum: {signatures: false, "), to: "topology.yaml")
+    #expect(try Program.run("check", topology).output.contains("warning: signatures are turned off"))
+    #expect(try Program.run("keys", topology).errors.contains("warning: signatures are turned off"))
+  }
+}
