@@ -18,6 +18,13 @@ package struct NodeHistory: Sendable {
     package let loss: Double?
     /// By name.
     package let metrics: [String: Double]
+
+    package init(time: Double, accuracy: Double?, loss: Double?, metrics: [String: Double]) {
+      self.time = time
+      self.accuracy = accuracy
+      self.loss = loss
+      self.metrics = metrics
+    }
   }
 
   /// The seconds from sending a model to the arrival of a worker's momentum, and those that the server waits.

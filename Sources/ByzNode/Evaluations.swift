@@ -33,6 +33,17 @@ final class Evaluations {
     best.end()
   }
 
+  /// Measures the model of step 0. That displaces no other evaluation.
+  func request(initial parameters: Vector) {
+    thread.perform { [mailbox] evaluator in
+      do {
+        mailbox.post(.evaluatedInitialModel(try evaluator.evaluate(parameters)))
+      } catch {
+        mailbox.post(.failed("the evaluation of step 0 failed: \(error)"))
+      }
+    }
+  }
+
   func request(step: Int, _ parameters: Vector) {
     waiting = (step, parameters)
     if !isBusy { start() }

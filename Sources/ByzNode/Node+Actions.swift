@@ -174,6 +174,7 @@ extension Node {
     log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)
     switch report {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
+      if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
     case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged:
       break

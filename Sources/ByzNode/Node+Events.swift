@@ -61,8 +61,12 @@ extension Node {
       try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
-      if topology.training.keepsEvaluation(of: step) { logger.info("step \(step): \(evaluation)") }
+      if topology.training.keepsEvaluation(of: step) {
+        logger.info("step \(step): \(evaluation.text(naming: topology.classNames))")
+      }
       evaluations?.startNext()
+    case .evaluatedInitialModel(let evaluation):
+      record.note(initial: evaluation)
     case .validated(let step, let result, let model, let requestedIn):
       record.note(validation: result, step: step)
       if requestedIn == generation { gradients?.validated = ValidatedModel(result, of: model, step: step) }

@@ -98,6 +98,7 @@ enum NodeEvent: Sendable {
   /// The checkpoint is on the disk.
   case saved(Checkpoint)
   case evaluated(step: Int, Evaluation)
+  case evaluatedInitialModel(Evaluation)
   /// A worker has measured the model of `step` on its own data.
   case validated(step: Int, Evaluation, Vector, generation: Int)
   case failed(String, status: Int32? = nil)

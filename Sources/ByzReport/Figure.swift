@@ -51,7 +51,7 @@ struct SVGDrawing {
 
 /// A colour. Colour-blind users can tell the colours apart.
 enum Tint: Int, CaseIterable {
-  case blue, orange, green, purple, sky, red, yellow, grey
+  case blue, orange, green, purple, ink, red, yellow, grey
 
   static func ofLine(_ index: Int) -> Tint { allCases[index % allCases.count] }
 

@@ -50,8 +50,8 @@ struct Figures {
   private var lowestRecall: Figure? {
     guard runs.contains(where: { $0.metricNames.contains(where: ClassRecall.isName) }) else { return nil }
     return evaluations(
-      "lowest-recall", "Lowest recall by step", "The accuracy on the class that the model recognises least often",
-      within: 0...1
+      "lowest-recall", "Lowest recall by step",
+      "The accuracy on the class of the test set that the model recognises least often", within: 0...1
     ) { ClassRecall.lowest(in: $0.metrics)?.value }
   }
 
@@ -76,8 +76,13 @@ struct Figures {
       return Chart.Line(owner: "\(id)", tint: .ofLine(0), points: points)
     }
     let lines = isOne ? believable(runs[0].honestServers.map { line(of: $0.id, $0.history) }) : curves(medians)
-    let lasts = zip(runs, medians).compactMap { run, points in
-      points.last.map { (isOne ? "" : "\(run.name): ") + readable($0.y) }
+    let lasts = zip(runs, medians).compactMap { run, points -> String? in
+      // The tables show the summary, which leaves lost servers out, and has the median of each class's recall.
+      let summarized = run.summary.flatMap {
+        value(NodeHistory.Evaluation(time: 0, accuracy: $0.accuracy, loss: $0.loss, metrics: $0.metrics ?? [:]))
+      }
+      guard let last = summarized ?? points.last?.y else { return nil }
+      return (isOne ? "" : "\(run.name): ") + (bounds == nil ? readable(last) : String(format: "%.4f", last))
     }
     // One diverged run would flatten all others on a linear scale.
     let isWide = lines.ys.allSatisfy { $0 > 0 } && (lines.ys.max() ?? 0) > 1000 * (lines.ys.min() ?? 0)

@@ -138,8 +138,8 @@ public struct ReportPage {
   private func siteTable(_ summary: RunSummary) -> Markup {
     let rows = summary.validations.map { worker, result -> Markup in
       """
-      <tr><th scope=\"row\">\(worker)</th><td>\(result.site ?? "")</td><td>\(result.step)</td><td>\(result.text)</td>\
-      </tr>\n
+      <tr><th scope=\"row\">\(worker)</th><td>\(result.site ?? "")</td><td>\(result.step)</td>\
+      <td>\(result.text(naming: summary.classes ?? []))</td></tr>\n
       """
     }
     if rows.isEmpty { return "" }

@@ -4,7 +4,7 @@ enum Style {
     ("paper", "#fff", "#11161d"), ("ink", "#1c2430", "#e4e9f0"), ("faint", "#5b6675", "#a0abba"),
     ("rule", "#dde2e9", "#2b3440"), ("lane", "#f0f2f5", "#1b222c"), ("c0", "#0068a8", "#5db4ee"),
     ("c1", "#d98200", "#f0a73a"), ("c2", "#00805c", "#35c29a"), ("c3", "#9a4f86", "#d594c3"),
-    ("c4", "#3a93c4", "#8fd0f2"), ("c5", "#c84a00", "#ff8a4d"), ("c6", "#8c7a00", "#dfce52"),
+    ("c4", "#1c2430", "#e4e9f0"), ("c5", "#c84a00", "#ff8a4d"), ("c6", "#8c7a00", "#dfce52"),
     ("c7", "#6b7480", "#9aa5b3"),
   ]
 
@@ -28,7 +28,7 @@ enum Style {
     svg .panels{font-family:Helvetica,Arial,sans-serif;font-size:11px}svg .heading{font-weight:bold}
     svg .rule,svg .axis,svg .link,svg .line{fill:none}
     svg .line{stroke-width:1.6;stroke-linejoin:round;stroke-linecap:round}
-    svg .line.c6,svg .line.c7{stroke-dasharray:5 3}
+    svg .line.c5{stroke-dasharray:1 3}svg .line.c6,svg .line.c7{stroke-dasharray:5 3}
     """
 
   private static func paint(_ value: ((name: Markup, light: Markup, dark: Markup)) -> Markup) -> Markup {

@@ -13,7 +13,7 @@ extension RunSummary {
 
   package func text(directory: RunDirectory) -> String {
     var lines = [headline] + ([site.map(viewSentence)].compactMap(\.self) + reasons).map { "  \($0)" } + [""]
-    lines += (servers + workers).map(row) + [""] + validationLines + outageLines + recoveryLines
+    lines += (servers + workers).map(row) + [""] + validationLines(in: directory) + outageLines + recoveryLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
     lines += fallbackLines + spreadLines
@@ -69,7 +69,8 @@ extension RunSummary {
   /// has spent on them.
   public var metricTexts: [String] {
     let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
-    return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:]) + [epsilon].compactMap(\.self)
+    return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:], naming: classes ?? [])
+      + [epsilon].compactMap(\.self)
   }
 
   /// The workers that have shared how good the common model is on their own data.
@@ -77,15 +78,17 @@ extension RunSummary {
     workers.compactMap { worker in worker.validation.map { (worker.id, $0) } }
   }
 
-  private var validationLines: [String] {
+  private func validationLines(in directory: RunDirectory) -> [String] {
     let rows = validations.map { worker, result in
       let site = result.site ?? ""
-      return "  \(column(worker))\(column("step \(result.step)"))\(site.isEmpty ? "" : column(site))\(result.text)"
+      return "  \(column(worker))\(column("step \(result.step)"))\(site.isEmpty ? "" : column(site))"
+        + result.text(naming: classes ?? [])
     }
     // One site's directory has a verdict, which also knows the result of training alone.
     let judged = validations.filter { site == nil && $0.result.isPossible && $0.result.step == steps }
+    let names = ClassNames(in: judged.isEmpty ? nil : try? directory.readTopology())
     let findings = judged.compactMap { worker, result in
-      ModelChecks(joint: result).findings.first.map { "  the model is poor for \(worker): it \($0)" }
+      ModelChecks(joint: result, names: names).findings.first.map { "  the model is poor for \(worker): it \($0)" }
     }
     return rows.isEmpty ? [] : ["the common model on each site's own data:"] + rows + findings + [""]
   }
@@ -103,7 +106,7 @@ extension RunSummary {
     return [heading] + outages.suffix(maxCount).map { "  \($0.sentence)" } + [""]
   }
 
-  /// For example `worker-5    step 500    Byzantine (reversed): selected in 0 % of the steps, arrived in time in 98 %`.
+  /// For example `worker-5    step 500    Byzantine (reversed): used in 0 % of the steps, arrived in time in 98 %`.
   private func row(_ node: Node) -> String {
     let name = column(node.id)
     let steps = column("step \(node.step)")
@@ -129,7 +132,7 @@ extension RunSummary.Node {
       isServer ? "its models were in \(percent($0)) of the workers' quorums" : "arrived in time in \(percent($0))"
     }
     let reduction = work.map { "did \(percent($0)) of the work" }
-    return [selected.map { "selected in \(percent($0)) of the steps" }, admission, reduction, forged?.text].compactMap(
+    return [selected.map { "used in \(percent($0)) of the steps" }, admission, reduction, forged?.text].compactMap(
       \.self)
   }
 
@@ -167,7 +170,12 @@ extension RunSummary.Node {
 }
 
 extension Validation {
-  var text: String { Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics).joined(separator: ", ") }
+  func text(naming classes: [String]) -> String {
+    // Of equally low recalls, this shows the one that a verdict shows.
+    let lowest = lowestRecall.map { ClassRecall.name(of: $0.label) }
+    let shown = metrics.filter { lowest == nil || $0.key == lowest || !ClassRecall.isName($0.key) }
+    return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: shown, naming: classes).joined(separator: ", ")
+  }
 }
 
 extension NodeSummary.Forgeries {

@@ -274,6 +274,9 @@ extension SimulatedRun {
     switch report {
     case .updated(let step, let parameters, _, _, _), .adopted(let step, let parameters, _),
       .resumed(let step, let parameters):
+      if let record = records[server], let initial = record.takeInitialModel() {
+        record.note(initial: try evaluation(of: initial, by: server))
+      }
       guard topology.training.evaluates(after: step) else { return }
       let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)

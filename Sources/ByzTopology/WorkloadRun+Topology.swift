@@ -22,6 +22,7 @@ extension WorkloadRun {
       common: common)
     validation = ValidationSchedule(
       every: training.evaluateEvery, steps: training.steps + 1, gradientsPerStep: work.calls)
+    validation?.extraStep = topology.initialValidationStep
     balance = training.balance
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison

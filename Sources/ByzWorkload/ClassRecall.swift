@@ -1,3 +1,4 @@
+import ByzText
 import Foundation
 
 /// The share of a class's test examples that a model classifies correctly.
@@ -17,12 +18,31 @@ package struct ClassRecall: Equatable {
 
   /// The lowest recall among `metrics`, and of several the first class; nil if there is none.
   package static func lowest(in metrics: [String: Double]) -> ClassRecall? {
-    metrics.compactMap { name, value in label(in: name).map { ClassRecall(label: $0, value: value) } }
-      .min { ($0.value, $0.label) < ($1.value, $1.label) }
+    all(in: metrics).min { ($0.value, $0.label) < ($1.value, $1.label) }
   }
 
-  /// For example `lowest recall 0.9312 (class 5)`.
-  package var text: String { "lowest recall \(String(format: "%.4f", value)) (class \(label))" }
+  /// The class that a model gives for nearly all examples; nil if there is none, or the examples have no other class.
+  package static func onlyAnswer(in metrics: [String: Double]) -> Int? {
+    let tolerance = 0.01
+    let recalls = all(in: metrics)
+    let recognised = recalls.filter { $0.value > tolerance }
+    guard recalls.count > 1, recognised.count == 1, recognised[0].value >= 1 - tolerance else { return nil }
+    return recognised[0].label
+  }
+
+  /// For example `lowest recall 0.9312 (class 'ill')`.
+  func text(naming classes: [String]) -> String {
+    "lowest recall \(String(format: "%.4f", value)) (\(Self.className(of: label, among: classes)))"
+  }
+
+  /// What a reader calls the class `label`. The `names` are untrusted, and may be missing.
+  package static func className(of label: Int, among names: [String]) -> String {
+    names.indices.contains(label) ? "class '\(names[label].shown())'" : "class \(label)"
+  }
+
+  private static func all(in metrics: [String: Double]) -> [ClassRecall] {
+    metrics.compactMap { name, value in label(in: name).map { ClassRecall(label: $0, value: value) } }
+  }
 
   private static func label(in name: String) -> Int? {
     name.hasPrefix(prefix) ? Int(name.dropFirst(prefix.count)) : nil

@@ -393,16 +393,21 @@ public struct Evaluation: Equatable, Sendable {
 
 extension Evaluation: CustomStringConvertible {
   /// For example `accuracy 0.9612, loss 0.1295`.
-  public var description: String {
-    Self.texts(accuracy: accuracy, loss: loss, metrics: metrics).joined(separator: ", ")
+  public var description: String { text(naming: []) }
+
+  package func text(naming classes: [String]) -> String {
+    Self.texts(accuracy: accuracy, loss: loss, metrics: metrics, naming: classes).joined(separator: ", ")
   }
 
   /// Each result with its name, rounded for people. Of the recalls, only the lowest one is included.
-  package static func texts(accuracy: Double?, loss: Double?, metrics: [String: Double] = [:]) -> [String] {
+  package static func texts(
+    accuracy: Double?, loss: Double?, metrics: [String: Double] = [:], naming classes: [String] = []
+  ) -> [String] {
     let usual = [accuracy.map { String(format: "accuracy %.4f", $0) }, loss.map { "loss \(readable($0))" }]
     let others = metrics.filter { !ClassRecall.isName($0.key) }.sorted { $0.key < $1.key }
       .map { "\($0.key.harmless) \(readable($0.value))" }
-    return usual.compactMap(\.self) + others + [ClassRecall.lowest(in: metrics)?.text].compactMap(\.self)
+    return usual.compactMap(\.self) + others
+      + [ClassRecall.lowest(in: metrics)?.text(naming: classes)].compactMap(\.self)
   }
 }
 

@@ -160,7 +160,7 @@ import Testing
     let text = run.text(directory: directory)
     #expect(
       text.contains(
-        "Byzantine (mimic): selected in 0 % of the steps, arrived in time in 62 %, forged from honest momentums in 2 "
+        "Byzantine (mimic): used in 0 % of the steps, arrived in time in 62 %, forged from honest momentums in 2 "
           + "steps and from estimates in 1")
     )
     #expect(text.contains("Byzantine (random): its models were in 12 % of the workers' quorums\n"))
@@ -184,8 +184,8 @@ import Testing
     let run = build(topology, in: directory, launchedAt: 0)
     #expect(run.workers.map(\.arrived) == [1, 1, 1, 3.0 / 11] && run.workers.map(\.selected) == [0, 1, 0, 0])
     let text = run.text(directory: directory)
-    #expect(text.contains("worker-1    step 0      selected in 100 % of the steps, arrived in time in 100 %"))
-    #expect(text.contains("worker-3    step 0      selected in 0 % of the steps, arrived in time in 27 %"))
+    #expect(text.contains("worker-1    step 0      used in 100 % of the steps, arrived in time in 100 %"))
+    #expect(text.contains("worker-3    step 0      used in 0 % of the steps, arrived in time in 27 %"))
   }
 
   /// Names as the file has them, between backticks.

@@ -62,7 +62,7 @@ import Testing
   func onlyForgedVectorsExplainHarm(fault: String, isCause: Bool) throws {
     let evaluations = [1, 10, 1e4, 1.5e7].map { Evaluation(accuracy: nil, loss: $0) }
     let page = try run(["faults={worker-2: \(fault)}"], evaluations: evaluations).page
-    #expect(page.contains("The loss rose from 1 to 15 million"))
+    #expect(page.contains("The model is useless: the loss rose from 1 to 15 million"))
     #expect(page.contains("the injected attack (\(fault) by worker-2)") == isCause)
     #expect(page.contains("learning rate") != isCause)
   }

@@ -81,7 +81,7 @@ import Testing
       #expect(page.components(separatedBy: text).count == 2, "\(text)")
     }
     #expect(!page.contains("No node stands out"))
-    #expect(page.contains("selected in 1 % of the steps, arrived in time in 1 %"))
+    #expect(page.contains("used in 1 % of the steps, arrived in time in 1 %"))
   }
 
   /// Earlier versions wrote more fields, and other words.
@@ -121,7 +121,7 @@ import Testing
     var workers = try summary(in: fixture).workers
     for index in workers.indices { workers[index].weight = index == 0 ? weight : 1 }
     let history = try fixture.history()
-    let warnings = Outliers(of: history, summaries: workers, lost: [])?.warnings ?? []
+    let warnings = Outliers(of: history, summaries: workers, lost: [], isModelUseless: false)?.warnings ?? []
     let light =
       "worker-0 arrived in time in 100 % of the steps, and the rule gave it only 20 % of the median worker's weight: "
       + "its momentums differ from the others'"

@@ -102,12 +102,12 @@ import Testing
     #expect(runs[1].command.contains("--fault worker-5-6=split-view --fault server-4=split-view"))
   }
 
-  @Test func recallsStandBesideTheAccuracy() throws {
+  @Test func lossAndRecallsStandBesideTheAccuracy() throws {
     let result = try Running([
       "attack", "\(Repository.root)/topologies/mnist.yaml", "--directory", directory, "--set", "training.steps=20",
       "--rules", "average", "--attacks", "mimic,lock-out:label=3", "--seeds", "1", "--no-delays",
     ]).wait()
-    #expect(result.output.contains("(mimic, 1 seed), lowest recall 0."), "\(result.errors)")
+    #expect(result.output.contains(#/\(mimic, 1 seed\), loss [0-9.]+, lowest recall 0\./#), "\(result.errors)")
     #expect(result.output.contains("recall 0.00 of class 3"))
   }
 

@@ -31,7 +31,7 @@ import Testing
     }
     #expect(summary.workers[..<5].allSatisfy { $0.forged == nil && ($0.arrived ?? 0) > 0 })
     #expect(summary.servers.allSatisfy { ($0.arrived ?? 0) > 0 })
-    #expect(result.output.contains("Byzantine (fall-of-empires): selected in "))
+    #expect(result.output.contains("Byzantine (fall-of-empires): used in "))
     #expect(result.output.contains(", forged from honest momentums"))
     // Honest nodes drop only messages that came too late or twice.
     #expect(

@@ -47,6 +47,7 @@ package final class NodeRecord {
   private var keepsOtherResult = false
   /// The trained part of the initial model, while a server has had no other.
   private var unmovedModel: Vector?
+  private var unevaluatedModel: Vector?
   package var step: Int { known.step }
 
   /// From so many parameters on, a pass over a model takes longer than to wake a thread.
@@ -123,7 +124,20 @@ package final class NodeRecord {
   }
 
   /// Makes a server's summary say if it never has another model than `initial`, the model of step 0.
-  package func watchModel(from initial: Vector) { unmovedModel = initial.dropLast(topology.model.statistics) }
+  package func watchModel(from initial: Vector) {
+    unmovedModel = initial.dropLast(topology.model.statistics)
+    unevaluatedModel = initial
+  }
+
+  /// The model of step 0 at the first call, and nil afterwards. A server evaluates it after its first step: if the
+  /// program is broken, the workers should fail first, since their errors say more.
+  package func takeInitialModel() -> Vector? { unevaluatedModel.take() }
+
+  /// Records how good the model of step 0 is.
+  package func note(initial result: Evaluation) {
+    known.addWarnings(result.warnings)
+    known.initialLoss = Plausible.isMetric(result.loss) ? result.loss : nil
+  }
 
   private func watchModel(in report: Report) {
     guard let initial = unmovedModel else { return }

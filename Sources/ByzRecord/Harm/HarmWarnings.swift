@@ -16,9 +16,10 @@ struct HarmWarnings {
   /// In fewer steps, the start of a process decides how often it is in time.
   private static let fewestSteps = 20
 
-  var sentences: [String] { [run.lossAboveInitial, decline, lateAttackers, suppression].compactMap(\.self) }
+  var sentences: [String] { [decline, lateAttackers, suppression].compactMap(\.self) }
 
   private var decline: String? {
+    if run.topology.hasLocalLayers { return nil }
     let remedy = "; byzsgd export --best writes the model with the best \(run.topology.training.bestBy.name.harmless)"
     let cause = run.attackAsCause ?? "an attack, too high a learning rate and overfitting can each cause this"
     return (fallenAccuracy ?? risenLoss).map {
@@ -68,7 +69,16 @@ struct HarmWarnings {
     return "aggregation \(run.topology.aggregation) discarded \(range(of: Array(shares.values), percent)) of some "
       + "workers' updates of \(shortList(shares.keys.sorted().map(\.harmless))): it suppresses coordinates that at "
       + "most \(run.topology.quorums.workers.byzantine) of the workers change, such as rare rows of an embedding; "
-      + "so the model may not have learned what only few sites' data contain"
+      + "so the model may not have learned what only few sites' data contain" + localAdvice(for: shares)
+  }
+
+  /// - Parameter shares: by tensor, the share of the updates that was discarded.
+  private func localAdvice(for shares: [String: Double]) -> String {
+    guard run.topology.model.python != nil, let worst = shares.max(by: { ($0.value, $0.key) < ($1.value, $1.key) })
+    else { return "" }
+    return "; if each site has rows of its own, such as those of its users, keep that tensor at the sites: pass "
+      + "local=\"\(worst.key.harmless)\""
+      + (run.topology.model.hasOwnOptimizer ? " to byzsgd.train or byzsgd.join" : " and optimizer= to byzsgd.train")
   }
 }
 

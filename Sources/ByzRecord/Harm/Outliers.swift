@@ -15,13 +15,15 @@ package struct Outliers {
   package let attackers: [NodeID]
   private let run: RunHistory
   private let lost: Set<NodeID>
+  private let isModelUseless: Bool
 
   /// Nil until servers have reported a step.
   ///
   /// - Parameters:
   ///   - summaries: those of all workers, for their weights; empty if these are unknown.
   ///   - lost: the nodes that did not reach the end.
-  init?(of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>) {
+  ///   - isModelUseless: if so, any worker may stand out, and that says nothing about its data.
+  init?(of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, isModelUseless: Bool) {
     let observations = run.observations(with: summaries)
     if observations.isEmpty { return nil }
     let underused = observations.compactMap { Underuse(of: $0.worker, $0.seen) }
@@ -31,6 +33,7 @@ package struct Outliers {
     let maxDistance = max(10 * (median(of: distances.map { $0.distance }) ?? 0), 0.01)
     self.run = run
     self.lost = lost
+    self.isModelUseless = isModelUseless
     servers = distances.filter { $0.distance > maxDistance }
     usualDistance = distances.map { $0.distance }.filter { $0 <= maxDistance }.max() ?? 0
     workers = underused
@@ -73,7 +76,8 @@ extension Outliers {
 
   /// Why a node without an injected fault may stand out.
   package var explanation: String {
-    attackers.isEmpty
+    if isModelUseless && attackers.isEmpty { return "with a useless model, honest nodes can stand out, too" }
+    return attackers.isEmpty
       ? "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out"
       : "the injected attack can make honest nodes stand out, as can other data or a slow host"
   }
@@ -81,7 +85,7 @@ extension Outliers {
   /// What it means for the model that the rule has filtered out honest workers; nil if it has not.
   package var advice: String? {
     let names = unexpected.filter(\.isFiltered).map { "\($0.worker)" }
-    if names.isEmpty { return nil }
+    if names.isEmpty || isModelUseless { return nil }
     let harm =
       "the model may not have learned what only the data of \(shortList(names)) contain, such as a rare class or "
       + "category, so measure it on these data"

@@ -12,14 +12,15 @@ package struct RunFindings {
     // One site's summary lacks the other workers, and so the median weight.
     let summaries: [RunSummary.Node] = run.site == nil ? run.summary?.workers ?? [] : []
     let lost = Set((run.summary?.lost ?? []).compactMap { NodeID($0) })
-    let outliers = Outliers(of: run, summaries: summaries, lost: lost)
+    let useless = run.summary?.uselessModelWarning
+    let outliers = Outliers(of: run, summaries: summaries, lost: lost, isModelUseless: useless != nil)
     let openings = (outliers?.workers ?? []).map(\.opening)
     // The summary may be from a partner who has removed the warnings about the topology.
-    let own = run.topology.warnings
+    let first = [useless].compactMap(\.self) + run.topology.warnings
     let others = (run.summary?.warnings ?? []).filter { warning in
-      !own.contains(warning) && !openings.contains { warning.hasPrefix($0) }
+      !first.contains(warning) && !openings.contains { warning.hasPrefix($0) }
     }
-    warnings = own + others
+    warnings = first + others
     self.outliers = outliers
     recovery = Recovery(of: run)
   }

@@ -54,7 +54,19 @@ extension RunHistory {
 
   /// Each worker's shares in the whole run; nil without reports.
   package var momentumShares: [MomentumShare?] {
-    momentumShares(in: 1...max(1, topology.training.steps), parts: 1).map(\.[0])
+    let reported = momentumShares(in: 1...max(1, topology.training.steps), parts: 1).map(\.[0])
+    return zip(topology.quorums.workerIDs, reported).map { worker, share in
+      share.map { countedShare(of: worker) ?? $0 }
+    }
+  }
+
+  /// What all servers have told one site's own `worker`. That site has the reports of only its own servers.
+  private func countedShare(of worker: NodeID) -> MomentumShare? {
+    guard site != nil, let counts = directory.readSummary(of: worker, in: topology)?.momentums, counts.steps > 0 else {
+      return nil
+    }
+    let steps = Double(counts.steps)
+    return MomentumShare(used: Double(counts.used) / steps, arrived: Double(counts.inTime) / steps, steps: counts.steps)
   }
 
   /// By server: the share of the steps since it joined in which `worker` used its model.

@@ -42,6 +42,7 @@ extension NodeSummary {
       ("its accuracy", accuracy.map((0...1).contains) ?? true),
       ("its best accuracy", bestAccuracy.map((0...1).contains) ?? true),
       ("its loss", loss.map(Plausible.isMetric) ?? true),
+      ("its initial loss", initialLoss.map(Plausible.isMetric) ?? true),
       (
         "its metrics",
         Plausible.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Plausible.isMetric)

@@ -75,6 +75,8 @@ public struct NodeSummary: Codable, Sendable {
   /// The highest accuracy of this process.
   public var bestAccuracy: Double?
   public var loss: Double?
+  /// The loss of the model of step 0 on the same test set.
+  public var initialLoss: Double?
   /// The user's metrics at the last evaluation, by name.
   public var metrics: [String: Double]?
   public var evaluatedStep: Int?

@@ -90,6 +90,8 @@ public struct RunSummary: Codable, Sendable {
   public var loss: Double?
   /// The medians of the user's metrics, by name.
   public var metrics: [String: Double]?
+  /// The names of the classes, in the order of their numbers; nil if the program does not name them.
+  public var classes: [String]? = nil
   /// The step whose model `byzsgd export --best` writes; nil if no evaluated step has enough models.
   public var best: RankedStep? = nil
   /// The largest Euclidean distance between two honest servers' final models, divided by their mean norm.
@@ -157,6 +159,7 @@ extension RunDirectory {
     var summary = SummaryBuilder(topology: topology, directory: self, launchedAt: launchedAt, result: result).build()
     summary.outages = outages.isEmpty ? nil : outages
     summary.site = site
+    summary.classes = topology.classNames.isEmpty ? nil : topology.classNames
     summary.traceDigest = traceDigest
     addBestStep(to: &summary, in: topology)
     summary.realSeconds = realSeconds
@@ -264,12 +267,15 @@ struct SummaryBuilder {
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
-    let underused = Outliers(of: history, summaries: workerNodes, lost: result.lost)?.warnings ?? []
+    let useless = UselessModel(in: history, servers: servers).warning
+    let outliers = Outliers(of: history, summaries: workerNodes, lost: result.lost, isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
+    let warnings: [[String]] = [
+      [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
+      (servers + workers).programWarnings, [recovery?.warning].compactMap(\.self),
+    ]
     return RunSummary(
-      name: topology.name, outcome: result.outcome, reasons: result.reasons,
-      warnings: topology.warnings + harm.sentences + underused + (servers + workers).programWarnings
-        + [recovery?.warning].compactMap(\.self),
+      name: topology.name, outcome: result.outcome, reasons: result.reasons, warnings: warnings.flatMap(\.self),
       steps: steps, seconds: seconds, timedSteps: typical.flatMap { stepsSinceRestart(of: $0, history) },
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },

@@ -51,4 +51,13 @@ extension RunDirectory {
     }
     return last
   }
+
+  /// The loss that `worker` has measured at the start of the run; nil if it has shared none.
+  func initialValidationLoss(of worker: NodeID, in topology: Topology) -> Double? {
+    guard let start = try? open(validation(of: worker)).part(from: 0, atMost: 1 << 16),
+      case .evaluated(let step, _, let loss?, _, _)? = MetricsLine(Data(start.prefix { $0 != UInt8(ascii: "\n") }))?
+        .event
+    else { return nil }
+    return step == topology.initialValidationStep && Plausible.isMetric(loss) ? loss : nil
+  }
 }

@@ -10,6 +10,6 @@ package struct ClassNames {
 
   /// For example `class 'ill'`, or `class 1` if the program does not name its classes.
   package subscript(label: Int) -> String {
-    names.indices.contains(label) ? "class '\(names[label].shown())'" : "class \(label)"
+    ClassRecall.className(of: label, among: names)
   }
 }

@@ -44,7 +44,8 @@ extension WorstCases {
     let first = text(of: result.firstValue)
     let value: Markup = isWorst ? "<strong>\(first)</strong>" : "\(first)"
     let mean = result.runs.count > 1 ? "\(result.seedsText): \(text(of: result))" : nil
-    let small = ([mean].compactMap(\.self) + result.details).map { line -> Markup in "<br><small>\(line)</small>" }
+    let lines = [mean].compactMap(\.self) + result.details(naming: classes)
+    let small = lines.map { line -> Markup in "<br><small>\(line)</small>" }
     return heatScale.cell("\(value)\(small)", for: result.firstValue)
   }
 

@@ -1,4 +1,6 @@
+import ByzSystem
 import ByzText
+import ByzWorkload
 import Foundation
 
 extension WorstCases {
@@ -45,7 +47,7 @@ extension WorstCases {
   }
 
   private func text(of result: Result, from source: String) -> String {
-    (["\(text(of: result)) (\(source))"] + result.details).joined(separator: ", ")
+    (["\(text(of: result)) (\(source))"] + result.details(naming: classes)).joined(separator: ", ")
   }
 
   private var advice: String {
@@ -75,12 +77,14 @@ extension WorstCases.Result {
 
   var seedsText: String { runs.count == 1 ? "1 seed" : "\(runs.count) seeds" }
 
-  /// The recall and the success rate, where they are known.
-  var details: [String] {
+  /// The loss, the recall and the success rate, where they are known.
+  func details(naming classes: [String]) -> [String] {
     var recall = lowestRecall.map { String(format: "lowest recall %.2f", $0) }
     if let attackedClass, let attackedRecall {
-      recall = String(format: "recall %.2f of class \(attackedClass)", attackedRecall)
+      recall =
+        String(format: "recall %.2f of ", attackedRecall) + ClassRecall.className(of: attackedClass, among: classes)
     }
-    return [recall, attackSuccess.map { String(format: "success rate %.1f %%", 100 * $0) }].compactMap(\.self)
+    let success = attackSuccess.map { String(format: "success rate %.1f %%", 100 * $0) }
+    return [loss.map { "loss \(readable($0))" }, recall, success].compactMap(\.self)
   }
 }

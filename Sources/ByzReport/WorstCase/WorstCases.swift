@@ -23,6 +23,8 @@ public struct WorstCases: Encodable, Sendable {
     public let seed: UInt64
     /// The metric; nil if the model diverged.
     public let value: Double?
+    /// The loss, if the metric is the accuracy.
+    public var loss: Double?
     /// The lowest recall of any class, and that of `Result.attackedClass`; nil if the model reports none.
     public var lowestRecall, attackedRecall: Double?
     /// The success rate of a targeted attack, from 0 to 1.
@@ -41,6 +43,8 @@ public struct WorstCases: Encodable, Sendable {
     public let delays: Bool
     /// The mean of the metric; nil if any run diverged.
     public let value: Double?
+    /// The mean loss, if the metric is the accuracy; nil unless all runs have a finite one.
+    public let loss: Double?
     /// The class that an attack on one class aims at; nil for other attacks.
     public let attackedClass: Int?
     /// The means of the runs' recalls, from 0 to 1.
@@ -61,6 +65,8 @@ public struct WorstCases: Encodable, Sendable {
       self.runs = runs.sorted { metric.harm($0.value) > metric.harm($1.value) }
       let values = runs.compactMap(\.value)
       value = values.count == runs.count ? finite(mean(of: values)) : nil
+      let losses = runs.compactMap(\.loss)
+      loss = losses.count == runs.count ? finite(mean(of: losses)) : nil
       attackSuccess = finite(mean(of: runs.compactMap(\.attackSuccess)))
     }
 
@@ -117,6 +123,8 @@ public struct WorstCases: Encodable, Sendable {
   /// Who attacks, such as "2 of 7 workers and 1 of 5 servers".
   public let attackers: String
   public let metric: Metric
+  /// The names of the classes, in the order of their numbers; empty if the program does not name them.
+  public let classes: [String]
   public let rules: [Rule]
   /// The rule with the best worst case where all honest momentums arrive, and those that are not clearly worse. Empty
   /// if the worst case of every rule diverged, or if a run failed, so that a worst case is unknown.
@@ -134,6 +142,7 @@ public struct WorstCases: Encodable, Sendable {
     failures: [String], report: String
   ) {
     name = topology.name
+    classes = topology.classNames
     self.metric = metric
     self.rules = rules
     self.notApplicable = notApplicable
@@ -172,6 +181,7 @@ extension WorstCases.Run {
     self.init(
       seed: seed, value: finite(value), attackSuccess: finite(summary.metrics?["attack_success"]), command: command,
       directory: directory)
+    if value != nil, metric == .accuracy { loss = finite(summary.loss) }
     guard value != nil, let metrics = summary.metrics else { return }
     lowestRecall = finite(ClassRecall.lowest(in: metrics)?.value)
     attackedRecall = finite(label.flatMap { metrics[ClassRecall.name(of: $0)] })

@@ -4,6 +4,8 @@ public struct ValidationSchedule: Sendable {
   private let steps: Int
   private let gradientsPerStep: Int
   private var lastStep = -1
+  /// A further step at which to measure; nil for none.
+  package var extraStep: Int?
 
   /// - Parameters:
   ///   - every: the interval, in steps of the protocol.
@@ -20,6 +22,6 @@ public struct ValidationSchedule: Sendable {
   mutating func isDue(before gradient: Int) -> Bool {
     let step = gradient / gradientsPerStep
     defer { lastStep = step }
-    return step != lastStep && (step / every > max(0, lastStep) / every || step == steps - 1)
+    return step != lastStep && (step / every > max(0, lastStep) / every || step == steps - 1 || step == extraStep)
   }
 }

@@ -46,7 +46,9 @@ struct TryCommand: Command {
     let start = ContinuousClock.now
     let summary = try SimulatedRun(topology, directory: directory, display: display).run()
     let seconds = start.duration(to: .now) / .seconds(1)
-    let rise = RunHistory(of: topology, in: directory).updated().lossAboveInitial
+    // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
+    let hasExploded = RunHistory(of: topology, in: directory).updated().explodedLoss != nil
+    let rise = hasExploded ? summary.uselessModelWarning : nil
     if terminal.json {
       let status = try terminal.report(summary, directory)
       return status == ExitStatus.completed && rise != nil ? ExitStatus.failed : status
