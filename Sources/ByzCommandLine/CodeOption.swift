@@ -103,7 +103,13 @@ extension CodeConsent {
     let whole = try checkingUsage { try running.described(by: described) }
     // Nodes that start on their own would each find the names of their own data, and so have different digests.
     let servesAll = served.count == topology.quorums.nodeIDs.count
-    return try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
+    let named = try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
+    if let own = named.model.python?.names, InitialModel(of: named).names()?.isComparable(with: own) == false {
+      note(
+        "warning: initial_model: the file or this run lacks names of columns or classes, so check yourself that both "
+          + "have the same order")
+    }
+    return named
   }
 }
 
@@ -118,5 +124,7 @@ package func survey(_ topology: Topology, at nodes: [NodeID]? = nil) throws -> T
   guard let model = topology.model.python, !workers.isEmpty else { return topology }
   let result = try checkingUsage { try model.survey(workers: workers, servers: servers) }
   for warning in result.warnings { note("warning: \(warning.harmless(atMost: 500))") }
-  return topology.computing(with: result.model)
+  // The initial model decides the order of the names that the program does not declare.
+  let found = result.model.names.ordered(asIn: InitialModel(of: topology).names() ?? DataNames())
+  return topology.computing(with: result.model.named(model.names.completed(by: found)))
 }

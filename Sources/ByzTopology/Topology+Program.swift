@@ -14,7 +14,7 @@ extension Topology {
     // A script for torchrun needs a process group even if it is the only rank.
     return ProgramOptions(
       arguments: model.options.arguments + own.arguments + model.lastArguments,
-      processes: stated ?? (fieldOfProcesses == nil ? nil : 1))
+      processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
   }
 
   /// The model as `node` runs it. Nodes without options of their own use the process of `model`.

@@ -36,7 +36,7 @@ public struct Topology: Sendable, Equatable {
   public package(set) var faults: [NodeID: FaultSpecification]
   /// The behaviour of the network and the nodes in simulated runs.
   public package(set) var schedule: Schedule
-  /// The absolute path of an exported model from which servers start; nil for the model's own initial parameters.
+  /// The absolute path of an exported model from which the run starts; nil for the model's own initial parameters.
   public package(set) var initialModel: String?
   /// What `launch` takes along to other hosts.
   package var launch = LaunchSettings()

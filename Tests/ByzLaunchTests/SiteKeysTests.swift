@@ -160,7 +160,7 @@ import Testing
     try exchangeKeys()
     for (site, weight) in zip(sites, [Float(1), 2, 1]) {
       let topology = try TopologyFile(path: path(site)).read()
-      try RunDirectory(path: root["run"]).export(Vector([0, weight]), of: topology, to: root["\(site)/start"])
+      try ExportedFile.write(Vector([0, weight]), of: topology, to: root["\(site)/start"])
       try edit(site, "name: joint", "name: joint\ninitial_model: start")
     }
     #expect(try value("alpha") == value("gamma"))

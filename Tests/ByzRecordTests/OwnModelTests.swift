@@ -93,14 +93,4 @@ import Testing
     let replaced = rejected.take(ifTrustedBy: used)
     #expect(replaced == nil)
   }
-
-  @Test func theHashCoversTheNumbersAlone() throws {
-    let path = "\(directory.path)/model.safetensors"
-    try directory.makeDirectory(of: worker)
-    try directory.export(Vector([1]), of: topology("seed=7"), to: path)
-    let file = try ExportedFile(path: path)
-    #expect(file.seed == 7)
-    // From printf '\0\0\200\77' | b2sum -l 256.
-    #expect(try topology().hash(ofModel: file.parameters(of: topology())).hasPrefix("5030e918903d9b00"))
-  }
 }

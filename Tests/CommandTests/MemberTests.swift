@@ -190,7 +190,7 @@ import Testing
     let loss = try #require(try files.summary().loss)
     #expect(try abs((next.summary().loss ?? 0) / loss - 1) < 0.05)
     for (field, message) in [
-      ("model.dimension=6", "is no checkpoint of this model"), ("initial_model=absent", "cannot read"),
+      ("model.dimension=6", "is not a valid file of this model"), ("initial_model=absent", "cannot read"),
     ] {
       let wrong = try Program.run("launch", file, "--set", "initial_model=\(model)", "--set", field)
       #expect(

@@ -134,12 +134,14 @@ extension Topology {
       placement.dataPath = try dataPath(inPodOf: node, settings)
       topology.nodes[node] = placement
     }
-    if let initialModel, let server = own.first(where: { $0.role == .server }) {
-      let paths = Set(own.filter { $0.role == .server }.map { topology.nodes[$0]?.dataPath })
-      guard paths.count == 1, let data = topology.nodes[server]?.dataPath, !data.hasPrefix(Pod.examples) else {
+    let readers = own.filter { $0.role == .server || model.hasPlaceholders }
+    if let initialModel, let reader = readers.first {
+      let paths = Set(readers.map { topology.nodes[$0]?.dataPath })
+      guard paths.count == 1, let data = topology.nodes[reader]?.dataPath, !data.hasPrefix(Pod.examples) else {
+        let owners = model.hasPlaceholders ? "servers' and the workers'" : "servers'"
         throw Failure(
           description:
-            "initial_model: put this file with the servers' data, and pass --data-claim or --data for all of them")
+            "initial_model: put this file with the \(owners) data, and pass --data-claim or --data for all of them")
       }
       topology.initialModel = "\(data)/\(CodeFile.name(of: initialModel))"
     }

@@ -3,41 +3,55 @@ import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzWorkload
 import Foundation
 
-/// A file that `byzsgd export` has written, perhaps at another site.
+/// A file that `byzsgd export` has written, or that an attacker presents as one.
 package struct ExportedFile {
   let file: Safetensors.File
+  let notes: ExportNotes
 
-  /// - Throws: unless `path` is a whole safetensors file of at most `limit` bytes.
-  package init(path: String, atMost limit: Int = .max) throws {
-    do {
-      let target = URL(filePath: path).resolvingSymlinksInPath().path
-      file = try Safetensors.File(UntrustedFile(target), atMost: limit, path: path)
-    } catch let error as ReadFailure {
+  /// - Throws: the reason why `path` is not a valid exported file.
+  package init(path: String) throws {
+    let opened: UntrustedFile
+    do { opened = try UntrustedFile(URL(filePath: path).resolvingSymlinksInPath().path) } catch {
       throw Failure(description: "cannot read \(path): \(error)")
+    }
+    try self.init(Safetensors.File(opened, atMost: .max, path: path))
+  }
+
+  init(_ file: Safetensors.File) throws {
+    self.file = file
+    do { notes = try ExportNotes(file.header) } catch { throw file.malformed("\(error)") }
+    for tensor in file.header.tensors.values {
+      if notes.common.contains(tensor.name) {
+        guard tensor.type == .float32 else { throw file.malformed("its common tensor \(tensor.name) is not F32") }
+        try file.checkFinite(tensor.elements)
+      } else if tensor.type == .bool {
+        try file.readPieces(of: tensor.elements) { bytes in
+          if bytes.contains(where: { $0 > 1 }) { throw file.malformed("it has a bool that is neither 0 nor 1") }
+        }
+      }
     }
   }
 
-  /// The seed of the run, from which frozen layers may follow; nil if the file does not say.
-  package var seed: UInt64? { file.notes["seed"].flatMap { UInt64($0) } }
+  /// The seed of the run, from which frozen layers may follow.
+  package var seed: UInt64 { notes.seed }
 
-  /// - Throws: errors of the user's program, and unless the file has finite parameters of the model of `topology`.
+  /// The columns and classes, as far as the run knew them. They are untrusted text.
+  package var names: DataNames { notes.names }
+
+  /// The model of `topology` with the numbers of this file, which must be its `initialModel` if it has frozen tensors.
+  ///
+  /// - Throws: errors of the user's program, and if the file belongs to another model.
   package func parameters(of topology: Topology) throws -> Vector {
-    try parameters(of: topology.model.tensors, besides: topology.model.initialParameters(seed: topology.seed))
-  }
-
-  /// These tensors of the file. Placeholders come from `own`, since an exported file has them only as notes.
-  func parameters(of tensors: [ParameterShape], besides own: Vector) throws -> Vector {
+    try checkFit(to: topology.model)
+    // The program has compared its frozen tensors with the file, or has taken them from it.
+    let own = try topology.model.initialParameters(seed: topology.seed)
     let parameters = try Vector(uninitialized: own.count) { result in
-      var start = 0
-      for tensor in tensors {
-        let range = start..<start + tensor.count
-        start = range.upperBound
+      for (tensor, range) in topology.model.tensors.withRanges {
         if tensor.isPlaceholder {
-          let here = own.part(range).elements
-          try check(here, asPlaceholder: tensor)
-          _ = result[range].update(fromContentsOf: here)
+          _ = result[range].update(fromContentsOf: own.part(range).elements)
         } else {
           try file.copy(file.modelRange([tensor]), to: UnsafeMutableBufferPointer(rebasing: result[range]))
         }
@@ -47,21 +61,73 @@ package struct ExportedFile {
     return parameters
   }
 
-  private func check(_ here: [Float], asPlaceholder tensor: ParameterShape) throws {
-    let noted = file.notes[tensor.name].flatMap { try? JSON.value([Float].self, in: Data($0.utf8)) }
-    let there = try noted ?? file.range(of: [tensor]).map(file.vector)?.elements ?? here
-    // The tolerance covers bfloat16.
-    guard zip(here, there).allSatisfy({ abs($0 - $1) <= 1e-4 + 1e-2 * abs($0) }) else {
-      throw Safetensors.Malformed(
-        path: file.path, reason: "\(tensor.name) has other values in this program or with this seed")
+  /// Checks that the file has all that `model` trains, no layer that it would drop, and the same columns and classes.
+  func checkFit(to model: any Workload) throws {
+    for tensor in model.tensors where !tensor.isPlaceholder {
+      let name = ExactText(tensor.name)
+      if !notes.added.contains(name), notes.frozen[name] != nil || notes.local.contains(name) {
+        let option = notes.local.contains(name) ? " --local" : ""
+        throw file.malformed("it lacks \(name); write it again with byzsgd export RUN FILE PROGRAM\(option)")
+      }
+      _ = try file.modelRange([tensor])
     }
+    let known = model.tensors.map { ExactText($0.name) }.map { $0.after("frozen:") ?? $0.after("local:") ?? $0 }
+    if let name = notes.common.union(notes.frozen.keys).subtracting(known).min() {
+      throw file.malformed("it has a tensor \(name), which the model lacks")
+    }
+    if let difference = model.python?.names.difference(fromFile: names) { throw file.malformed(difference) }
+  }
+
+  /// Checks that a measurement of `parameters(of:)` also holds for whoever loads the whole file into this model.
+  ///
+  /// - Throws: for example if the two names of a tied tensor have different numbers.
+  package func checkAllTensors(in topology: Topology) throws {
+    // The old hash covers only the tensors that the run has exchanged.
+    let exchanged = topology.model.tensors.filter { !$0.isPlaceholder }.map { ExactText($0.name) }
+    if notes.isOld, let name = notes.common.subtracting(exchanged).min() {
+      throw file.malformed(
+        "it has the old format, whose hash would not cover \(name), since this program does not train that in common; "
+          + "name the program of its run, or export the run again")
+    }
+    guard let name = notes.added.min() else { return }
+    guard let program = topology.model.python else {
+      throw file.malformed("it has a tensor \(name), which the model lacks")
+    }
+    try program.check(file: RunDirectory.absolute(file.path), seed: topology.seed)
   }
 }
 
 extension Topology {
-  /// The BLAKE2b-256 hash of the numbers that an export of `parameters` has, in hexadecimal. It covers neither names
-  /// nor notes, so equal models have the same hash, whichever node or file they come from.
-  package func hash(ofModel parameters: Vector) -> String {
-    parameters.part(0..<Array(model.tensors.prefix { !$0.isPlaceholder }).dimension).hash.hexadecimal
+  /// Checks that the program has the frozen tensors with which `parameters` were trained, as far as samples tell.
+  ///
+  /// - Throws: errors of the user's program, and the name of a tensor that differs.
+  package func checkFrozenTensors(of parameters: Vector) throws {
+    guard model.hasPlaceholders else { return }
+    let own = try model.initialParameters(seed: seed)
+    for (tensor, range) in model.tensors.withRanges {
+      guard let name = ExactText(tensor.name).after("frozen:") else { continue }
+      let pairs = zip(own.part(range).elements, parameters.part(range).elements)
+      // The tolerance covers bfloat16.
+      if pairs.allSatisfy({ abs($0 - $1) <= 1e-4 + 1e-2 * abs($0) }) { continue }
+      throw Failure(
+        description: "the frozen tensor \(name) has other values here than in the run; use the same program, "
+          + "version of PyTorch and \(initialModel == nil ? "pretrained weights" : "initial_model") as its workers")
+    }
+  }
+}
+
+extension Workload {
+  /// Whether the model has frozen or local tensors, which only its program holds.
+  package var hasPlaceholders: Bool { tensors.contains(where: \.isPlaceholder) }
+}
+
+extension [ParameterShape] {
+  /// Each tensor with the positions of its elements in a vector.
+  var withRanges: [(tensor: ParameterShape, range: Range<Int>)] {
+    var end = 0
+    return map { tensor in
+      end += tensor.count
+      return (tensor, end - tensor.count..<end)
+    }
   }
 }

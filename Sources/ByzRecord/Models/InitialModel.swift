@@ -8,14 +8,12 @@ import ByzWorkload
 /// theta_0, from which servers start: the file that a topology names in `initial_model`, or else the model's own.
 package struct InitialModel {
   private let topology: Topology
-  private var storedTensors: [ParameterShape] { topology.model.tensors.filter { !$0.isPlaceholder } }
 
   package init(of topology: Topology) { self.topology = topology }
 
   /// - Throws: errors of the user's program, and if the file cannot be read or belongs to another model.
   package func parameters() throws -> Vector {
-    let own = try topology.model.initialParameters(seed: topology.seed)
-    return try readingFile { try $0.parameters(of: topology.model.tensors, besides: own) } ?? own
+    try readingFile { try $0.parameters(of: topology) } ?? topology.model.initialParameters(seed: topology.seed)
   }
 
   /// Throws what `parameters` would. For a large model it holds no vector, and leaves placeholders to the nodes.
@@ -24,31 +22,31 @@ package struct InitialModel {
       _ = try parameters()
       return
     }
-    _ = try readingFile { exported in
-      for tensor in storedTensors { try exported.file.checkFinite(exported.file.modelRange([tensor])) }
-    }
+    _ = try readingFile { try $0.checkFit(to: topology.model) }
   }
+
+  /// The columns and classes of the file; nil if there is none, or it cannot be read here, which `check` reports.
+  package func names() -> DataNames? { try? readingFile(\.names) }
 
   /// The SHA-256 of the file in hexadecimal; nil if the topology names none.
   ///
   /// - Throws: unless it has this model's tensors. A partner must not learn the hash of any file that it names.
   package func hash() throws -> String? {
-    _ = try readingFile { exported in try storedTensors.map { try exported.file.modelRange([$0]) } }
+    _ = try readingFile { try $0.checkFit(to: topology.model) }
     return try topology.initialModel.map { try sha256(ofFileAt: $0).hexadecimal }
   }
 
   /// The result of `read` for the file; nil if the topology names none.
   private func readingFile<Result>(_ read: (ExportedFile) throws -> Result) throws -> Result? {
     guard let path = topology.initialModel else { return nil }
-    func failure(_ reason: String) -> Failure {
-      Failure(description: "initial_model: \(reason); each server needs a file that byzsgd export wrote for this model")
+    let file: ExportedFile
+    do { file = try ExportedFile(path: path) } catch {
+      let nodes = topology.model.hasPlaceholders ? "server and worker" : "server"
+      throw Failure(description: "initial_model: \(error); each \(nodes) needs a file that byzsgd export wrote")
     }
-    do {
-      return try read(ExportedFile(path: path, atMost: NodeFile.checkpoint.limit(in: topology)))
-    } catch let error as ReadFailure {
-      throw failure("cannot read \(path): \(error)")
-    } catch {
-      throw failure("\(error)")
+    // Errors of the program keep their exit status.
+    do { return try read(file) } catch let error as Safetensors.Malformed {
+      throw Failure(description: "initial_model: \(error)")
     }
   }
 

@@ -109,7 +109,7 @@ extension RunDirectory {
     let opened = try openTensors(at: path)
     let file = try Safetensors.File(opened, atMost: NodeFile.checkpoint.limit(in: topology), path: path)
     for (key, own) in notes(of: node, step: step, in: topology).sorted(by: { $0.key < $1.key }) {
-      guard let theirs = file.notes[key], theirs != own else { continue }
+      guard let theirs = file.header.notes[ExactText(key)], theirs != own else { continue }
       throw Safetensors.Malformed(path: file.path, reason: "its \(key) is \(theirs.harmless), not \(own)")
     }
     let trained = topology.model.trainedTensors

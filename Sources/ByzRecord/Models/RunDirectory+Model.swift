@@ -218,20 +218,4 @@ extension RunDirectory {
     // An untrusted checkpoint may contain anything, and JSON has no NaN.
     return norm > 0 && spread.isFinite ? spread : nil
   }
-
-  /// Writes `parameters` of `topology`'s model as a safetensors file.
-  ///
-  /// Placeholders of frozen and local tensors come last. They become metadata, like the run's seed.
-  public func export(_ parameters: Vector, of topology: Topology, to path: String) throws {
-    let tensors = Array(topology.model.tensors.prefix { !$0.isPlaceholder })
-    var notes = ["seed": "\(topology.seed)"]
-    var start = tensors.dimension
-    for tensor in topology.model.tensors.dropFirst(tensors.count) {
-      notes[tensor.name] = "\(parameters.part(start..<start + tensor.count).elements)"
-      start += tensor.count
-    }
-    try Safetensors.write(
-      [Safetensors.TensorGroup(vector: parameters.part(0..<tensors.dimension), tensors: tensors)], notes: notes,
-      to: path)
-  }
 }

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzSystem
+import ByzText
 import ByzWorkload
 import CZlib
 import Foundation
@@ -10,7 +11,7 @@ enum Safetensors {
   struct Malformed: Error, CustomStringConvertible {
     let path: String
     let reason: String
-    var description: String { "\(path) is no checkpoint of this model: \(reason)" }
+    var description: String { "\(path) is not a valid file of this model: \(reason)" }
   }
 
   struct TensorGroup {
@@ -18,67 +19,37 @@ enum Safetensors {
     let tensors: [ParameterShape]
     /// The prefix of the tensors' names in the file; empty for the parameters.
     var prefix = ""
-  }
 
-  private struct Tensor: Codable {
-    let dtype: String
-    let shape: [Int]
-    let dataOffsets: [Int]
-
-    enum CodingKeys: String, CodingKey {
-      case dtype, shape
-      case dataOffsets = "data_offsets"
-    }
-  }
-
-  private enum Entry: Codable {
-    case tensor(Tensor)
-    case notes([String: String])
-
-    init(from decoder: any Decoder) throws {
-      if let notes = try? [String: String](from: decoder) {
-        self = .notes(notes)
-      } else {
-        self = .tensor(try Tensor(from: decoder))
-      }
-    }
-
-    func encode(to encoder: any Encoder) throws {
-      switch self {
-      case .tensor(let tensor): try tensor.encode(to: encoder)
-      case .notes(let notes): try notes.encode(to: encoder)
+    /// The tensors with their bytes, which are valid as long as `vector` lives.
+    var contents: [Tensor<UnsafeRawBufferPointer>] {
+      let bytes = vector.withUnsafeBufferPointer { UnsafeRawBufferPointer($0) }
+      return tensors.withRanges.map { tensor, range in
+        Tensor(
+          name: ExactText(prefix + tensor.name), type: .float32, shape: tensor.shape,
+          elements: UnsafeRawBufferPointer(rebasing: bytes[4 * range.lowerBound..<4 * range.upperBound]))
       }
     }
   }
 
-  private static let notesKey = "__metadata__"
-  private static let checksumKey = "crc32"
+  static let checksumKey: ExactText = "crc32"
 
   /// Writes `parts` atomically, even if the host crashes.
   ///
   /// - Parameter notes: metadata.
   static func write(_ parts: [TensorGroup], notes: [String: String] = [:], to path: String) throws {
-    var header: [String: Entry] = [:]
-    var offset = 0
-    for part in parts {
-      for tensor in part.tensors {
-        let end = offset + 4 * tensor.count
-        header[part.prefix + tensor.name] = .tensor(
-          Tensor(dtype: "F32", shape: tensor.shape, dataOffsets: [offset, end]))
-        offset = end
-      }
-    }
-    let elements = parts.map { part in part.vector.withUnsafeBufferPointer { UnsafeRawBufferPointer($0) } }
-    header[notesKey] = .notes(notes.merging([checksumKey: String(checksum(of: elements), radix: 16)]) { $1 })
-    let encoder = JSONEncoder()
-    encoder.outputFormatting = .sortedKeys
-    var text = try encoder.encode(header)
-    // Padding aligns the elements to 8 bytes.
-    text.append(Data(repeating: 0x20, count: (8 - text.count % 8) % 8))
+    let notes = Dictionary(uniqueKeysWithValues: notes.map { (ExactText($0), $1) })
+    try withExtendedLifetime(parts) { try write(tensors: parts.flatMap(\.contents), notes: notes, to: path) }
+  }
+
+  static func write(tensors: [Tensor<UnsafeRawBufferPointer>], notes: [ExactText: String], to path: String) throws {
+    // With the widest types first, all elements are aligned. Tensors of one type keep their order.
+    let tensors = tensors.sorted { $0.type.bytes > $1.type.bytes }
+    let elements = tensors.map(\.elements).filter { !$0.isEmpty }
+    var notes = notes
+    notes[checksumKey] = String(checksum(of: elements), radix: 16)
+    let text = Header.text(of: tensors, notes: notes)
     let beginning = withUnsafeBytes(of: UInt64(text.count).littleEndian) { Data($0) } + text
-    try withExtendedLifetime(parts) {
-      try beginning.withUnsafeBytes { try replaceFile(at: path, with: [$0] + elements) }
-    }
+    try beginning.withUnsafeBytes { try replaceFile(at: path, with: [$0] + elements) }
   }
 
   private static func checksum(of pieces: [UnsafeRawBufferPointer], after previous: UInt = 0) -> UInt {
@@ -117,10 +88,7 @@ enum Safetensors {
   /// A file whose header and checksum are valid. Its elements are read in pieces when they are needed.
   struct File {
     let path: String
-    let notes: [String: String]
-    private let tensors: [String: Tensor]
-    /// The positions of the elements in the file.
-    private let elements: Range<Int>
+    let header: Header
     private let read: (Range<Int>) throws -> Data
 
     /// In bytes.
@@ -155,18 +123,11 @@ enum Safetensors {
       let length = headerLength(in: try read(0..<8))
       guard length <= UInt64(size - 8) else { throw malformed("its header is cut off") }
       guard length <= maxHeaderBytes else { throw malformed("its header is longer than that of any model") }
-      elements = 8 + Int(length)..<size
+      let elements = 8 + Int(length)..<size
       let text = try read(8..<elements.lowerBound)
       try FileFormat.check(Safetensors.notes(inHeader: text)?[FileFormat.key], of: path)
-      guard let header = try? JSONDecoder().decode([String: Entry].self, from: text) else {
-        throw malformed("its header cannot be read")
-      }
-      if case .notes(let notes)? = header[notesKey] { self.notes = notes } else { notes = [:] }
-      tensors = header.compactMapValues { if case .tensor(let tensor) = $0 { tensor } else { nil } }
-      guard tensors.values.compactMap(\.dataOffsets.last).max() ?? 0 == elements.count else {
-        throw malformed("it is cut short, or something follows its last tensor")
-      }
-      guard let written = notes[checksumKey] else { return }
+      do { header = try Header(text, before: elements) } catch { throw malformed("\(error)") }
+      guard let written = header.notes[checksumKey] else { return }
       let found = try Self.pieces(of: elements).reduce(0 as UInt) { sum, piece in
         try read(piece).withUnsafeBytes { checksum(of: [$0], after: sum) }
       }
@@ -179,6 +140,11 @@ enum Safetensors {
       stride(from: range.lowerBound, to: range.upperBound, by: pieceLength).map {
         $0..<min($0 + pieceLength, range.upperBound)
       }
+    }
+
+    /// Passes the bytes at the positions `range` to `body`, one piece after the other.
+    func readPieces(of range: Range<Int>, _ body: (UnsafeRawBufferPointer) throws -> Void) throws {
+      for piece in Self.pieces(of: range) { try read(piece).withUnsafeBytes(body) }
     }
 
     /// Copies the bytes at the positions `range` to the start of `target`.
@@ -199,7 +165,9 @@ enum Safetensors {
       for piece in Self.pieces(of: range) where try !vector(at: piece).isFinite { throw notFinite }
     }
 
-    var notFinite: Malformed { Malformed(path: path, reason: "not all of its numbers are finite") }
+    func malformed(_ reason: String) -> Malformed { Malformed(path: path, reason: reason) }
+
+    var notFinite: Malformed { malformed("not all of its numbers are finite") }
 
     /// The position of the parameters, which consist of `tensors`.
     func modelRange(_ tensors: [ParameterShape]) throws -> Range<Int> {
@@ -215,25 +183,23 @@ enum Safetensors {
     /// The position of the vector that consists of the tensors in `model`, whose names have `prefix`; nil if the file
     /// has none of them.
     func range(of model: [ParameterShape], prefix: String = "") throws -> Range<Int>? {
-      guard let first = model.first, let start = tensors[prefix + first.name]?.dataOffsets.first else { return nil }
-      // Checked before any addition, which could overflow.
-      guard 0...elements.count ~= start else { throw Malformed(path: path, reason: "its tensors exceed the file") }
-      var offset = start
+      guard let first = model.first, let start = header.tensors[ExactText(prefix + first.name)]?.elements.lowerBound
+      else { return nil }
+      var end = start
       for tensor in model {
-        let end = offset + 4 * tensor.count
-        guard let found = tensors[prefix + tensor.name], found.dtype == "F32", found.shape == tensor.shape,
-          found.dataOffsets == [offset, end]
-        else {
-          throw Malformed(path: path, reason: "its tensors are not \(model.map(\.text).joined(separator: ", "))")
+        guard let found = header.tensors[ExactText(prefix + tensor.name)], found.elements.lowerBound == end else {
+          throw malformed("its tensors are not \(model.map(\.text).joined(separator: ", "))")
         }
-        offset = end
+        guard found.type == .float32, found.shape == tensor.shape else {
+          throw malformed("its tensor \(found.name) is \(found.type.rawValue) \(found.shape), not F32 \(tensor.shape)")
+        }
+        end = found.elements.upperBound
       }
-      guard offset <= elements.count else { throw Malformed(path: path, reason: "its tensors exceed the file") }
-      return elements.startIndex + start..<elements.startIndex + offset
+      return start..<end
     }
   }
 }
 
 extension ParameterShape {
-  fileprivate var text: String { "\(name) \(shape)" }
+  fileprivate var text: String { "\(name.harmless) \(shape)" }
 }

@@ -44,7 +44,7 @@ public struct TopologyFile {
   /// - Parameters:
   ///   - known: the text; nil to read it.
   ///   - isNamedInFile: whether the path comes from another file. Then it must be a regular file.
-  func text(given known: String? = nil, isNamedInFile: Bool = false) throws(TopologyError) -> String {
+  package func text(given known: String? = nil, isNamedInFile: Bool = false) throws(TopologyError) -> String {
     if let known { return known }
     if path.hasSuffix(".py") {
       throw TopologyError(problems: [

@@ -35,7 +35,8 @@ extension Topology {
           + "network, or `analytic` for a small problem that needs no data."),
       "data": NamedDataset.schema.described("Where the examples are, and how they are divided among the workers."),
       "initial_model": .anyText.described(
-        "A file of `byzsgd export` from which the run starts. Each server needs a copy on its host. Default: the "
+        "A file of `byzsgd export` [from which the run starts](model-files.md#starting-a-run-from-a-file). Each server "
+          + "needs a copy on its host, and so does each worker if the model has frozen or local tensors. Default: the "
           + "model's own initial parameters."
       ),
       "training": .mapping(TrainingParameters.fields.schema(defaultValue: TrainingParameters()) + [aggregation])

@@ -7,10 +7,13 @@ package struct ProgramOptions: Hashable, Sendable {
   package var arguments: [String] = []
   /// The number of ranks under torchrun, at least 1; nil if it is not stated.
   package var processes: Int?
+  /// The absolute path of an exported file, from which the program takes its frozen and local tensors.
+  package var initialModel: String?
 
   package static let processCounts = 1...1024
 
-  package init(arguments: [String] = [], processes: Int? = nil) {
+  package init(arguments: [String] = [], processes: Int? = nil, initialModel: String? = nil) {
+    self.initialModel = initialModel
     self.arguments = arguments
     self.processes = processes
   }

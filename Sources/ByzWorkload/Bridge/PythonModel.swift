@@ -72,7 +72,10 @@ public struct PythonModel: Hashable, Sendable {
   /// In the order of their numbers; empty if the program does not name them.
   package var classNames: [String] { description?.names.classes ?? [] }
 
-  func named(_ names: DataNames) -> PythonModel {
+  /// The columns and classes, as far as they are known.
+  package var names: DataNames { description?.names ?? DataNames() }
+
+  package func named(_ names: DataNames) -> PythonModel {
     var model = self
     model.description?.names = names
     return model
@@ -113,18 +116,6 @@ public struct PythonModel: Hashable, Sendable {
     var model = self
     model.description = try program.describe(seed: seed)
     return model
-  }
-
-  /// Saves the model in a directory, in the format of the model's library.
-  ///
-  /// - Parameters:
-  ///   - parameters: the model's parameters.
-  ///   - seed: the run's seed.
-  ///   - path: the absolute path of the directory.
-  /// - Throws: an error in the program, or the reason why it cannot save the model.
-  public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
-    let _: (answer: PythonAcknowledgement, vector: Vector) = try perform(
-      PythonRequest(task: .save, path: path), seed: seed, at: parameters)
   }
 
   /// Sends `request` to the program, and returns its answer with the vector that it wrote. The model must be described.

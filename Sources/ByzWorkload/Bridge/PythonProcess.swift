@@ -22,6 +22,7 @@ final class PythonProcess {
   private struct Greeting: Encodable {
     let version = 1
     let seed: UInt64
+    var initialModel: String?
   }
 
   private struct ErrorReply: Decodable {
@@ -51,7 +52,7 @@ final class PythonProcess {
   ) {
     try PermittedCode.check(path)
     let process = try PythonProcess(path, options)
-    let answer: Introduction = try process.ask(Greeting(seed: seed))
+    let answer: Introduction = try process.ask(Greeting(seed: seed, initialModel: options.initialModel))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
     process.descends = answer.descends
     process.protects = answer.protects

@@ -11,6 +11,10 @@ struct PythonRequest: Encodable {
     case evaluate
     /// Save a model in a directory, in its library's format.
     case save
+    /// Write the tensors that an exported file needs beside the common ones.
+    case add
+    /// Check that all tensors of an exported file fit the module.
+    case check
   }
 
   var task: Task
@@ -36,7 +40,7 @@ struct PythonRequest: Encodable {
   var balancesClasses: Bool?
   /// True if the work serves only the site's verdict. A script must then not replace the files of the joint run.
   var staysAtSite: Bool?
-  /// The node's data directory, or the directory to write to.
+  /// The node's data directory, or the file or directory of a model.
   var path: String?
   /// How to divide a common data set, with the parameter of that method.
   var partition: String?

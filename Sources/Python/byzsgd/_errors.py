@@ -40,8 +40,9 @@ def log(message: str) -> None:
 
 
 def some(names: list[str]) -> str:
-    """The first names, for a message."""
-    return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+    """The first names, for a message. They may come from an attacker's file, so control characters are escaped."""
+    shown = [name if name.isprintable() else repr(name) for name in names[:5]]
+    return ", ".join(shown) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
 
 
 def annotate(error: BaseException, note: str) -> None:

@@ -30,6 +30,11 @@ FROZEN = "frozen"
 LOCAL = "local"
 ROLES = TRAINED, STATISTIC, COUNTER, FROZEN, LOCAL
 
+# The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
+# local one. `byzsgd export` writes them as metadata.
+FROZEN_PREFIX = "frozen:"
+LOCAL_PREFIX = "local:"
+
 _NAMES = {
     STATISTIC: re.compile(r"(^|[./])((running|moving|renorm)_(mean|var|variance|std|stddev)|vector_u)(:0)?$"),
     COUNTER: re.compile(r"(^|\.)num_batches_tracked$"),

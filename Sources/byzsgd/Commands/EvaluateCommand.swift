@@ -19,7 +19,7 @@ struct EvaluateCommand: Command {
       program, since code that only a run directory names is never executed:
 
         byzsgd evaluate runs/first model.py
-        byzsgd evaluate model.safetensors topology.yaml --data patients
+        byzsgd evaluate model.safetensors model.py --data patients
 
       The second form needs no training data, so it also serves a site that has not taken part.
 
@@ -47,6 +47,7 @@ struct EvaluateCommand: Command {
   var kind: DataKind?
 
   @OptionGroup var choice: ModelChoice
+  @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 { try finish(printing: isFile ? evaluateFile() : evaluateRun()) }
 
@@ -60,47 +61,18 @@ struct EvaluateCommand: Command {
     let directory = RunDirectory(path: RunDirectory.absolute(model))
     var topology = try checkingUsage { try directory.readTopology() }
     let found = try choice.model(in: directory, of: topology)
-    if let own = topology.model.python {
-      let path = try unwrap(program, "name the Python program of this model")
-      announceArguments(of: [topology])
-      topology = topology.computing(with: own.running(permitted: RunDirectory.absolute(path)))
-    } else {
-      try require(program == nil, "\(program ?? ""): the model of this run is not a Python model")
+    try require(code.files.isEmpty, "--code: name the program after the run directory instead")
+    if topology.model.python != nil || program != nil {
+      topology = topology.computing(with: try found.program(at: program, in: topology))
     }
     let result = try measure(found.parameters, in: topology, at: directory.site == nil ? nil : directory)
     return "step \(found.step): \(result)\n\(found.origin)\nmodel hash: \(topology.hash(ofModel: found.parameters))\n"
   }
 
   private func evaluateFile() throws -> String {
-    try require(!choice.best, "--best: \(model) has only one model; leave the option out")
-    let file = try checkingUsage { try ExportedFile(path: model) }
-    let path = try unwrap(program, "after \(model), name the topology of its run, or its Python program")
-    let topology = try checkingUsage { try self.topology(at: path, seed: file.seed) }
-    let parameters = try checkingUsage { try file.parameters(of: topology) }
+    let (file, parameters, topology) = try readFile()
     let result = try measure(parameters, in: topology, at: nil)
-    return "\(model): \(result)\nmodel hash: \(topology.hash(ofModel: parameters))\n"
-  }
-
-  /// The topology in the file `path`, or one with a single worker for the program `path`.
-  private func topology(at path: String, seed: UInt64?) throws -> Topology {
-    let settings = seed.map { ["seed=\($0)"] } ?? []
-    let alone = """
-      model: {python: \(RunDirectory.absolute(path).yamlScalar)}
-      servers: {count: 1}
-      workers: {count: 1}
-      """
-    let read =
-      try path.hasSuffix(".py")
-      ? Topology(yaml: alone, file: path, overriding: settings) : TopologyFile(path: path).read(overriding: settings)
-    if !read.isDescribed {
-      note(
-        "note: nothing checks that your columns and classes are in the order of the run; for that check, name the "
-          + "run's topology, with the description from byzsgd describe")
-    }
-    let consent = CodeConsent(beside: path, isInRun: false, files: [])
-    let topology = try consent.permit(read, for: read.quorums.workerIDs, from: path)
-    announceArguments(of: [topology])
-    return try topology.computing(with: topology.model(of: nil).described(seed: topology.seed))
+    return "\(model): \(result)\n\(try file.text(for: topology.model))"
   }
 
   /// The result on the first kind of data that gives one, as text.

@@ -3,17 +3,20 @@ import ByzText
 import Foundation
 
 extension ExportCommand {
+  var writesFile: Bool { file.fileExtension == "safetensors" }
+
   /// Refuses a name that promises another format. Such a file would mislead its readers, or replace a user's data.
   func checkDestination() throws {
-    if program == nil {
-      try require(file.fileExtension == "safetensors", refusal)
-    } else {
-      var isDirectory: ObjCBool = false
-      let exists = FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory)
-      try require(
-        exists ? isDirectory.boolValue : conversion == nil && file.fileExtension != "safetensors",
-        "\(file): with a program, export writes a directory; name one, or omit the program to get a file")
-    }
+    try require(
+      !local || writesFile && program != nil,
+      "--local needs a file and the program: byzsgd export RUN NAME.safetensors PROGRAM --local")
+    if writesFile { return }
+    try require(program != nil, refusal)
+    var isDirectory: ObjCBool = false
+    let exists = FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory)
+    try require(
+      exists ? isDirectory.boolValue : conversion == nil,
+      "\(file): with a program, export writes a directory, or a file whose name ends in .safetensors")
   }
 
   private var refusal: String {

@@ -26,9 +26,12 @@ struct ExportCommand: Command {
 
         byzsgd export runs/first model.safetensors
 
-      In Python, byzsgd.load(model, path) loads the file. For another format, such as .pt or ONNX, load it and save it \
-      with PyTorch. For a model of Hugging Face, name a directory and your program instead, and save_pretrained writes \
-      it:
+      That executes no code. Name your program to add the frozen and tied tensors, which plain PyTorch needs:
+
+        byzsgd export runs/first model.safetensors train.py
+
+      In Python, byzsgd.load(model, path) loads either file. For another format, such as .pt or ONNX, load it and save \
+      it with PyTorch. For a model of Hugging Face, you can name a directory instead, and save_pretrained writes it:
 
         byzsgd export runs/first tuned train.py
 
@@ -43,11 +46,14 @@ struct ExportCommand: Command {
 
   @OptionGroup var run: RunArgument
 
-  @Argument(help: "The file to write, NAME.safetensors; with a program, a directory.", completion: .file())
+  @Argument(help: "The file to write, NAME.safetensors; or a directory for save_pretrained.", completion: .file())
   var file: String
 
-  @Argument(help: "The program of a Python model with save_pretrained.", completion: .file(extensions: ["py"]))
+  @Argument(help: "The program of a PyTorch model, which is executed.", completion: .file(extensions: ["py"]))
   var program: String?
+
+  @Flag(help: "Also add your worker's local layers, which come from its private data.")
+  var local = false
 
   @OptionGroup var choice: ModelChoice
 
@@ -60,14 +66,13 @@ struct ExportCommand: Command {
           + "byzsgd follow \(run.run.shellQuoted)")
     }
     let model = try choice.model(in: directory, of: topology)
-    if let program {
-      let own = try unwrap(topology.model.python, "\(program): the model of this run is not a Python model")
-      announceArguments(of: [topology])
-      try own.running(permitted: RunDirectory.absolute(program)).save(
-        model.parameters, seed: topology.seed, to: RunDirectory.absolute(file))
-    } else {
-      try checkingUsage { try directory.export(model.parameters, of: topology, to: file) }
+    var export = ModelExport(model: model, directory: directory, topology: topology, program: program)
+    if local {
+      let nodes = try choice.trustedNodes(ofSite: directory.site, in: topology) ?? topology.quorums.nodeIDs
+      let workers = nodes.filter { $0.role == .worker }
+      try require(workers.count == 1, "--local: each worker has its own local layers; name yours with --node")
+      export.localWorker = workers[0]
     }
-    return try finish(printing: "\(file): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n")
+    return try finish(printing: writesFile ? export.write(toFile: file) : export.write(toDirectory: file))
   }
 }

@@ -37,7 +37,7 @@ import Testing
 
   private func writeModel(_ value: Float, to file: String, in other: Topology? = nil) throws {
     let topology = other ?? topology
-    try remote.export(
+    try ExportedFile.write(
       Vector([Float](repeating: value, count: topology.model.dimension)), of: topology,
       to: "\(remote.nodeDirectory(of: .server(0)))/\(file)")
   }

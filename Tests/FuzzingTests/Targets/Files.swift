@@ -35,10 +35,18 @@ extension FuzzTarget {
     name: "safetensors",
     seeds: {
       let part = Safetensors.TensorGroup(vector: Vector([1, 2, 3, 4, 5, 6, 7]), tensors: tensors)
-      return [try written { try Safetensors.write([part], to: $0) }]
+      let exported = [
+        "export_version": "2", "seed": "1", "common": StrictJSON.texts(tensors.map(\.name)).written, "added": "[]",
+        "columns": #"[["age"]]"#, "classes": #"["\u001b"]"#, "frozen:body": "[0.5, 1e-05]",
+      ]
+      return try [[:], exported].map { notes in try written { try Safetensors.write([part], notes: notes, to: $0) } }
     }
   ) { input in
-    guard let model = try? Safetensors.File(Data(input), path: "model").model(tensors) else { return }
+    guard let file = try? Safetensors.File(Data(input), path: "model") else { return }
+    if let exported = try? ExportedFile(file) {
+      try demand(!exported.text().utf8.contains(0x1B), "an escape character reaches the terminal")
+    }
+    guard file.header.tensors.count == tensors.count, let model = try? file.model(tensors) else { return }
     try demand(model.count == 7 && holds(model, input.suffix(28)), "\(model) differs from the end of the file")
   }
 

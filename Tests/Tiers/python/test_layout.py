@@ -14,8 +14,11 @@ from torch.nn import functional
 import byzsgd
 from byzsgd import ProgramError
 from byzsgd._model import frozen, safetensors
+from byzsgd._model.exported import ExportedFile
 from byzsgd._model.network import Network
 from byzsgd._node.arrays import Vector
+from byzsgd._node.messages import FileRequest
+from byzsgd._worker.model_files import additions
 
 
 class Model(nn.Module):
@@ -177,7 +180,7 @@ class Loading(unittest.TestCase):
         notes = {name: json.dumps(arrays.pop(name).tolist()) for name in list(arrays) if ":" in name}
         with tempfile.NamedTemporaryFile() as file:
             tensors = {name: torch.tensor(array) for name, array in arrays.items() if not name.startswith(omitted)}
-            safetensors.write(file, tensors, notes)
+            safetensors.write(file, tensors, {**notes, "seed": "1"})
             file.flush()
             return byzsgd.load(module, file.name)
 
@@ -202,3 +205,35 @@ class Loading(unittest.TestCase):
         self.own.extra = nn.Linear(1, 1).requires_grad_(False)
         self.assertRaisesRegex(ProgramError, "lacks the tensors extra.weight", self.load, self.own, self.source)
         self.assertRaisesRegex(ProgramError, "extra.weight, which the module lacks", self.load, self.source, self.own)
+
+
+class AddedTensors(unittest.TestCase):
+    """A model with a frozen layer, a layer that is used twice, and a local one."""
+
+    def module(self):
+        twice = nn.Linear(4, 4)
+        return nn.Sequential(nn.Linear(4, 4).requires_grad_(False), twice, twice, nn.Linear(4, 1))
+
+    def setUp(self):
+        self.network = Network(self.module(), None, local="3.*")
+        self.vector = task_of(self.network).parameters
+        self.added = additions(self.network, FileRequest("add", "", self.vector))
+
+    def values_with(self, forged):
+        tensors = {**self.network.trained, **self.added, **forged}
+        samples = {name: each.samples for name, each in self.network.layout.fingerprints.items()}
+        return ExportedFile("file", 1, tensors, samples, set()).values_for(self.network.layout)
+
+    def test_local_tensors_need_a_request(self):
+        self.assertEqual(list(self.added), ["0.bias", "0.weight", "2.bias", "2.weight"])
+
+    def test_forged_tensors(self):
+        self.assertEqual(len(self.values_with({})), 4)
+        self.assertRaisesRegex(ProgramError, "tied to it", self.values_with, {"2.bias": torch.ones(4)})
+        self.assertRaisesRegex(ProgramError, "not the one that the run", self.values_with, {"0.bias": torch.ones(4)})
+        self.assertRaisesRegex(ProgramError, r"'\\x1b', which the module", self.values_with, {"\x1b": torch.ones(4)})
+
+    def test_only_a_worker_with_such_layers_needs_the_initial_model(self):
+        Network(nn.Linear(1, 1), None, initial_model="absent")
+        with self.assertRaisesRegex(ProgramError, "cannot read absent: .* workers need it, too"):
+            Network(self.module(), None, initial_model="absent")

@@ -17,7 +17,8 @@ from .._model.network import Network
 from .._model.tensors import describe
 from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest
-from .._worker.runtime import save_pretrained, use_threads
+from .._worker.model_files import handle_file
+from .._worker.runtime import use_threads
 from .loader import Loader
 from .loop import Loop
 from .testing import ServerTest
@@ -193,7 +194,7 @@ def join(
             "byzsgd.join was called twice, but a run has one model: pass both at once, as in "
             "byzsgd.join([generator, discriminator])"
         )
-    network = Network(module, None, local=local, trained_later=trained_later)
+    network = Network(module, None, local=local, trained_later=trained_later, initial_model=bridge.initial_model)
     requests = bridge.requests(
         Description(
             *network.start(),
@@ -204,7 +205,7 @@ def join(
             may_test=test is not None,
             may_validate=validate is not None,
         ),
-        save=partial(save_pretrained, network),
+        handle_file=partial(handle_file, network),
     )
     server_test = ServerTest(network, test, bridge.seed)
     request = next(requests)

@@ -111,6 +111,13 @@ class Layout:
         """The entries with these roles, by name."""
         return {name: entry for name, entry in self.entries.items() if entry.role in roles}
 
+    def by_name(self) -> dict[str, Entry]:
+        """The entries by all their names, also those that a layer has because it is used twice."""
+        entries = {id(entry.tensor): entry for entry in self.entries.values()}
+        state = self.module.state_dict(keep_vars=True)
+        names = {plain(name): entries[id(tensor)] for name, tensor in state.items() if id(tensor) in entries}
+        return names | {name: entry for name, entry in self.entries.items() if entry.role}
+
     def roles(self) -> dict[str, str]:
         """The role of each array in the module's `state_dict`, or in the `get_weights` of Keras, in their order."""
         roles = {id(entry.tensor): entry.role or FROZEN for entry in self.entries.values()}

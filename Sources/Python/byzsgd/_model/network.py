@@ -9,25 +9,21 @@ from typing import Any, NamedTuple, NoReturn
 
 import torch
 
-from .._errors import ProgramError, log, some
+from .._errors import ProgramError, log, some, warn
 from .._node.arrays import Vector
 from .._node.messages import GradientRequest, Poison
-from .._roles import COUNTER, LOCAL, STATISTIC, TRAINED
+from .._roles import COUNTER, FROZEN_PREFIX, LOCAL, LOCAL_PREFIX, STATISTIC, TRAINED
 from .calls import Caller
 from .classes import Classified, ClassMetrics
 from .evaluation import Comparison, Evaluation
 from .examples import Examples
-from .frozen import samples
+from .exported import load_unsent
+from .frozen import are_close, samples
 from .generators import seeded
 from .layout import Entry, Layout, plain
 from .loss_sample import LossSample
 from .poison import attacked_class, differentiate_margin, poisoned_targets, with_backdoor
 from .tensors import each_tensor, is_floating, real, tensors_in
-
-# The prefixes of entries of a vector that nodes only compare: samples of a frozen tensor, and a zero in place of a
-# local one. `byzsgd export` writes them as metadata.
-FROZEN_PREFIX = "frozen:"
-LOCAL_PREFIX = "local:"
 
 
 class Probe(NamedTuple):
@@ -47,6 +43,7 @@ class Network:
     sharing               another network of the same program, whose frozen parameters this one shares
     backdoor              the program's function for the fault `backdoor`; None for the default
     local, trained_later  selectors, as in `byzsgd.join`
+    initial_model         the path of an exported file with the frozen and local tensors
     """
 
     def __init__(
@@ -57,6 +54,7 @@ class Network:
         backdoor: Callable[..., Any] | None = None,
         local: Any = (),
         trained_later: Any = (),
+        initial_model: str | None = None,
     ) -> None:
         self.module = module
         self.loss = loss
@@ -70,6 +68,9 @@ class Network:
             )
         self.sent = self.layout.having(STATISTIC, COUNTER)
         self.kept = self.layout.having(LOCAL)
+        self.initial_model = initial_model
+        if initial_model:
+            load_unsent(self.layout, initial_model)
         self.layout.freeze(sharing.layout if sharing else None)
         self.compared = {
             **{FROZEN_PREFIX + name: torch.from_numpy(each.samples) for name, each in self.layout.fingerprints.items()},
@@ -100,6 +101,17 @@ class Network:
         """The tensors that a batch may change without an optimizer: statistics, counters and local buffers."""
         local = [entry.tensor for entry in self.kept.values() if entry.slots[0].is_buffer]
         return [*self.statistics.values(), *local]
+
+    @property
+    def changing_elements(self) -> int:
+        """The number of elements of the trained and the local tensors."""
+        return sum(tensor.numel() for tensor in (*self.trained.values(), *self.local.values()))
+
+    def compare_frozen(self, vector: Vector) -> None:
+        """Warns if the servers have other frozen tensors than `initial_model`. An error would let them end a worker."""
+        own = self.layout.fingerprints if self.initial_model else {}
+        if other := [name for name in own if not are_close(own[name].samples, vector.tensors[FROZEN_PREFIX + name])]:
+            warn(f"the run has other frozen tensors {some(other)} than this worker: compare the files of initial_model")
 
     def start(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """The initial parameters, and the initial statistics with what nodes compare."""

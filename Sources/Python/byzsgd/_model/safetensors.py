@@ -1,12 +1,16 @@
 """Reads and writes safetensors files, also with an optimizer's state.
 
-Reading any file returns tensors, numbers and texts, or raises `Malformed`.
+Reading any file returns tensors, numbers and texts, or raises `Malformed`. `Safetensors+Header.swift` must accept the
+same headers.
 """
 
 from __future__ import annotations
 
 import json
+import math
 import os
+import re
+import zlib
 from io import BufferedReader
 from typing import Any, BinaryIO
 
@@ -26,6 +30,9 @@ DTYPES = {
 }
 NAMES = {dtype: name for name, dtype in DTYPES.items()}
 MAX_HEADER = 32 << 20
+MAX_DIGITS = 15
+MAX_DIMENSIONS = 64
+MAX_ELEMENTS = 2**48
 
 
 class Malformed(ValueError):
@@ -52,61 +59,92 @@ def write(file: BinaryIO, tensors: dict[str, torch.Tensor], notes: dict[str, str
             file.write(tensor.detach().cpu().contiguous().reshape(-1).view(torch.uint8).numpy())
 
 
-def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], Any]:
-    """Returns the tensors in an open file, and the notes."""
+def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
+    """Returns the tensors in an open file, and the notes without the checksum."""
     length = int.from_bytes(file.read(8), "little")
     size = os.fstat(file.fileno()).st_size - 8
     if size < 0 or length > min(size, MAX_HEADER):
         raise Malformed("it does not start with the length of a header")
-    try:
-        header = json.loads(file.read(length))
-        notes = header.pop("__metadata__", {})
-        extents = sorted((*offsets(header[name]), name) for name in header)
-    except (ValueError, RecursionError, AttributeError, KeyError, TypeError):
-        raise Malformed("its header is invalid") from None
+    text = file.read(length)
+    if not text.startswith(b"{"):
+        raise Malformed("its header does not begin with {")
+    header = strict_json(text)
+    notes = header.pop("__metadata__", {})
+    if not isinstance(notes, dict) or not are_texts([*header, *notes, *notes.values()]):
+        raise Malformed("its names or metadata are not texts")
+    for name, tensor in header.items():
+        if not is_tensor(tensor):
+            raise Malformed(f"its tensor {name!r:.200} has no valid type, shape and offsets")
+    extents = sorted((*tensor["data_offsets"], name) for name, tensor in header.items())
+    if max((stop for _, stop, _ in extents), default=0) != size - length:
+        raise Malformed("it is cut short, or something follows its last tensor")
     tensors = {}
     end = 0
+    checksum = 0
     for start, stop, name in extents:
         if start != end:
-            raise Malformed(f"its tensor {name!r} does not start at the end of the previous one")
-        tensors[name] = elements(file, stop - start, header[name])
+            raise Malformed(f"its tensor {name!r:.200} does not start at the end of the previous one")
+        memory = bytearray(stop - start)
+        if file.readinto(memory) != len(memory):
+            raise Malformed("it has become shorter")
+        checksum = zlib.crc32(memory, checksum)
+        tensors[name] = elements(memory, header[name])
         end = stop
-    if end != size - length:
-        raise Malformed("it does not end with its last tensor")
+    if notes.pop("crc32", None) not in (None, f"{checksum:x}"):
+        raise Malformed("it is damaged: its elements do not have the checksum that was written with them")
     return tensors, notes
 
 
-def offsets(tensor: dict[str, Any]) -> tuple[int, int]:
-    """The offsets of a tensor's start and end, if they match its type and shape."""
-    (start, stop) = tensor["data_offsets"]
-    count = 1
-    for number in (start, stop, *tensor["shape"]):
-        if type(number) is not int or not 0 <= number < 2**48:
-            raise ValueError
-    for length in tensor["shape"]:
-        count *= length
-    if (
-        len(tensor["shape"]) > 64
-        or stop - start != count * torch.empty((), dtype=DTYPES[tensor["dtype"]]).element_size()
-    ):
-        raise ValueError
-    return start, stop
+def strict_json(text: bytes) -> Any:
+    """Reads JSON in UTF-8 that has no key twice, since parsers differ in which of the two they take."""
+
+    def members(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        found = {}
+        for key, value in pairs:
+            if key in found:
+                raise Malformed(f"its header has {key!r:.200} twice")
+            found[key] = value
+        return found
+
+    def count(digits: str) -> int | None:
+        return int(digits) if digits.isdigit() and len(digits) <= MAX_DIGITS else None
+
+    try:
+        return json.loads(text.decode(), object_pairs_hook=members, parse_int=count)
+    except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise Malformed(f"its header is invalid: {error}") from None
 
 
-def elements(file: BufferedReader, length: int, tensor: dict[str, Any]) -> torch.Tensor:
-    dtype = DTYPES[tensor["dtype"]]
-    if length == 0:
-        return torch.empty(tensor["shape"], dtype=dtype)
-    memory = bytearray(length)
-    if file.readinto(memory) != length:
-        raise Malformed("it is truncated")
-    # Bytes other than 0 and 1 are not valid bools.
-    flat = (
-        torch.frombuffer(memory, dtype=torch.uint8).ne(0)
-        if dtype == torch.bool
-        else torch.frombuffer(memory, dtype=dtype)
+def are_texts(value: Any) -> bool:
+    """Whether this is a list of valid texts. Python's JSON also permits half of a character of UTF-16."""
+    return isinstance(value, list) and all(
+        isinstance(text, str) and not re.search(r"[\ud800-\udfff]", text) for text in value
     )
-    return flat.reshape(tensor["shape"])
+
+
+def is_tensor(entry: Any) -> bool:
+    """Whether an entry of the header has offsets that match its type and shape."""
+    if not isinstance(entry, dict) or entry.keys() != {"dtype", "shape", "data_offsets"}:
+        return False
+    shape = entry["shape"]
+    offsets = entry["data_offsets"]
+    return (
+        entry["dtype"] in list(DTYPES)
+        and all(isinstance(each, list) and all(type(number) is int for number in each) for each in (shape, offsets))
+        and len(shape) <= MAX_DIMENSIONS
+        and math.prod(max(length, 1) for length in shape) < MAX_ELEMENTS
+        and len(offsets) == 2
+        and offsets[1] - offsets[0] == math.prod(shape) * torch.empty((), dtype=DTYPES[entry["dtype"]]).element_size()
+    )
+
+
+def elements(memory: bytearray, tensor: dict[str, Any]) -> torch.Tensor:
+    dtype = DTYPES[tensor["dtype"]]
+    if not memory:
+        return torch.empty(tensor["shape"], dtype=dtype)
+    if dtype == torch.bool and memory.translate(None, b"\0\1"):
+        raise Malformed("it has a bool that is neither 0 nor 1")
+    return torch.frombuffer(memory, dtype=dtype).reshape(tensor["shape"])
 
 
 def write_state(file: BinaryIO, state: Any, limit: int) -> None:

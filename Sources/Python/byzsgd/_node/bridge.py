@@ -21,6 +21,7 @@ from .initial import InitialModel
 from .messages import (
     Description,
     EvaluationRequest,
+    FileRequest,
     GradientAnswer,
     GradientRequest,
     Poison,
@@ -94,6 +95,8 @@ class Bridge:
                 f"this package has version {VERSION} of the protocol, and the node has version {greeting['version']}"
             )
         self.seed: int = greeting["seed"]
+        # The path of the file with the frozen and local tensors.
+        self.initial_model: str | None = greeting.get("initial_model")
         threading.Thread(target=self._watch, args=[self.node], daemon=True).start()
 
     def _watch(self, node: Connection) -> None:
@@ -160,14 +163,14 @@ class Bridge:
     def requests(
         self,
         description: Description,
-        save: Callable[[Vector, str], None] | None = None,
+        handle_file: Callable[[FileRequest], None] | None = None,
         survey: Callable[[SurveyRequest], Names] | None = None,
     ) -> Iterator[GradientRequest | EvaluationRequest]:
         """Describes the program to the node, and yields what the node asks for. Each request needs an answer.
 
         Args:
             description: What the program trains.
-            save: `save(vector, path)` saves a model in a directory.
+            handle_file: Writes or checks a file of the model.
             survey: Finds the names in the data.
         """
         self._describe(description)
@@ -188,10 +191,11 @@ class Bridge:
             elif message["task"] == "start":
                 self.initial.write(self.vector(message["result"]).flat)
                 self.answer({})
-            elif message["task"] == "save":
-                if save is None:
-                    raise ProgramError("it has no PyTorch model with save_pretrained: leave out the program")
-                save(self.vector(message["parameters"]), message["path"])
+            elif message["task"] in ("save", "add", "check"):
+                if handle_file is None:
+                    raise ProgramError("it has no PyTorch module, and so only common tensors: export without a program")
+                values = {**message, "parameters": self.vector(message.get("parameters"))}
+                handle_file(FileRequest(**fields_of(FileRequest, values)))
                 self.answer({})
             else:
                 self._owes_answer = True

@@ -150,6 +150,18 @@ class SurveyRequest:
 
 
 @dataclass(frozen=True)
+class FileRequest:
+    """Asks to save a model at `path`, to write there the tensors to add to its export, or to check an exported file."""
+
+    task: Literal["save", "add", "check"]
+    path: str
+    parameters: Vector
+    # If local tensors are to be added: the directory of the worker's state, and the step of `parameters`.
+    state: str | None = None
+    step: int = 0
+
+
+@dataclass(frozen=True)
 class GradientAnswer:
     """What a worker reports beside its gradient. Fields with their default are not sent."""
 

@@ -124,7 +124,7 @@ class Relay:
 
     def ask(self, request: dict[str, Any]) -> dict[str, Any] | None:
         """The answer for the node; None if a rank has died, or the node."""
-        waiting = {0: self.ranks[0]} if request.get("task") in ("start", "save") else dict(self.ranks)
+        waiting = {0: self.ranks[0]} if request.get("task") in ("start", "save", "add", "check") else dict(self.ranks)
         if "threads" in request:
             request["threads"] = max(1, request["threads"] // self.count)
         for rank, peer in waiting.items():

@@ -26,7 +26,8 @@ from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server, SurveyRequest
 from .._node.metrics import mean_loss, measurement
 from .._node.turns import in_turn
-from .._worker.runtime import Runtime, save_pretrained, use_threads
+from .._worker.model_files import handle_file
+from .._worker.runtime import Runtime, use_threads
 from .balance import RowsByClass, check_sampler
 from .batches import Batch, PrivateBatch
 from .descent import Descent
@@ -96,7 +97,7 @@ class Training:
                 may_test=self.program.test is not None,
                 may_validate=self.program.validate is not None,
             ),
-            save=lambda vector, path: save_pretrained(self.network_of("servers"), vector, path),
+            handle_file=lambda request: handle_file(self.network_of("servers"), request),
             survey=self.survey,
         )
         for request in requests:
@@ -258,7 +259,14 @@ class Training:
         program = self.program
         first = next(iter(self.networks.values()), None)
         module = seeded(self.bridge.seed, program.model)
-        return Network(module, program.loss, sharing=first, backdoor=program.backdoor, local=program.local)
+        return Network(
+            module,
+            program.loss,
+            sharing=first,
+            backdoor=program.backdoor,
+            local=program.local,
+            initial_model=self.bridge.initial_model,
+        )
 
     def network_of(self, node: int | str) -> Network:
         if "" in self.networks:

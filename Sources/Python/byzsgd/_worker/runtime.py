@@ -11,7 +11,6 @@ import torch
 from .._errors import ProgramError, warn
 from .._model.generators import Generators
 from .._model.network import Network
-from .._node.arrays import Vector
 from .._node.messages import GradientRequest
 from .parts import Part, StateFiles
 from .schedule import Schedule
@@ -38,9 +37,9 @@ class Runtime:
         # The parts of each call of `keep`.
         self._groups: list[list[Part]] = []
         self._length = [request.steps, request.full_local_steps]
-        elements = sum(tensor.numel() for tensor in (*network.trained.values(), *network.local.values()))
+        network.compare_frozen(request.parameters)
         # The further batches of an attack have no state that matters.
-        self._files = StateFiles(None if request.draw else request.state, elements)
+        self._files = StateFiles(None if request.draw else request.state, network.changing_elements)
         self._saves = not request.follows
         self._saved, is_damaged = self._files.read(request.step)
         self.resets = int(is_damaged and not self._saved)
@@ -175,11 +174,3 @@ def use_threads(count: int) -> None:
     """Lets PyTorch compute on the node's share of the cores."""
     if torch.get_num_threads() != count:
         torch.set_num_threads(count)
-
-
-def save_pretrained(network: Network, vector: Vector, path: str) -> None:
-    """Saves the model `vector` in a directory, as Hugging Face does."""
-    if not hasattr(network.module, "save_pretrained"):
-        raise ProgramError("its model has no save_pretrained: leave out the program to write the parameters to a file")
-    network.load(vector)
-    network.module.save_pretrained(path)

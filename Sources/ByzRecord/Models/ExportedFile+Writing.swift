@@ -1,0 +1,55 @@
+import ByzNumerics
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+extension ExportedFile {
+  /// Writes `parameters` of the model of `topology` atomically.
+  ///
+  /// - Parameter additions: the path of a safetensors file with tensors to add, from the user's program.
+  package static func write(
+    _ parameters: Vector, of topology: Topology, adding additions: String? = nil, to path: String
+  ) throws {
+    let data = try additions.map { try Data(contentsOf: URL(filePath: $0), options: .alwaysMapped) } ?? Data()
+    let header = try additions.map { try Safetensors.File(data, path: $0).header }
+    let added = header?.tensors.values.sorted { $0.name < $1.name } ?? []
+    try withCommonModel(parameters, of: topology) { common, notes in
+      var notes = notes
+      notes[ExportNotes.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
+      try data.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
+        let others = added.map { $0.with(UnsafeRawBufferPointer(rebasing: bytes[$0.elements])) }
+        try Safetensors.write(tensors: common + others, notes: notes, to: path)
+      }
+    }
+  }
+
+  /// Calls `body` with the tensors and the metadata that all sites with these `parameters` export.
+  fileprivate static func withCommonModel<Result>(
+    _ parameters: Vector, of topology: Topology,
+    _ body: ([Safetensors.Tensor<UnsafeRawBufferPointer>], [ExactText: String]) throws -> Result
+  ) rethrows -> Result {
+    let shapes = topology.model.tensors
+    let all = Safetensors.TensorGroup(vector: parameters, tensors: shapes).contents
+    let common = zip(all, shapes).filter { !$1.isPlaceholder }.map(\.0)
+    let names = topology.model.python?.names ?? DataNames()
+    var notes: [ExactText: String] = [
+      ExportNotes.versionKey: ExportNotes.version, "seed": "\(topology.seed)",
+      "common": StrictJSON.texts(common.map(\.name).sorted().map(\.text)).written,
+      "columns": StrictJSON.list(names.columns.map(StrictJSON.texts)).written,
+      "classes": StrictJSON.texts(names.classes).written,
+    ]
+    for (tensor, range) in shapes.withRanges where tensor.isPlaceholder {
+      notes[ExactText(tensor.name)] = "\(parameters.part(range).elements)"
+    }
+    return try withExtendedLifetime(parameters) { try body(common, notes) }
+  }
+}
+
+extension Topology {
+  /// The model hash that an export of `parameters` has, in hexadecimal, whichever node or site they come from.
+  package func hash(ofModel parameters: Vector) -> String {
+    ExportedFile.withCommonModel(parameters, of: self) { tensors, notes in
+      ExportedFile.hash(of: tensors, notes: notes) { $1.append($0) }
+    }
+  }
+}

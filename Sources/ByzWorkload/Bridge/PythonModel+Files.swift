@@ -1,0 +1,31 @@
+import ByzNumerics
+
+/// What only the program can do with a trained model. All paths are absolute, and `seed` is that of the run.
+extension PythonModel {
+  /// Saves the model `parameters` in the directory `path`, in the format of the model's library.
+  ///
+  /// - Throws: an error in the program, or the reason why it cannot save the model.
+  public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
+    try order(PythonRequest(task: .save, path: path), seed: seed, at: parameters)
+  }
+
+  /// Writes a safetensors file with what a module needs beside `parameters`: its frozen tensors, and tied ones under
+  /// their further names.
+  ///
+  /// - Parameter local: to add local tensors, too: the directory of a worker's state, and the step of `parameters`.
+  /// - Throws: an error in the program, or the reason why it lacks these tensors.
+  package func writeAdditions(
+    for parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String
+  ) throws {
+    try order(PythonRequest(task: .add, step: local?.step, state: local?.state, path: path), seed: seed, at: parameters)
+  }
+
+  /// - Throws: an error in the program, or the reason why `byzsgd.load` would refuse this exported file for its module.
+  package func check(file path: String, seed: UInt64) throws {
+    try order(PythonRequest(task: .check, path: path), seed: seed, at: nil)
+  }
+
+  private func order(_ request: PythonRequest, seed: UInt64, at parameters: Vector?) throws {
+    let _: (answer: PythonAcknowledgement, vector: Vector) = try perform(request, seed: seed, at: parameters)
+  }
+}

@@ -1,0 +1,52 @@
+import ByzCommandLine
+import ByzFields
+import ByzNumerics
+import ByzRecord
+import ByzText
+import ByzTopology
+import ByzWorkload
+
+extension EvaluateCommand {
+  /// Reads the exported file, and starts the program with the file's seed, names, and frozen and local tensors.
+  func readFile() throws -> (file: ExportedFile, parameters: Vector, topology: Topology) {
+    try require(!choice.best, "--best: \(model) has only one model; leave the option out")
+    return try checkingUsage {
+      let file = try ExportedFile(path: model)
+      guard let program else {
+        note(try file.text())
+        throw UsageFailure(description: "after \(model), name the topology of its run, or its Python program")
+      }
+      var topology = try self.topology(at: program, seed: file.seed)
+      if let own = topology.model.python {
+        let names = own.names.completed(by: file.names)
+        if file.names == DataNames() {
+          note("note: the file names no columns or classes, so check yourself that yours are in the order of its run")
+        }
+        topology = topology.computing(with: own.named(names))
+      }
+      let parameters = try file.parameters(of: topology)
+      try file.checkAllTensors(in: topology)
+      return (file, parameters, topology)
+    }
+  }
+
+  /// The topology in the file `path`, or one with a single worker for the program `path`.
+  private func topology(at path: String, seed: UInt64) throws -> Topology {
+    // No node runs, so a proposal needs no keys.
+    let settings = ["seed=\(seed)", "security=none"]
+    let alone = """
+      model: {python: \(RunDirectory.absolute(path).yamlScalar)}
+      servers: {count: 1}
+      workers: {count: 1}
+      """
+    let text = try path.hasSuffix(".py") ? alone : TopologyFile(path: path).text()
+    var topology = try Topology(yaml: text, file: path, overriding: settings, isRecord: true)
+    topology.initialModel = RunDirectory.absolute(model)
+    let consent = try code.consent(beside: path, assignments: [])
+    try consent.checkNeed(in: [topology], from: path)
+    // Of all code that the topology names, only the program runs.
+    let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
+    announceArguments(of: [topology], at: \.quorums.workerIDs)
+    return try topology.computing(with: honest.model(of: nil).described(seed: seed))
+  }
+}

@@ -1,0 +1,65 @@
+import ByzCommandLine
+import ByzProtocol
+import ByzRecord
+import ByzText
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+/// Writes a model of a run. It executes nothing unless it gets a `program`.
+struct ModelExport {
+  let model: ModelChoice.Model
+  let directory: RunDirectory
+  let topology: Topology
+  /// The Python program that the user has named, which adds frozen and tied tensors.
+  var program: String?
+  /// The worker whose local tensors the program adds.
+  var localWorker: NodeID?
+
+  /// Writes a safetensors file, and returns the lines that describe it.
+  func write(toFile path: String) throws -> String {
+    let target = URL(filePath: path).resolvingSymlinksInPath().path
+    let initial = topology.initialModel.map { URL(filePath: $0).resolvingSymlinksInPath().path }
+    try require(
+      target != initial || !topology.model.hasPlaceholders,
+      "\(path) is the initial_model, from which this run takes its frozen and local tensors; choose another name")
+    // Beside the file, since frozen tensors may not fit into the directory for temporary files.
+    let additions = program.map { _ in RunDirectory.absolute("\(path).added") }
+    defer { if let additions { unlink(additions) } }
+    if let additions {
+      unlink(additions)
+      let local = try localWorker.map {
+        (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step)
+      }
+      try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
+    }
+    return try checkingUsage {
+      try ExportedFile.write(model.parameters, of: topology, adding: additions, to: path)
+      return "\(path): \(model.origin)\n\(try ExportedFile(path: path).text())"
+    }
+  }
+
+  /// Lets the model's library write a directory, and returns the lines that describe it.
+  func write(toDirectory path: String) throws -> String {
+    try startProgram().save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
+    return "\(path): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n"
+  }
+
+  private func startProgram() throws -> PythonModel {
+    try model.program(at: program, of: localWorker, in: topology)
+  }
+}
+
+extension ModelChoice.Model {
+  /// The run's Python model with the program that the user has named, as `node` runs it.
+  ///
+  /// - Throws: `UsageFailure` if there is none, or it has other frozen tensors than this model was trained with.
+  func program(at path: String?, of node: NodeID? = nil, in topology: Topology) throws -> PythonModel {
+    let path = try unwrap(path, "name the Python program of this model")
+    let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
+    announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
+    let running = own.running(permitted: RunDirectory.absolute(path))
+    try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }
+    return running
+  }
+}
