@@ -8,7 +8,6 @@ import random
 import re
 import runpy
 import subprocess
-import sysconfig
 import zlib
 
 import pytest
@@ -17,9 +16,9 @@ import safetensors.torch
 import torch
 
 import byzsgd
+from byzsgd._client.program import environment, executable
 from byzsgd._model import exported
 
-COMMAND = pathlib.Path(sysconfig.get_path("scripts"), "byzsgd")
 # Set it to try more files.
 FORGERIES = int(os.environ.get("FORGERIES", 100))
 
@@ -30,7 +29,7 @@ def in_a_new_directory(monkeypatch, tmp_path):
 
 
 def command(arguments, status=0):
-    result = subprocess.run([COMMAND, *arguments.split()], capture_output=True, text=True)
+    result = subprocess.run([executable(), *arguments.split()], env=environment(), capture_output=True, text=True)
     assert result.returncode == status, result.stdout + result.stderr
     return result.stdout + result.stderr
 

@@ -210,6 +210,20 @@ class TestSteps:
             node.ask(task="save", parameters=0, path="model")
             assert said(node, "saved") == [("model", 4)]
 
+    def test_the_last_local_tensors_are_kept_for_an_export(self, tmp_path):
+        def program():
+            model = nn.Linear(4, 1)
+            run = byzsgd.join(model, local="bias")
+            for value in 1, 2:
+                model.bias.data.fill_(value)
+                run.step()
+
+        with Node(program, steps=2, state=str(tmp_path)) as node:
+            node.finish(node.train(2))
+        with Node(program) as node:
+            node.ask(task="add", parameters=0, state=str(tmp_path), step=2, path=str(tmp_path / "added"))
+        assert (tmp_path / "added").read_bytes().endswith(np.float32(2).tobytes())
+
     def test_servers_evaluate_and_never_train(self):
         with Node(script()) as node:
             assert node.evaluate(np.array([0, 0, 0, 0, 3])) == {"loss": 3, "accuracy": 0.5}

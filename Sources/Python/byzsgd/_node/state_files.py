@@ -14,20 +14,22 @@ from typing import BinaryIO
 from .._errors import warn
 
 # How many files of each kind are kept. A `state` is saved with a checkpoint, a `recent` one at any other step.
-KEPT = {"state": 3, "recent": 2}
+# A `final` one has only the local tensors after the last step, so no worker continues from it.
+KEPT = {"state": 3, "recent": 2, "final": 1}
 
 
-def saved_states(directory: str | None, last: int) -> list[tuple[int, str]]:
+def saved_states(directory: str | None, last: int, with_final: bool = False) -> list[tuple[int, str]]:
     """The steps and the file names of the states up to step `last`, the newest first."""
-    matches = (
-        [re.fullmatch(r"(?:state|recent)-(\d{1,18})", name) for name in os.listdir(directory)] if directory else []
-    )
+    kinds = "|".join(kind for kind in KEPT if with_final or kind != "final")
+    matches = [re.fullmatch(rf"(?:{kinds})-(\d{{1,18}})", name) for name in os.listdir(directory)] if directory else []
     return sorted(((int(match[1]), match[0]) for match in matches if match and int(match[1]) <= last), reverse=True)
 
 
-def save_state(directory: str, step: int, is_checkpoint: bool, write: Callable[[BinaryIO], object]) -> None:
+def save_state(
+    directory: str, step: int, is_checkpoint: bool, write: Callable[[BinaryIO], object], is_final: bool = False
+) -> None:
     """Saves the state with which `step` begins, and removes old ones. A failure is a warning."""
-    kind = "state" if is_checkpoint else "recent"
+    kind = "final" if is_final else "state" if is_checkpoint else "recent"
     new = os.path.join(directory, "new")
     try:
         # Removes an existing file, which may be a link if the run directory comes from another person.
@@ -38,7 +40,8 @@ def save_state(directory: str, step: int, is_checkpoint: bool, write: Callable[[
             file.flush()
             os.fsync(file.fileno())
         os.replace(new, os.path.join(directory, f"{kind}-{step}"))
-        for name in [name for _, name in saved_states(directory, step) if name.startswith(kind)][KEPT[kind] :]:
+        same = [name for _, name in saved_states(directory, step, is_final) if name.startswith(kind)]
+        for name in same[KEPT[kind] :]:
             os.unlink(os.path.join(directory, name))
     # PyTorch raises RuntimeError if the disk is full. ValueError means that the state cannot be saved.
     except (OSError, RuntimeError, ValueError) as error:

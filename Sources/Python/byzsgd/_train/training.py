@@ -154,6 +154,9 @@ class Training:
         self.check_skipped(worker.skipped, losses)
         if (self.program.optimizer or runtime.network.local) and runtime.wants_save(request.saves_state):
             runtime.save(request.step + 1, request.saves_state, {})
+        # A program that does not validate gets no final request.
+        if request.position + request.full_local_steps == request.steps:
+            runtime.save_final(request.step + 1)
         runtime.network.check(request)
         if mechanism:
             return GradientAnswer(loss=None, resets=runtime.resets, epsilon=mechanism.report_epsilon())

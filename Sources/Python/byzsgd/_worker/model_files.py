@@ -60,7 +60,7 @@ def saved_local(network: Network, request: FileRequest) -> dict[str, torch.Tenso
     """The local tensors that the worker had with the model of the request, or last before it."""
     if not network.local:
         raise ProgramError("its model has no local tensors: leave out --local")
-    state, is_damaged = StateFiles(request.state, network.changing_elements).read(request.step)
+    state, is_damaged = StateFiles(request.state, network.changing_elements).read(request.step, with_final=True)
     if is_damaged or not state or not isinstance(state["local"], dict):
         raise ProgramError(
             f"{request.state} has no usable local tensors up to step {request.step}. Only a launched worker saves "
@@ -69,7 +69,7 @@ def saved_local(network: Network, request: FileRequest) -> dict[str, torch.Tenso
     for name, tensor in network.local.items():
         if getattr(state["local"].get(name), "shape", None) != tensor.shape:
             raise ProgramError(f"the worker has saved no local tensor {name} of this shape: name the run's program")
-    step, _ = saved_states(request.state, request.step)[0]
+    step, _ = saved_states(request.state, request.step, with_final=True)[0]
     if step != request.step:
         warn(f"the local tensors are those of step {step}, and the common ones those of step {request.step}")
     warn(

@@ -32,12 +32,12 @@ class StateFiles:
         self.limit = (16 << 20) + 1024 * elements
         self._save_after = 0.0
 
-    def read(self, step: int) -> tuple[Any, bool]:
+    def read(self, step: int, with_final: bool = False) -> tuple[Any, bool]:
         """The newest state of `step` or an earlier one, or None; and whether a newer one is damaged."""
         if self.directory is None:
             return None, False
         is_damaged = False
-        for saved, name in saved_states(self.directory, step):
+        for saved, name in saved_states(self.directory, step, with_final):
             try:
                 with open_within(self.directory, name, limit=self.limit) as file:
                     state = safetensors.read_state(file)
@@ -47,18 +47,21 @@ class StateFiles:
                 warn(f"cannot use the saved state {name}: {error}")
                 is_damaged = True
                 continue
-            log(f"continues at step {step} with the state of step {saved}")
+            if not with_final:
+                log(f"continues at step {step} with the state of step {saved}")
             return state, is_damaged
         return None, is_damaged
 
     def is_due(self, is_checkpoint: bool) -> bool:
         return self.directory is not None and (is_checkpoint or time.monotonic() >= self._save_after)
 
-    def write(self, state: dict[str, Any], step: int, is_checkpoint: bool) -> None:
+    def write(self, state: dict[str, Any], step: int, is_checkpoint: bool, is_final: bool = False) -> None:
         """Saves the state with which `step` begins."""
         assert self.directory
         start = time.monotonic()
-        save_state(self.directory, step, is_checkpoint, lambda file: safetensors.write_state(file, state, self.limit))
+        save_state(
+            self.directory, step, is_checkpoint, lambda file: safetensors.write_state(file, state, self.limit), is_final
+        )
         now = time.monotonic()
         self._save_after = now + (now - start) / SAVING_SHARE
 

@@ -41,7 +41,8 @@ class Runtime:
         # The further batches of an attack have no state that matters.
         self._files = StateFiles(None if request.draw else request.state, network.changing_elements)
         self._saves = not request.follows
-        self._saved, is_damaged = self._files.read(request.step)
+        self._trains = not request.is_final and not request.stays_at_site
+        self._saved, is_damaged = self._files.read(request.step, with_final=request.is_final and request.stays_at_site)
         self.resets = int(is_damaged and not self._saved)
         self.progress = self._saved and self._saved["progress"]
         self.is_rescheduled = False
@@ -56,6 +57,14 @@ class Runtime:
         """Gives the module the request's model."""
         use_threads(request.threads)
         self.network.load(request.parameters)
+        if request.is_final:
+            self.save_final(request.step)
+
+    def save_final(self, step: int) -> None:
+        """Saves the local tensors that belong to the final model, that of `step`, for `export` and `evaluate`."""
+        if self.network.local and self._trains and self.wants_save(is_checkpoint=True):
+            state = {"parts": [], "local": self.network.local, "length": self._length, "progress": None}
+            self._files.write(state, step, is_checkpoint=False, is_final=True)
 
     def keep(self, values: Iterable[Any], position: int) -> None:
         """Saves the states of these objects from now on, and loads them after a restart.
