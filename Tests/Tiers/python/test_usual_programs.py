@@ -52,6 +52,14 @@ def test_a_loss_that_needs_a_whole_batch_gets_one(loss, is_whole):
         assert np.array_equal(node.vectors[1], full) == is_whole
 
 
+def test_a_loss_with_rare_events_gets_its_whole_batch():
+    events = (np.arange(4000) % 401 == 0).astype(float)
+    with trained((np.tile(X, (10, 1)), np.tile(TIMES, 10), events), cox) as node:
+        node.facts["batch"] = 2
+        node.begin_gradient(np.ones(2))
+        assert "unread" in node.answer()
+
+
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float64])
 def test_inputs_get_the_type_of_the_model(dtype):
     metrics = {"error": lambda output, target: abs(output.numpy() - target.numpy()).mean()}

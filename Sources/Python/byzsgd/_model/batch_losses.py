@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
+from typing import NamedTuple
 
 import numpy as np
 import torch
@@ -11,47 +13,108 @@ from .examples import Examples, Rows
 from .network import Network
 from .tensors import is_half, rows_of
 
-# The majority of so many batches of up to this size decides, so that no single example does.
-BATCHES = 5
+# Even a small data set is divided into so many batches.
+MIN_BATCHES = 5
 MAX_SIZE = 64
+# What rounding may change, as a share of the losses.
+TOLERANCE = 1e-4
+HALF_TOLERANCE = 0.03
+# Once most batches have agreed with their halves, only a clear difference counts.
+LATE_TOLERANCE = 3e-3
 
 
-def needs_whole_batch(network: Network, examples: Examples, random: np.random.Generator, batch: int) -> bool:
+class Search(NamedTuple):
+    """When the search for batches that differ from their halves ends. No example is in two batches.
+
+    Attributes:
+        differing: So many show that the loss needs a whole batch. Above 1, no single example can show that.
+        agreeing: So many show that it does not. More of them also find a rare term beside an ordinary loss.
+        max_batches: This includes those that show nothing, such as a batch without an event under a Cox loss.
+    """
+
+    differing: int
+    agreeing: int
+    max_batches: int
+
+
+# For a worker that is slow already, for a private worker, and for a private program whose operator tries it alone.
+QUICK = Search(differing=3, agreeing=3, max_batches=256)
+THOROUGH = Search(differing=3, agreeing=32, max_batches=512)
+EXHAUSTIVE = Search(differing=1, agreeing=256, max_batches=4096)
+
+
+def needs_whole_batch(
+    network: Network, examples: Examples, random: np.random.Generator, batch: int, search: Search = QUICK
+) -> bool:
     """Whether the loss of a batch is neither the mean nor the sum of the losses of its halves.
 
-    Smaller batches then train another model. This uses the module's current parameters, in evaluation mode, and at
-    most `batch` examples at a time.
+    Smaller batches then train another model. This uses the module's current parameters, in evaluation mode, and
+    batches of about `batch` examples.
     """
-    size = max(4, min(MAX_SIZE, batch, len(examples) // BATCHES) // 2 * 2)
-    batches = np.resize(random.permutation(len(examples)), (BATCHES, size))
+    size = max(4, min(MAX_SIZE, batch, len(examples) // MIN_BATCHES) // 2 * 2)
+    count = min(search.max_batches, max(MIN_BATCHES, len(examples) // size))
     network.module.eval()
-    return sum(differs_from_halves(network, examples, rows) for rows in batches) > BATCHES / 2
+    tolerance = HALF_TOLERANCE if any(map(is_half, network.module.parameters())) else TOLERANCE
+    votes = {True: 0, False: 0, None: 0}
+    for rows in np.resize(random.permutation(len(examples)), (count, size)):
+        try:
+            with torch.no_grad():
+                votes[differs_from_halves(network, examples, rows, tolerance)] += 1
+        except Exception:
+            # The training reports errors, or skips such examples.
+            votes[False] += 1
+        if votes[True] == search.differing or votes[False] == search.agreeing:
+            break
+        if votes[False] > MIN_BATCHES / 2:
+            tolerance = max(tolerance, LATE_TOLERANCE)
+    return votes[True] == search.differing
 
 
-def differs_from_halves(network: Network, examples: Examples, rows: Rows) -> bool:
-    def loss_and_weight(batch: object) -> tuple[float, float]:
-        _, _, loss, comparison = network.apply(batch)
+def differs_from_halves(network: Network, examples: Examples, rows: Rows, tolerance: float) -> bool | None:
+    """None if the batch shows nothing, because its loss is not finite, or the same for all of its parts."""
+    batch, used = examples.at(rows, replaces=True)
+
+    def loss_and_weight(positions: list[int]) -> tuple[float, float]:
+        # Parts of one batch have the same padding and augmentation.
+        _, _, loss, comparison = network.apply(rows_of(batch, len(used), positions))
         # PyTorch's losses do not count ignored targets.
         weights = [comparison.weight(call.result) for call in comparison.calls]
         return float(loss), next(filter(None, weights), 1)
 
-    try:
-        batch, used = examples.at(rows, replaces=True)
-        half = len(used) // 2
-        if 2 * half != len(used):
-            return False
-        with torch.no_grad():
-            whole, _ = loss_and_weight(batch)
-            again, _ = loss_and_weight(batch)
-            # Parts of one batch have the same padding and augmentation.
-            parts = [loss_and_weight(rows_of(batch, len(used), part)) for part in (slice(half), slice(half, None))]
-    except Exception:
-        # The training reports errors, or skips such examples.
-        return False
-    # Nothing follows from a loss that is random or NaN.
-    if whole != again:
-        return False
+    def loss_of(positions: list[int]) -> float:
+        return loss_and_weight(positions)[0]
+
+    half = len(used) // 2
+    first = list(range(half))
+    second = list(range(half, 2 * half))
+    whole = loss_of(first + second)
+    if whole == 0 or not math.isfinite(whole):
+        return None
+    # A mean over no target is NaN.
+    parts = [(0 if math.isnan(loss) else loss, weight) for loss, weight in map(loss_and_weight, (first, second))]
+    if all(loss == whole for loss, _ in parts):
+        return None
     total = sum(loss for loss, _ in parts)
     mean = sum(loss * weight for loss, weight in parts) / sum(weight for _, weight in parts)
-    tolerance = 0.03 if any(map(is_half, network.module.parameters())) else 1e-4
-    return not any(math.isclose(whole, expected, rel_tol=tolerance) for expected in (mean, total / 2, total))
+    margin = tolerance * max(abs(loss) for loss, _ in parts)
+    if any(abs(whole - expected) <= margin for expected in (mean, total / 2, total)):
+        return False
+    # Nothing follows from a loss that is random.
+    return whole == loss_of(first + second) and not is_masked_mean(loss_of, first, second, margin)
+
+
+def is_masked_mean(loss_of: Callable[[list[int]], float], first: list[int], second: list[int], margin: float) -> bool:
+    """Whether a batch's loss is a mean in which some examples do not count, so that its halves weigh differently.
+
+    If the halves have the losses 1 and 4, and the batch has 2, the first half weighs twice as much as the second. A
+    batch with the first half twice must then have (4 * 1 + 4) / 5, up to `margin`.
+    """
+    one, other, whole = map(loss_of, (first, second, first + second))
+    if not (one < whole < other or other < whole < one):
+        return False
+    share = (whole - other) / (one - other)
+    expected = (2 * share * one + (1 - share) * other) / (1 + share)
+    if not abs(loss_of(first + first + second) - expected) <= margin:
+        return False
+    # Other weights, such as those of classes, would cancel for a single example. Some programs need two rows.
+    return any(loss_of([position, position]) == 0 for position in first + second)
