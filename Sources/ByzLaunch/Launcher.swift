@@ -17,6 +17,7 @@ public final class Launcher {
   private var progress: RunProgress
   private var nodes: RunWatch
   private var checkpoints: CheckpointWatch
+  private var siteWarnings: SiteWarnings
 
   /// - Parameters:
   ///   - topology: every server needs an address.
@@ -35,6 +36,7 @@ public final class Launcher {
     progress = RunProgress(of: topology, in: directory)
     nodes = RunWatch(of: topology, in: directory, advise: advise)
     checkpoints = CheckpointWatch(of: topology, in: directory)
+    siteWarnings = SiteWarnings(of: topology, in: directory)
   }
 
   /// Runs all nodes to their end and writes the summary.
@@ -72,7 +74,7 @@ public final class Launcher {
     let messages = nodes.note(
       nodeGroup.exits, at: progress.step, finished: progress.finished, transferring: nodeGroup.transferring,
       unreachable: nodeGroup.unreachable)
-    for message in messages { display.show(message) }
+    for message in messages + siteWarnings.newMessages() { display.show(message) }
     if let message = checkpoints.newFailures() { display.show(message) }
     progress.sight = RunStall.Sight(
       launchedAt: launchedAt, down: Set(nodeGroup.exits.keys), unreachable: nodeGroup.unreachable)

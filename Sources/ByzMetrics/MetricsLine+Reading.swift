@@ -85,7 +85,7 @@ extension MetricsLine {
         step: step, samples: fields.overheard ?? fields.estimated ?? 0, areOverheard: fields.overheard != nil)
     }
     if let step = fields.adapted, let share = fields.work { return .adapted(step: step, share: share) }
-    if let step = fields.spent, let epsilon = fields.epsilon { return .spent(step: step, epsilon: epsilon) }
+    if let step = fields.spent { return .spent(step: step, epsilon: fields.epsilon) }
     if let step = fields.nonfinite { return .nonFinite(step: step) }
     if let step = fields.counted, let momentums = fields.momentums {
       var workers: [NodeID: MomentumCounts] = [:]

@@ -46,7 +46,8 @@ public enum MetricsEvent: Equatable, Sendable {
   /// A worker's fallbacks since the run's start. Written when they have changed.
   case fellBack(Fallbacks)
   /// What a private worker has spent on the run, including repeated steps and a few that it has paid in advance.
-  case spent(step: Int, epsilon: Double)
+  /// Nil if its ledger lacks the beginning of the run. Earlier values are then no total either.
+  case spent(step: Int, epsilon: Double?)
   /// A worker rejected a server's model. `value` is what a filter measured, and `bound` the highest value that it
   /// accepts.
   case rejected(step: Int, server: NodeID, reason: String, value: Double?, bound: Double?)

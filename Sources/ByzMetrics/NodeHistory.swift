@@ -150,7 +150,8 @@ package struct NodeHistory: Sendable {
         loss: loss.flatMap { Plausible.isMetric($0) ? $0 : nil },
         metrics: Plausible.areNames(reportedMetrics.keys)
           ? reportedMetrics.filter { Plausible.isMetric($0.value) } : [:])
-    case .spent(let step, let epsilon) where metrics.steps ~= step && epsilon >= 0 && Plausible.isMetric(epsilon):
+    case .spent(_, nil): spending = []
+    case .spent(let step, let epsilon?) where metrics.steps ~= step && epsilon >= 0 && Plausible.isMetric(epsilon):
       if spending.count >= 2048 { spending.removeFirst(1024) }
       spending.append((step, epsilon))
     case .counted(let step, let workers) where metrics.steps ~= step:

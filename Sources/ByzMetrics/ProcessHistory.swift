@@ -9,6 +9,8 @@ package struct ProcessHistory: Sendable {
   package private(set) var starts = 0
   /// Whether the last process is ready for its first step.
   package private(set) var isReady = false
+  /// Whether a process has charged a privacy ledger.
+  package private(set) var hasSpent = false
   package private(set) var fallbacks = Fallbacks()
   package private(set) var repeated = RepeatedSteps()
   private var lastSent: [String: TrafficCounters.Sent] = [:]
@@ -43,6 +45,7 @@ package struct ProcessHistory: Sendable {
       lastSent = [:]
       if case .continued = event { starts = 1 } else { starts += 1 }
     case .ready: isReady = true
+    case .spent: hasSpent = true
     case .fellBack(let counts) where counts.arePlausible: fallbacks = counts
     case .repeated(let steps) where Plausible.isCount(steps.count): repeated = steps
     case .sent(let sent):

@@ -22,7 +22,8 @@ final class Gradients {
 
   /// - Parameter state: the directory in which a user's program keeps its state.
   init(
-    of worker: NodeID, in topology: Topology, keepingIn state: String?, best: BestModelWriter, mailbox: Mailbox,
+    of worker: NodeID, in topology: Topology, keepingIn state: String?, privateStart: PrivateRun.Start,
+    best: BestModelWriter, mailbox: Mailbox,
     failed: @escaping @Sendable (any Error) -> Void
   ) {
     self.best = best
@@ -32,7 +33,7 @@ final class Gradients {
     thread = WorkThread(
       name: "gradients",
       prepare: {
-        let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state)
+        let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state, privateStart: privateStart)
         mailbox.post(.ready)
         return source
       }, failed: failed)

@@ -10,12 +10,14 @@ extension GradientPlan {
   ///   - state: the directory in which the user's program keeps the worker's state; nil for none.
   ///   - common: examples that workers of this process share.
   ///   - staysAtSite: whether the results serve only the site's verdict. They have no noise, and must not be sent.
+  ///   - privateStart: whether a private worker has spent on this run before.
   package static func source(
     of worker: NodeID, in topology: Topology, keepingIn state: String? = nil, sharing common: CommonExamples? = nil,
-    staysAtSite: Bool = false
+    staysAtSite: Bool = false, privateStart: PrivateRun.Start = .new
   ) throws -> any GradientSource {
     let applied = topology.with { if staysAtSite { $0.training.privacy = nil } }
     var run = WorkloadRun(of: worker, in: applied, keepingIn: state, sharing: common)
+    run.privacy?.start = privateStart
     run.staysAtSite = staysAtSite
     // Under a limit, the worker has trained on all of its examples, whatever the partition is.
     if staysAtSite && Ledger.isCurrentLimited { run.usesAllExamples = true }

@@ -20,6 +20,16 @@ public enum NodeResumption: Sendable {
   case ofOne
   /// All nodes were stopped, and continue from their checkpoints.
   case ofAll
+
+  /// Whether a private worker continues a run on which it has spent, given its `earlier` processes.
+  func privateStart(after earlier: ProcessHistory) -> PrivateRun.Start {
+    switch self {
+    case .none: earlier.hasSpent ? .unknown : .new
+    case .ofOne: earlier.hasSpent ? .resumed : .unknown
+    // Without any earlier process, the worker has lost its files, or is a new member.
+    case .ofAll: earlier.hasSpent || earlier.began == nil ? .resumed : .unknown
+    }
+  }
 }
 
 /// One real node: drives a machine with the network, gradients, a clock and a disk.
@@ -50,6 +60,7 @@ public final class Node {
   let restartRecord: RestartRecord
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
+  private let privateStart: PrivateRun.Start
 
   // What the operator sees.
   let log: NodeLog
@@ -97,6 +108,7 @@ public final class Node {
     if resumption == .none { unlink(directory.summary(of: id)) }
     record = try NodeRecord(
       of: id, in: topology, directory: directory, isContinued: resumption == .ofAll, logger: logger, usesThread: true)
+    privateStart = resumption.privateStart(after: record.earlierProcesses)
     let hasProgram = id.role == .worker && topology.model.python != nil
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
@@ -203,7 +215,9 @@ public final class Node {
     switch id.role {
     case .worker:
       let best = BestModelWriter(BestModels(of: id, in: topology, directory: directory), logger: logger)
-      gradients = Gradients(of: id, in: topology, keepingIn: programState, best: best, mailbox: mailbox, failed: failed)
+      gradients = Gradients(
+        of: id, in: topology, keepingIn: programState, privateStart: privateStart, best: best, mailbox: mailbox,
+        failed: failed)
     case .server:
       evaluations = Evaluations(
         in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox, failed: failed)

@@ -268,7 +268,7 @@ public struct GradientSample: Sendable {
   public var resets = 0
   /// What the user's program has newly warned of.
   public var warnings: [String] = []
-  /// What a private worker has spent on the run so far; nil if that has not changed.
+  /// What a private worker has spent on the run so far; nil if that has not changed, and NaN if it is unknown.
   public var epsilon: Double?
 
   package static let ignoredWorkText =

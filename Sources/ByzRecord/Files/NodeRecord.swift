@@ -48,6 +48,8 @@ package final class NodeRecord {
   /// The trained part of the initial model, while a server has had no other.
   private var unmovedModel: Vector?
   private var unevaluatedModel: Vector?
+  /// What the node's metrics say of the processes before this one.
+  package let earlierProcesses: ProcessHistory
   package var step: Int { known.step }
 
   /// From so many parameters on, a pass over a model takes longer than to wake a thread.
@@ -84,6 +86,7 @@ package final class NodeRecord {
       topologyDigest: topology.digestText, version: Version.current)
     var earlier = directory.metricsFollower(of: id, in: topology)
     earlier.update()
+    earlierProcesses = earlier.processes
     fallbacks = earlier.processes.fallbacks
     writtenFallbacks = fallbacks
     repeated = earlier.processes.repeated
@@ -108,7 +111,11 @@ package final class NodeRecord {
   }
 
   /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
-  package func note(epsilon: Double, step: Int) { write(.spent(step: step + 1, epsilon: epsilon)) }
+  ///
+  /// An `epsilon` of NaN means that this is unknown.
+  package func note(epsilon: Double, step: Int) {
+    write(.spent(step: step + 1, epsilon: epsilon.isNaN ? nil : epsilon))
+  }
 
   /// Records that the node enters a generation, after `claimants` have claimed a restart.
   package func note(generation: Int, claimants: [NodeID]) {

@@ -115,6 +115,18 @@ package struct Ledger: Sendable, Equatable {
 
 /// What a program needs to know of a private run.
 package struct PrivateRun: Encodable, Sendable {
+  /// What a node can tell of whether its worker has spent on this run before. The program then asks the ledger.
+  package enum Start: String, Encodable, Sendable {
+    case new, resumed
+    /// For example under a supervisor, which passes `--resume` to a new node and to one that has lost its files.
+    case unknown
+  }
+
+  /// Tells the programs of this process that only the site's operator reads their standard error.
+  ///
+  /// - Parameter command: the command that the operator has typed; nil if the output may go to a node's log.
+  package static func declareTerminal(of command: String?) { setenv("BYZSGD_TERMINAL", command ?? "", 1) }
+
   let settings: Privacy
   /// The run's name, for the ledger.
   let name: String
@@ -124,6 +136,7 @@ package struct PrivateRun: Encodable, Sendable {
   var ledger: String?
   /// What identifies a simulation, whose workers have no state directory with a secret.
   var session: String?
+  package var start = Start.new
 
   package init(_ settings: Privacy, name: String) {
     self.settings = settings

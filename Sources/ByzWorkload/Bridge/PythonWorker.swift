@@ -22,10 +22,13 @@ final class PythonWorker {
     let unread: [String]?
     let warnings: [String]?
     let epsilon: Double?
+    /// Whether the ledger lacks the beginning of the run, so that no `epsilon` can be stated.
+    let isEpsilonUnknown: Bool?
 
     enum CodingKeys: String, CodingKey {
       case loss, examples, validation, unread, resets, warnings, epsilon
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
+      case isEpsilonUnknown = "is_epsilon_unknown"
     }
   }
 
@@ -33,7 +36,7 @@ final class PythonWorker {
 
   let model: PythonModel
   let index: Int
-  let run: WorkloadRun
+  private(set) var run: WorkloadRun
   private var validation: ValidationSchedule?
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
@@ -100,7 +103,9 @@ final class PythonWorker {
       validation: try answer.validation?.evaluation(by: model.program.path),
       ignoresWork: answer.unread?.isEmpty == false)
     sample.warnings = answer.warnings ?? []
-    sample.epsilon = answer.epsilon
+    sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
+    // The program may be restarted while its node runs on.
+    if sample.epsilon != nil { run.privacy?.start = .resumed }
     if draw == 0 { sample.resets = newResets(in: answer) }
     return sample
   }

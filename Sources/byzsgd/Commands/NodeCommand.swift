@@ -81,6 +81,7 @@ struct NodeCommand: Command {
     launcher.endWithParent()
     // A Python program may choose its device by this variable.
     setenv("BYZSGD_NODE", id, 1)
+    PrivateRun.declareTerminal(of: quiet ? nil : "node")
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     let written = try code.prepare(

@@ -6,6 +6,7 @@ import ByzReport
 import ByzSimulation
 import ByzSystem
 import ByzTopology
+import ByzWorkload
 import Foundation
 
 struct TryCommand: Command {
@@ -38,6 +39,7 @@ struct TryCommand: Command {
   @OptionGroup var terminal: TerminalOptions
 
   func perform() throws -> Int32 {
+    PrivateRun.declareTerminal(of: "try")
     let display = Display(isQuiet: terminal.quiet)
     let (topology, length) = try prepare()
     let directory = try destination.directory(for: topology)

@@ -8,6 +8,7 @@ import math
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -31,6 +32,8 @@ from node import Failed, Node  # noqa: E402
 
 # Tests fork this process.
 torch.set_num_threads(1)
+# Each fork would otherwise repeat the imports of the first call.
+torch.func.grad(torch.sin)(torch.zeros(()))
 
 
 def request(ledger, **settings):
@@ -153,6 +156,7 @@ REJECTED = {
 def test_what_cannot_learn_is_rejected(tmp_path, message):
     with private_node(REJECTED[message], tmp_path) as node, pytest.raises(Failed, match=message):
         node.gradient(node.start())
+    assert charged(tmp_path) == 0
 
 
 def squeezed(output, target):
@@ -447,6 +451,7 @@ def test_a_killed_run_is_in_the_ledger_and_resumes(site):
         for process in [launcher.pid, *(int(word) for file in children for word in file.read_text().split())]:
             os.kill(process, signal.SIGKILL)
     assert charged("byzsgd/ledgers/scans") >= metrics.read_text().count('"selected"')
+    shutil.rmtree("run/nodes/worker-0/program-state")
     summary = json.JSONDecoder().raw_decode(site("resume run --code program.py --json --quiet"))[0]
     assert summary["accuracy"] > 0.9 and 0.8 < summary["workers"][0]["epsilon"] <= 1
     assert (

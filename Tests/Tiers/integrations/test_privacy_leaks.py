@@ -4,10 +4,12 @@ Both get equal weights, equal noise, and equal draws of their common examples.
 """
 
 import math
+from functools import partial
 
 import numpy as np
 import pandas
 import pytest
+import remembering
 import torch
 from test_privacy import Failed, limited, private_node
 from torch import nn
@@ -15,7 +17,8 @@ from torch.nn import functional
 from torch.utils.checkpoint import checkpoint
 
 import byzsgd
-from byzsgd._privacy import isolation, mechanism, per_example, plan
+from byzsgd._model.network import Network
+from byzsgd._privacy import isolation, mechanism, message, per_example, plan
 from byzsgd._privacy.ledger import Ledger
 
 COUNT = 100
@@ -57,6 +60,19 @@ class Remembering(nn.Linear):
         elif self.training:
             self.mean = 0.9 * self.mean + 0.1 * rows.mean(0)
         return super().forward(rows - self.mean - self.helper.mean - self.kept - 0.1 * sum(self.seen))
+
+
+class Centering(nn.Linear):
+    """Has its statistic as a frozen parameter, as the layers of Keras do."""
+
+    def __init__(self):
+        super().__init__(4, 2)
+        self.running_mean = nn.Parameter(torch.zeros(4), requires_grad=False)
+
+    def forward(self, rows):
+        if self.training:
+            self.running_mean.lerp_(rows.mean(0), 0.1)
+        return super().forward(rows - self.running_mean)
 
 
 class Coupled(nn.Linear):
@@ -104,6 +120,8 @@ def binary(output, target):
 WAYS = "assigned", "in place", "not persistent", "list", "parameter", "helper"
 PROGRAMS = {
     **{way: {"model": lambda way=way: Remembering(way)} for way in WAYS},
+    **{f"drawn {number}": {"model": partial(remembering.Drawn, number)} for number in range(remembering.MODULES)},
+    "frozen statistic": {"model": Centering},
     "local": {"model": lambda: Remembering("local"), "local": "kept"},
     "missing label": {"data": lambda _, count: (INPUTS[:count], pandas.Series([*COUNT * [1], None][:count]))},
     "coupled": {"model": Coupled},
@@ -117,9 +135,28 @@ PROGRAMS = {
 }
 
 
-def plant_kept_buffers():
-    isolation.ModuleState.restore = lambda _: None
-    mechanism.checks.can_vectorize = lambda *_: False
+def plant_kept_frozen_parameters():
+    """An example stays in a frozen parameter."""
+    save = isolation.ModuleState._save
+
+    def forgetful(state, value):
+        return [] if isinstance(value, nn.Parameter) and not value.requires_grad else save(state, value)
+
+    isolation.ModuleState._save = forgetful
+
+
+def plant_statistics_of_the_module():
+    """The message also has what has stayed in the module."""
+    plant_kept_frozen_parameters()
+
+    class Exposed(message.ShieldedModel):
+        def __init__(self, exposed):
+            super().__init__(exposed)
+            self.sent = exposed.sent
+
+        write = Network.write
+
+    mechanism.ShieldedModel = Exposed
 
 
 def plant_counted_examples():
@@ -158,7 +195,8 @@ def view(name, count, directory, plant):
     def program():
         noise = np.random.default_rng(1)
         mechanism.gaussian = lambda size: torch.from_numpy(noise.standard_normal(size))
-        mechanism.drawn = lambda size, rate: np.flatnonzero(np.random.default_rng(2).random(size) < rate)
+        # The example that differs comes first, so that it could reach all others.
+        mechanism.drawn = lambda size, rate: np.flatnonzero(np.random.default_rng(2).random(size) < rate)[::-1].copy()
         plant()
         byzsgd.train(**{**options, "data": lambda worker: options["data"](worker, count)})
 
@@ -166,7 +204,9 @@ def view(name, count, directory, plant):
     ledger = limited(directory / str(count), 100, examples=DECLARED)
     steps = []
     with private_node(program, ledger, {"noise": NOISE}, **topology) as node:
-        for step, model in enumerate(hostile_models(node.start())):
+        models = list(hostile_models(node.start()))
+        # Drawn modules are slow, and write at any weights.
+        for step, model in enumerate(models[:2] if name.startswith("drawn") else models):
             node.begin_gradient(model, step)
             answer = node.answer()
             steps.append((node.vectors[1].copy(), answer))
@@ -197,7 +237,8 @@ def test_one_example_moves_only_the_noisy_sum_and_by_at_most_the_bound(tmp_path,
 @pytest.mark.parametrize(
     "name, plant, leak",
     [
-        ("assigned", plant_kept_buffers, "statistics"),
+        ("frozen statistic", plant_statistics_of_the_module, "statistics"),
+        ("drawn 0", plant_kept_frozen_parameters, "sum"),
         ("shared", plant_counted_examples, "sum"),
         ("shared", plant_chosen_examples, "sum"),
         ("sum", plant_scaling_by_the_batch, "sum"),
@@ -205,6 +246,33 @@ def test_one_example_moves_only_the_noisy_sum_and_by_at_most_the_bound(tmp_path,
 )
 def test_a_planted_leak_is_found(tmp_path, name, plant, leak):
     assert leak in leaks(name, tmp_path, plant)
+
+
+def test_an_example_that_stays_in_the_module_is_found_in_the_sum_but_not_sent(tmp_path):
+    assert leaks("frozen statistic", tmp_path, plant_kept_frozen_parameters) - {"output", "answer"} == {"sum"}
+
+
+@pytest.mark.parametrize("write", remembering.WRITES)
+@pytest.mark.parametrize("holder", remembering.HOLDERS)
+def test_each_write_lasts_until_the_end_of_its_example(holder, write):
+    memory = remembering.Memory(holder, write, is_in_queue=False)
+    state = isolation.ModuleState(Network(nn.Sequential(linear(), memory), None))
+    rows = torch.ones(1, 4, requires_grad=True)
+    for _ in range(2):
+        with state.isolated():
+            earlier = memory(rows)
+            assert not earlier.any()
+            assert not earlier.requires_grad
+            assert memory(rows).all()
+
+
+def test_a_large_frozen_layer_is_not_copied():
+    module = nn.Sequential(nn.Linear(4, 100), nn.Linear(100, 100).requires_grad_(False))
+    address = module[1].weight.data_ptr()
+    with isolation.ModuleState(Network(module, None)).isolated():
+        module(INPUTS[:1]).sum().backward()
+        # `data_ptr` would count as a write.
+        assert torch._C._data_address(module[1].weight) == address
 
 
 def test_only_the_ledger_tells_of_names_that_differ(tmp_path):

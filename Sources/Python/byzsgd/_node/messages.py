@@ -178,6 +178,8 @@ class GradientAnswer:
     steps_alone: int | None = None
     # What a private worker has spent on the run, if that has changed.
     epsilon: float | None = None
+    # In place of `epsilon`, if the ledger lacks the beginning of the run.
+    is_epsilon_unknown: bool = False
 
 
 def fields_of(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:

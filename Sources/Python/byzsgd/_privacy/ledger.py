@@ -59,6 +59,9 @@ class Charge:
         time: In seconds since 1970.
         unusable: How often an example has counted as 0 since the account's previous charge.
         note: What else the site should know about its data, and no other site may.
+        has_mostly_failed: Whether most examples have counted as 0 over many gradients.
+        directory: The worker's state directory, by which it finds the account if it loses that; empty without one.
+        is_partial: Whether the account was opened in the middle of its run.
     """
 
     account: str
@@ -70,6 +73,9 @@ class Charge:
     time: int = 0
     unusable: int = 0
     note: str = ""
+    has_mostly_failed: bool = False
+    directory: str = ""
+    is_partial: bool = False
 
     @property
     def cost(self) -> Cost:
@@ -151,7 +157,10 @@ class Ledger:
     def _add(self, charge: Charge) -> None:
         previous = self.accounts.get(charge.account, dataclasses.replace(charge, gradients=0, unusable=0))
         self.accounts[charge.account] = dataclasses.replace(
-            charge, gradients=previous.gradients + charge.gradients, unusable=previous.unusable + charge.unusable
+            charge,
+            gradients=previous.gradients + charge.gradients,
+            unusable=previous.unusable + charge.unusable,
+            has_mostly_failed=previous.has_mostly_failed or charge.has_mostly_failed,
         )
         self.costs[charge.account] = self.costs.get(charge.account, accounting.NOTHING) + charge.cost
         self._first = self._first or charge
@@ -221,6 +230,8 @@ class Ledger:
                 f"{charge.gradients} gradients, rate {charge.rate:.3g}, noise {charge.noise:.3g}; epsilon "
                 f"{accounting.epsilon(self.costs[account], delta):.3f} alone"
                 + (f"; an unusable example counted as 0 at least {charge.unusable} times" if charge.unusable else "")
+                + ("; most examples were unusable over many steps" if charge.has_mostly_failed else "")
+                + ("; the run's earlier steps are not in this account" if charge.is_partial else "")
                 + (f"; {charge.note}" if charge.note else "")
             )
         return "\n".join(lines)
@@ -236,30 +247,44 @@ class Account:
         rate: The probability with which each example is drawn.
         planned: The gradients of the run without repeated steps.
         position: How many of them the run has behind it.
+        directory: See `Charge.directory`.
+        is_partial: See `Charge.is_partial`.
 
     Raises:
         ProgramError: The run would exceed a limit, or the ledger cannot be used.
     """
 
     def __init__(
-        self, privacy: dict[str, Any], key: str, worker: str, rate: float, planned: int, position: int
+        self,
+        privacy: dict[str, Any],
+        key: str,
+        worker: str,
+        rate: float,
+        planned: int,
+        position: int,
+        directory: str = "",
+        is_partial: bool = False,
     ) -> None:
         settings = privacy["settings"]
         self.ledger = Ledger(privacy["ledger"])
         self.delta = settings["delta"]
         gradients = accounting.with_reserve(settings, planned)
         self.noise = accounting.planned_noise(settings, rate, planned)
-        self._terms = Charge(key, f"{privacy['name']}, {worker}", rate, self.noise, planned)
+        self._terms = Charge(
+            key, f"{privacy['name']}, {worker}", rate, self.noise, planned, directory=directory, is_partial=is_partial
+        )
+        self.is_partial = is_partial
         allowed = accounting.epsilon(gradients * accounting.gradient_cost(rate, self.noise), self.delta)
         # Sums round otherwise than products.
         self._limit = settings.get("epsilon", allowed) * (1 + 1e-9)
         self._paid = 0
-        # These two go into the next charge.
+        # These three go into the next charge.
         self.unusable = 0
         self.note = ""
-        # What the run has spent; None before the first charge of this process.
-        self.epsilon: float | None = None
+        self.has_mostly_failed = False
         with self.ledger.locked():
+            # What the run has spent.
+            self.epsilon = accounting.epsilon(self.ledger.costs.get(key, accounting.NOTHING), self.delta)
             last = self.ledger.accounts.get(key)
             is_continued = last and (last.rate, last.noise, last.planned) == (rate, self.noise, planned)
             remaining = max(1, planned - position)
@@ -312,7 +337,12 @@ class Account:
                 if count == 1 and (problem := self._excess(1)):
                     raise BudgetError(f"this site leaves the run, since further gradients would exceed {problem}")
                 charge = dataclasses.replace(
-                    self._terms, gradients=count, time=int(time.time()), unusable=self.unusable, note=self.note
+                    self._terms,
+                    gradients=count,
+                    time=int(time.time()),
+                    unusable=self.unusable,
+                    note=self.note,
+                    has_mostly_failed=self.has_mostly_failed,
                 )
                 self.ledger.append(charge, file)
             self._paid = count

@@ -5,14 +5,14 @@ Why one example more or less changes nothing but a noisy sum, and that by at mos
 1. The rate of sampling and the noise follow from a number that the site has declared (`plan.py`).
 2. Each example's gradient is computed alone (`per_example.py`), and leaves no trace in the module (`isolation.py`).
 3. Each gradient is clipped. One that fails or is not finite counts as 0, and never removes another (`ClippedSum`).
-4. The parameters get only the noisy sum as their gradient. All that the worker sends is computed from that.
+4. Only the noisy sum reaches the copies of the parameters, from which the worker makes its message (`message.py`).
 """
 
 from __future__ import annotations
 
-import hashlib
 import math
 import os
+from collections import deque
 from typing import Any
 
 import numpy as np
@@ -20,16 +20,18 @@ import torch
 from numpy.typing import NDArray
 
 from .._errors import ProgramError, some, warn
-from .._model.examples import Examples
+from .._model.examples import Examples, Rows
+from .._model.generators import preserved
 from .._model.network import Network
 from .._model.poison import with_backdoor
 from .._model.tensors import real, rows_of
-from .._node.messages import GradientRequest, Poison
-from .._node.secret import site_secret
+from .._node.messages import GradientAnswer, GradientRequest, Poison
 from . import checks
 from .isolation import ModuleState
-from .ledger import Account
+from .message import ShieldedModel
 from .plan import NoisePlan, declared_examples
+from .resuming import open_account
+from .site import has_terminal, warn_site
 
 # The elements of all gradients that are computed at once. On a CPU, larger chunks would not be reused.
 ELEMENTS = {"cpu": 6 << 20, "other": 1 << 28}
@@ -37,6 +39,8 @@ ELEMENTS = {"cpu": 6 << 20, "other": 1 << 28}
 BLOCK = 1024
 # Gradients are clipped to this share below `clip`, which covers that error.
 MARGIN = 1e-4
+# A site is warned if most examples of so many gradients in a row have counted as 0.
+FAILURE_WINDOW = 10
 
 
 def uniform(count: int) -> NDArray[np.float64]:
@@ -73,7 +77,12 @@ def norms_of(rows: torch.Tensor) -> torch.Tensor:
 class ClippedSum:
     """Sums the clipped gradients of examples, in chunks.
 
-    All chunks have the same size. Other sizes would round otherwise, which hostile weights could amplify.
+    All chunks have the same size. Other sizes would round otherwise, which hostile weights could amplify. A rehearsal
+    finds that size, so the network must have the initial model when this is made.
+
+    Attributes:
+        size: The number of examples in a chunk.
+        obstacle: Why that is 1, although larger chunks would be quicker; None otherwise.
     """
 
     def __init__(self, network: Network, examples: Examples, plan: NoisePlan, poison: Poison | None) -> None:
@@ -85,13 +94,27 @@ class ClippedSum:
         limit = min(512, ELEMENTS["cpu" if self.parameters[0].device.type == "cpu" else "other"] // elements)
         # About 97 % of the draws have at most so many examples.
         usual = plan.batch + 2 * math.sqrt(plan.batch * (1 - plan.rate))
-        is_vectorized = limit > 1 and checks.can_vectorize(self.loss, examples)
-        self.size = math.ceil(usual / math.ceil(usual / limit)) if is_vectorized else 1
+        planned = math.ceil(usual / math.ceil(usual / max(1, limit)))
+        # A function that pads or mixes examples must get only one.
+        is_vectorized = planned > 1 and not examples.collate and checks.can_vectorize(self.loss, examples)
+        self.size = planned if is_vectorized else 1
+        # `example_loss` has rehearsed single examples.
+        while self.size > 1 and not checks.mostly_works(self._rehearse, examples):
+            self.size = math.ceil(self.size / 2)
+        self.obstacle = checks.obstacle_to_chunks(network, examples) if self.size == 1 < planned else None
+
+    def _rehearse(self, rows: Rows) -> None:
+        """Computes a full chunk of these examples as in the run, and discards it."""
+        found, count = self._gradients(np.resize(rows, self.size), ModuleState(self.loss.network))
+        self._add_clipped(found, count, self._zeros())
+
+    def _zeros(self) -> list[torch.Tensor]:
+        return [torch.zeros(real(tensor).numel(), dtype=torch.float64) for tensor in self.parameters]
 
     def of(self, rows: NDArray[Any]) -> tuple[list[torch.Tensor], int]:
         """For each parameter, the flat sum over these examples in 64 bits; and how many of them were usable."""
         state = ModuleState(self.loss.network)
-        sums = [torch.zeros(real(tensor).numel(), dtype=torch.float64) for tensor in self.parameters]
+        sums = self._zeros()
         chunks = (rows[start : start + self.size] for start in range(0, len(rows), self.size))
         return sums, sum(self._add(chunk, sums, state) for chunk in chunks)
 
@@ -103,6 +126,9 @@ class ClippedSum:
             if isinstance(error, ProgramError) and error.__cause__:
                 raise
             return sum(self._add(half, sums, state) for half in np.array_split(rows, 2)) if len(rows) > 1 else 0
+        return self._add_clipped(found, count, sums)
+
+    def _add_clipped(self, found: list[torch.Tensor], count: int, sums: list[torch.Tensor]) -> int:
         if not count:
             return 0
         gradients = [real(each).reshape(self.size, -1)[:count].float().contiguous() for each in found]
@@ -136,67 +162,94 @@ class ClippedSum:
 
 
 class Mechanism:
-    """Computes the private gradients of a worker. When it is made, the network must have the initial model."""
+    """Computes the private gradients of a worker. When it is made, the network must have the initial model.
+
+    Attributes:
+        model: What gets the gradients. The worker must use it in place of the network.
+    """
 
     def __init__(self, network: Network, examples: Examples, request: GradientRequest) -> None:
+        self.model = ShieldedModel(network)
         self.network = network
         self.examples = examples
         self.plan = NoisePlan(request, declared_examples(request.privacy) or len(examples))
         # Like PyTorch's losses, its distributions must not raise an exception for NaN. And tiny numbers are slow.
         torch.distributions.Distribution.set_default_validate_args(False)
         torch.set_flush_denormal(True)
-        checks.reject_unfit(network, examples, request)
-        self.account = self._open_account(request)
+        with preserved():
+            checks.reject_unfit(network, examples, request)
+        self.account = open_account(request, self.plan.rate)
+        self.account.note = self._note_on_data()
         self._reported_epsilon: float | None = None
+        # For each recent gradient, how many more of its examples were unusable than usable.
+        self._excess_failures: deque[int] = deque(maxlen=FAILURE_WINDOW)
         self._sums: dict[Poison | None, ClippedSum] = {}
-        self._clipped_sum(request.poison)
+        if obstacle := self._clipped_sum(request.poison).obstacle:
+            message = f"training.privacy: examples are computed one at a time, which is slow, because {obstacle}"
+            # The summary has the warning, but only at the end of the slow run.
+            warn(message, prints=not has_terminal(request))
+            warn_site(request, message)
         self.plan.warn_if_too_noisy(request.worker.index, sum(tensor.numel() for tensor in network.trained.values()))
 
-    def _open_account(self, request: GradientRequest) -> Account:
-        # The same after a restart of the program, and different in each run. A simulation has no state directory.
-        run = site_secret(request.state) if request.state else request.privacy.get("session") or site_secret(None)
-        key = hashlib.sha256(repr(("ledger", run, request.worker.index, request.draw)).encode()).hexdigest()[:16]
-        name = f"worker-{request.worker.index}" + (f", batch {request.draw} of its attack" if request.draw else "")
-        # A trial does not know how much of a resumed run is paid.
-        position = request.steps if request.privacy["is_trial"] else request.position
-        account = Account(request.privacy, key, name, self.plan.rate, request.steps, position)
+    def _note_on_data(self) -> str:
         notes = []
         if not math.isclose(len(self.examples), self.plan.examples, rel_tol=0.1):
             notes.append(f"the site had {len(self.examples)} examples, and has declared {self.plan.examples}")
         if absent := self.examples.alignment.absent_columns:
             notes.append(f"the data lacked the columns {some(absent)}, which counted as 0")
-        account.note = "; ".join(notes)
-        return account
+        return "; ".join(notes)
 
     def _clipped_sum(self, poison: Poison | None) -> ClippedSum:
         if poison and self.account.ledger.limit:
             raise ProgramError(f"this site has a limit, so it refuses the fault {poison.kind}, which changes examples")
         self.network.begin_training()
         if poison not in self._sums:
-            self._sums[poison] = ClippedSum(self.network, self.examples, self.plan, poison)
+            with preserved():
+                self._sums[poison] = ClippedSum(self.network, self.examples, self.plan, poison)
         return self._sums[poison]
 
     def differentiate(self, request: GradientRequest, position: int) -> None:
-        """Pays for the gradient with this number in the run, and stores it in the parameters."""
+        """Pays for the gradient with this number in the run, and stores it in `model`."""
         clipped = self._clipped_sum(request.poison)
+        copies = [self.model.copies[tensor] for tensor in clipped.parameters]
+        self._watch_failures(request)
         if not self.account.pay(position):
             warn(
                 "the run has gone back by more steps than training.privacy.reserve pays for, so some repeated steps "
                 "have the gradient 0, and the model learns less"
             )
-            for tensor in clipped.parameters:
+            for tensor in copies:
                 tensor.grad = torch.zeros_like(tensor)
             return
+        # The module needs the received statistics, too.
+        self.network.load(request.parameters)
+        self.model.copy_to_module()
         rows = drawn(len(self.examples), self.plan.rate)
         sums, usable = clipped.of(rows)
-        self.account.unusable += len(rows) - usable
-        for tensor, total in zip(clipped.parameters, sums):
+        unusable = len(rows) - usable
+        self.account.unusable += unusable
+        self._excess_failures.append(unusable - usable)
+        for tensor, total in zip(copies, sums):
             noisy = gaussian(len(total)).mul_(self.plan.noise * self.plan.clip).add_(total).div_(self.plan.batch)
             tensor.grad = torch.empty_like(tensor)
             real(tensor.grad).copy_(noisy.float().view(real(tensor).shape))
 
-    def report_epsilon(self) -> float | None:
-        """What the worker has spent on the run; None if that is as at the last call."""
+    def _watch_failures(self, request: GradientRequest) -> None:
+        """Tells the site once if most examples fail. Servers can cause that, so the worker must go on as before."""
+        is_failing = len(self._excess_failures) == FAILURE_WINDOW and sum(self._excess_failures) > 0
+        if is_failing and not self.account.has_mostly_failed:
+            self.account.has_mostly_failed = True
+            warn_site(
+                request,
+                f"most examples of the last {FAILURE_WINDOW} gradients were unusable, so this site spends its budget "
+                "on little but noise. Check the data, the learning rate and the free memory. Do not pass this on: "
+                "servers can cause it, to learn about your examples",
+            )
+
+    def answer(self, resets: int) -> GradientAnswer:
+        """What the node learns beside the message: what the worker has spent on the run, if that has changed."""
         is_new = self.account.epsilon != self._reported_epsilon
         self._reported_epsilon = self.account.epsilon
-        return self.account.epsilon if is_new else None
+        if self.account.is_partial:
+            return GradientAnswer(loss=None, resets=resets, is_epsilon_unknown=is_new)
+        return GradientAnswer(loss=None, resets=resets, epsilon=self.account.epsilon if is_new else None)

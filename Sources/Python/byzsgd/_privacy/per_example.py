@@ -6,14 +6,28 @@ whatever the layers, the loss's reduction and the weights are.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import torch
+from torch.overrides import TorchFunctionMode
 
 from .._model.network import Network
 from .._model.tensors import each_tensor
 from .._node.messages import Poison
-from .isolation import ModuleState, TolerantLosses
+from .isolation import ModuleState
+from .tolerant_losses import TolerantLosses
+
+
+class NoNewData(TorchFunctionMode):
+    """Refuses `tensor.data = value`. Under `torch.func.vmap`, that damages the tensor, and then crashes the process."""
+
+    def __torch_function__(
+        self, function: Callable[..., Any], types: Any, arguments: Any = (), options: dict[str, Any] | None = None
+    ) -> Any:
+        if function == torch.Tensor.data.__set__:
+            raise RuntimeError("torch.func.vmap cannot assign to the data of a tensor")
+        return function(*arguments, **(options or {}))
 
 
 class ExampleLoss(torch.nn.Module):
@@ -41,12 +55,10 @@ class ExampleLoss(torch.nn.Module):
 
     def gradient(self, batch: Any, state: ModuleState) -> list[torch.Tensor]:
         """Like `gradients`, for a batch with `copies` of one example. This works with any module."""
-        try:
+        with state.isolated():
             self.network.forget_gradients()
             self(batch).backward()
-        finally:
-            state.restore()
-        found = [torch.zeros_like(each) if each.grad is None else each.grad for each in self.private.values()]
+            found = [torch.zeros_like(each) if each.grad is None else each.grad for each in self.private.values()]
         return [each.to_dense()[None] for each in found]
 
     def gradients(self, batch: Any, state: ModuleState, randomness: str = "different") -> list[torch.Tensor]:
@@ -57,12 +69,10 @@ class ExampleLoss(torch.nn.Module):
 
         def loss(parameters: dict[str, torch.Tensor], example: Any) -> torch.Tensor:
             alone = each_tensor(example, lambda tensor: torch.stack([tensor] * self.copies))
-            return torch.func.functional_call(self, parameters, (alone,))
+            with NoNewData():
+                return torch.func.functional_call(self, parameters, (alone,))
 
-        parameters = {name: tensor.detach() for name, tensor in self.private.items()}
-        try:
-            with torch.no_grad():
-                found = torch.func.vmap(torch.func.grad(loss), (None, 0), randomness=randomness)(parameters, batch)
-        finally:
-            state.restore()
+        with state.isolated(), torch.no_grad():
+            parameters = {name: tensor.detach() for name, tensor in self.private.items()}
+            found = torch.func.vmap(torch.func.grad(loss), (None, 0), randomness=randomness)(parameters, batch)
         return list(found.values())

@@ -20,6 +20,11 @@ from .optimizer import is_finite
 if TYPE_CHECKING:
     from .._privacy.mechanism import Mechanism
 
+SEVERAL_GRADIENTS = (
+    "training.privacy: the optimizer computes several gradients of one batch, and each would cost as much as a step: "
+    "use one that needs no closure, such as AdamW"
+)
+
 
 class Batch:
     """A worker's mini-batch. In a reproducible run, seed, worker, step and draw determine all that it draws."""
@@ -100,10 +105,7 @@ class PrivateBatch:
     def differentiate(self) -> float:
         """Stores a private gradient in the parameters, and returns 0."""
         if self.is_used:
-            raise ProgramError(
-                "training.privacy: the optimizer computes several gradients of one batch, and each would cost as much "
-                "as a step: use one that needs no closure, such as AdamW"
-            )
+            raise ProgramError(SEVERAL_GRADIENTS)
         self.is_used = True
         self.mechanism.differentiate(self.request, self.number)
         return 0.0

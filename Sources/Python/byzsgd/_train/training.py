@@ -7,6 +7,7 @@ import warnings
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -29,9 +30,9 @@ from .._node.turns import in_turn
 from .._worker.model_files import handle_file
 from .._worker.runtime import Runtime, use_threads
 from .balance import RowsByClass, check_sampler
-from .batches import Batch, PrivateBatch
+from .batches import SEVERAL_GRADIENTS, Batch, PrivateBatch
 from .descent import Descent
-from .optimizer import Optimizer
+from .optimizer import Optimizer, needs_closure
 from .program import Program
 from .survey import common_names
 
@@ -159,7 +160,7 @@ class Training:
             runtime.save_final(request.step + 1)
         runtime.network.check(request)
         if mechanism:
-            return GradientAnswer(loss=None, resets=runtime.resets, epsilon=mechanism.report_epsilon())
+            return mechanism.answer(runtime.resets)
         return GradientAnswer(mean_loss(losses), validation, left_out=len(own.skipped), resets=runtime.resets)
 
     def finish(self, request: GradientRequest) -> GradientAnswer:
@@ -205,12 +206,14 @@ class Training:
         request.worker.examples = worker.examples
         if is_limited and worker.examples and worker.count > 1 and request.worker.partition != worker.partition:
             warn("this site has a limit, so no topology chooses its examples: worker.share returns all of them")
-        runtime = Runtime(self.network_of(request.worker.index), request)
+        network = self.network_of(request.worker.index)
         use_threads(request.threads)
         # At a model of their choice, servers could ask about the examples by whether the checks fail.
         self.bridge.initial.write(request.result.flat)
-        runtime.network.load(request.result)
-        return WorkerState(runtime, examples, Mechanism(runtime.network, examples, request))
+        network.load(request.result)
+        network.compare_frozen(request.parameters)
+        mechanism = Mechanism(network, examples, request)
+        return WorkerState(Runtime(mechanism.model, request), examples, mechanism)
 
     def may_reduce_batch(self, worker: WorkerState, request: GradientRequest) -> bool:
         """Whether smaller batches train the same model."""
@@ -251,7 +254,12 @@ class Training:
         runtime = worker.runtime
         if worker.optimizer is None:
             schedule = self.program.scheduler and (lambda optimizer: self.program.schedule(optimizer, request.steps))
-            worker.optimizer = Optimizer(self.program.optimizer, schedule, runtime)
+            make = self.program.optimizer
+            if worker.mechanism:
+                make = partial(worker.mechanism.model.make_optimizer, make)
+            worker.optimizer = Optimizer(make, schedule, runtime)
+            if worker.mechanism and needs_closure(worker.optimizer.optimizer):
+                raise ProgramError(SEVERAL_GRADIENTS)
         losses = [batch.drawing(worker.optimizer.step, batch.differentiate, batch.number) for batch in batches]
         runtime.write_change(request)
         if not any(map(math.isfinite, losses)):
