@@ -25,6 +25,8 @@ struct RunWatch {
   private var restarting: Set<NodeID> = []
   /// Nodes that were killed after their last step. After a restart they find no other node.
   private var killedAtEnd: Set<NodeID> = []
+  /// When each worker of a site was last seen busy, after `completion`.
+  private var lastBusy: [NodeID: MonotonicTime] = [:]
   /// The first node that ended for each reason.
   private var reasons: [String: NodeID] = [:]
   private let started = MonotonicTime.now
@@ -125,6 +127,13 @@ struct RunWatch {
     func extended(by rest: Int) -> Int { min(longTimeout, fewAfter.map { $0 + max(timeout, rest) } ?? .max) }
     var messages: [String] = []
     for node in nodes where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
+      // A site believes its own worker, so it waits as long as that works.
+      if isOfSite, directory.names(of: node).contains(NodeFile.busy.name) {
+        if lastBusy[node] == nil {
+          messages.append("others have completed the run; the program of \(node) still works")
+        }
+        lastBusy[node] = now
+      }
       // A worker's own program may still measure and save its model.
       let maySave = node.role == .worker && topology.model.loop.outlivesTraining && directory.hasCompletedStep(node)
       let mayValidate = node.role == .worker && directory.mayValidateFinalModel(node, in: topology)
@@ -137,7 +146,7 @@ struct RunWatch {
         } else {
           timeout
         }
-      guard now.milliseconds - completion.milliseconds > limit else { continue }
+      guard now.milliseconds - (lastBusy[node] ?? completion).milliseconds > limit else { continue }
       late.insert(node)
       if transferring.contains(node) { cutOff.insert(node) }
       nodeOutcomes[node] = NodeOutcome(.lost(nil))

@@ -17,6 +17,7 @@ extension Node {
     for event in mailbox.takeAll() { try handle(event) }
     for timer in timers.takeDue() where lifecycle.isActive { try pass(.timer(timer)) }
     log.trimIfDue()
+    busyMark.update(workingSince: gradients?.thread.workingSince)
     watchdog.health.note(step: record.step)
     if lifecycle.isActive { try watchdog.check(at: record.step) }
   }

@@ -58,6 +58,7 @@ public final class Node {
   /// Nil if the node has no key.
   let fileList: FileListWriter?
   let restartRecord: RestartRecord
+  var busyMark: BusyMark
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
   private let privateStart: PrivateRun.Start
@@ -92,6 +93,7 @@ public final class Node {
   ) throws {
     self.id = id
     self.topology = topology
+    busyMark = BusyMark(path: directory.busyFile(of: id))
     log = NodeLog(logger, of: id, in: directory)
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
@@ -200,6 +202,7 @@ public final class Node {
     if lifecycle.hasEndedOrderly { for event in mailbox.takeAll() { try handle(event) } }
     evaluations?.best.write()
     gradients?.best.write()
+    busyMark.update(workingSince: nil)
     let conclusion = lifecycle.conclusion ?? .init(outcome: .failed, reason: "the node stopped without a reason")
     log.end(with: conclusion)
     return try record.finish(

@@ -1,6 +1,7 @@
 import ByzNumerics
 import ByzProtocol
 import ByzRecord
+import ByzSystem
 import ByzTransport
 import ByzWorkload
 import Foundation
@@ -11,6 +12,7 @@ final class WorkThread<Tool>: Sendable {
   private let queue = WorkQueue<Tool>()
   private let isOver = DispatchSemaphore(value: 0)
   private let clock = Mutex<clockid_t?>(nil)
+  private let workStart = Mutex<MonotonicTime?>(.now)
 
   /// Starts the thread.
   ///
@@ -31,7 +33,12 @@ final class WorkThread<Tool>: Sendable {
         let tool = try prepare()
         // On Linux niceness belongs to a thread.
         if niceness != 0 { setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness) }
-        while let work = queue.next() { work(tool) }
+        workStart.withLock { $0 = nil }
+        while let work = queue.next() {
+          workStart.withLock { $0 = .now }
+          work(tool)
+          workStart.withLock { $0 = nil }
+        }
       } catch {
         failed(error)
       }
@@ -43,6 +50,9 @@ final class WorkThread<Tool>: Sendable {
 
   /// Seconds of processor time that the thread has used. Valid before `end`.
   var cpuSeconds: Double { clock.withLock { $0 }.map(ProcessorMeter.seconds) ?? 0 }
+
+  /// When the thread began to prepare, or began its current closure; nil while it waits.
+  var workingSince: MonotonicTime? { workStart.withLock { $0 } }
 
   func perform(_ work: @escaping @Sendable (Tool) -> Void) { queue.put(work) }
 

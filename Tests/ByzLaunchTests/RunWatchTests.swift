@@ -154,6 +154,28 @@ import Testing
     }
   }
 
+  @Test func aSiteWaitsForItsWorkerAsLongAsThatIsBusy() throws {
+    let text = """
+      model: {analytic: quadratic, dimension: 2}
+      training: {steps: 3}
+      servers: {nodes: [{id: server-0, site: own, address: "tcp://127.0.0.1:7000"}]}
+      workers: {nodes: [{id: worker-0, site: own}]}
+      quorum: {linger_ms: 300}
+      """
+    let topology = try Topology(yaml: text, file: "site.yaml")
+    try directory.mark(asOfSite: "own")
+    let exits = try end([.server(0)], .completed, in: topology)
+    let mark = try temporary.write("", to: "run/nodes/worker-0/busy")
+    let hour = 3_600_000
+    var watch = RunWatch(of: topology, in: directory)
+    for time in [0, hour] { _ = watch.note(exits, at: 3, now: later(time)) }
+    unlink(mark)
+    _ = watch.note(exits, at: 3, now: later(hour + 1_000))
+    #expect(watch.result == nil)
+    _ = watch.note(exits, at: 3, now: later(hour + longWait))
+    #expect(watch.result?.lost == [.worker(0)])
+  }
+
   @Test func silentNodesAreLostInTheEnd() throws {
     let topology = try topology()
     var watch = RunWatch(of: topology, in: directory)

@@ -12,7 +12,7 @@ package struct NodeFile: Sendable {
   package private(set) var isTrimmed = false
   /// Whether there is a file for each of several steps, as large as a model or larger.
   package private(set) var isLarge = false
-  /// Whether the file never leaves the node's host.
+  /// Whether the file never leaves the node's site. No launcher fetches it, and `collect` leaves it out.
   package private(set) var isPrivate = false
   private let maxBytes: @Sendable (Topology) -> Int
 
@@ -66,11 +66,13 @@ package struct NodeFile: Sendable {
   }
   /// Empty, and locked while the node's process runs.
   package static let lock = NodeFile(name: "lock") { _ in 0 }
+  /// Empty. It exists while a worker's program has worked on one request for more than a second.
+  package static let busy = NodeFile(name: "busy", isPrivate: true) { _ in 0 }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, validation, checkpoint, best, finalModel, ownBest, programState, generations, evidence,
-    summary, list, lock, exitStatus,
+    summary, list, lock, busy, exitStatus,
   ]
 }
 

@@ -31,6 +31,7 @@ public struct RunDirectory: Sendable {
   public func log(of node: NodeID) -> String { path(of: .log, node) }
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func exitFile(of node: NodeID) -> String { path(of: .exitStatus, node) }
+  package func busyFile(of node: NodeID) -> String { path(of: .busy, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
   public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }
@@ -226,7 +227,8 @@ extension RunDirectory {
       throw RunDirectoryFailure(
         description: error.isMissing
           ? "\(path) is no run directory: there is no topology.yaml in it. Name the directory that the run was written "
-            + "to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY DIRECTORY"
+            + "to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY DIRECTORY, or for the "
+            + "nodes of one site byzsgd verdict TOPOLOGY --site SITE --run-directory DIRECTORY"
           : "cannot read \(topology): \(error)")
     }
     guard let text = String(validating: data, as: UTF8.self) else {
