@@ -12,7 +12,7 @@ extension SiteVerdict {
     func paragraphs(_ texts: [String]) -> [Markup] { texts.map { "<p>\($0)</p>" } }
     let details = workers.map { worker -> Markup in "\(worker.tableMarkup)<p>\(worker.usage)</p>" }
     return """
-      <div class="verdict figures\(conclusion == .poor ? " poor" : "")"><div><h1>\(headline)</h1>\
+      <div class="verdict figures\(outcome == .poor ? " poor" : "")"><div><h1>\(headline)</h1>\
       \(paragraphs(reasons))\(details)<div class="notes">\(paragraphs(notes))</div></div>\(figures.map(\.element))</div>
       """
   }

@@ -5,6 +5,17 @@ import ByzText
 import ByzWorkload
 import Foundation
 
+extension VerdictOutcome {
+  /// For example `the model is POOR`.
+  package func statement(about model: String) -> String {
+    switch self {
+    case .poor: "\(model) is POOR"
+    case .noSign: "nothing shows that \(model) is poor"
+    case .tooFewExamples: "there are too few examples to tell whether \(model) is poor"
+    }
+  }
+}
+
 extension SiteVerdict {
   /// The verdict for a terminal.
   package var text: String {
@@ -13,24 +24,20 @@ extension SiteVerdict {
     return ([headline] + body).map { $0.harmless(atMost: 4_000) }.joined(separator: "\n")
   }
 
-  var headline: String {
-    switch conclusion {
-    case .poor: "Verdict for \(site): the joint model is POOR for this site."
-    case .passed: "Verdict for \(site): nothing shows that the joint model is poor for this site."
-    case .unknown: "Verdict for \(site): it is not known whether the joint model is good for this site."
-    }
+  package func json(modelHash: String) -> VerdictJSON {
+    let measurements = workers.map { VerdictJSON.Measurement(worker: "\($0.id)", joint: $0.joint, alone: $0.alone) }
+    return VerdictJSON(outcome: outcome, reasons: reasons, measurements: measurements, modelHash: modelHash)
   }
 
-  /// What has led to the conclusion, in sentences.
+  var headline: String { "Verdict for \(site): \(outcome.statement(about: "the joint model")) for this site." }
+
+  /// What has led to the outcome, in sentences.
   var reasons: [String] {
-    if workers.isEmpty {
-      return ["This site has no worker. Measure the model on its data with byzsgd export and byzsgd evaluate."]
-    }
-    let isPoor = conclusion == .poor
+    if workers.isEmpty { return ["This site has no worker. Measure the model on its data with byzsgd evaluate."] }
     let results = workers.flatMap { worker -> [String] in
-      guard let checks = worker.checks else { return [] }
+      guard let checks = worker.checks, checks.outcome == outcome else { return [] }
       let subject = workers.count == 1 ? "It" : "On the data of \(worker.id), it"
-      return (isPoor ? checks.findings : checks.passed).map { "\(subject) \($0)." }
+      return checks.reasons.map { "\(subject) \($0)." }
     }
     return results + workers.compactMap(\.gap)
   }
@@ -43,7 +50,7 @@ extension SiteVerdict {
       notes.append("The ranges in brackets are the sampling error, as intervals of 95 %.")
     }
     if measured.contains(where: { $0.alone == nil }) {
-      notes.append("To compare with training alone, pass --compare-alone to byzsgd launch or byzsgd resume.")
+      notes.append("To compare with training alone, pass --compare-alone to byzsgd launch or byzsgd verdict.")
     }
     if isPrivate && !measured.isEmpty {
       notes.append("These numbers have no noise, and the run's epsilon does not cover them. Keep them at this site.")
@@ -80,11 +87,15 @@ extension SiteVerdict.Worker {
       row("lowest recall") { $0.lowestRecall.map { "\($0.estimate.text), \(classNames[$0.label])" } },
       row("loss") { $0.lossEstimate?.text },
     ]
+    let labelCount = joint.sample?.labels?.count ?? 0
+    let labels = (0..<labelCount).map { index in
+      row("recall of \(classNames.label(index, of: labelCount))") { $0.recall(ofLabel: index)?.text }
+    }
     let others = joint.metrics.keys.filter { !ClassRecall.isName($0) }.sorted().map { name in
       row(name) { $0.metrics[name].map { readable($0) } }
     }
     let data = joint.sample.map { "\($0.examples) examples of \(id)" } ?? "data of \(id)"
-    return [[data] + models.map(\.name)] + (usual + others).compactMap(\.self)
+    return [[data] + models.map(\.name)] + (usual + labels + others).compactMap(\.self)
   }
 
   /// How much of its work the rule has used.
@@ -96,17 +107,10 @@ extension SiteVerdict.Worker {
       + (reducedWeight.map { " When it was used, it had \(percent($0)) of the median weight." } ?? "")
   }
 
-  /// Why no check was possible; nil if one was.
+  /// Why the final model was not measured; nil if it was.
   fileprivate var gap: String? {
-    guard let joint, let checks else {
-      if let lastValidatedStep {
-        return "\(id) has last validated step \(lastValidatedStep), and not the final model. Use byzsgd evaluate."
-      }
-      return "\(id) has validated nothing. Give it data with validate= in a program, or with data.validation."
-    }
-    guard checks.findings.isEmpty, checks.passed.isEmpty else { return nil }
-    return joint.sample == nil
-      ? "The program of \(id) reports no predictions or losses of single examples, so the sampling error is unknown."
-      : "\(id) has too few validation examples, or a model that can only be judged beside training alone."
+    if joint != nil { return nil }
+    if let lastValidatedStep { return "\(id) has last validated step \(lastValidatedStep), and not the final model." }
+    return "\(id) has validated nothing. Give it data with validate= in a program, or with data.validation."
   }
 }

@@ -1,9 +1,25 @@
 /// The examples on which a model was validated. The sampling errors of its metrics follow from these numbers.
 public struct ValidationSample: Codable, Equatable, Sendable {
+  /// The counts of one label. Both arrays have two numbers: for the examples without the label, and for those with it.
+  public struct Label: Codable, Equatable, Sendable {
+    /// Without the examples of which it is unknown whether they have the label.
+    public var examples: [Int]
+    /// Those of `examples` on which the model is right.
+    public var right: [Int]
+
+    fileprivate func isPossible(among total: Int) -> Bool {
+      examples.count == 2 && right.count == 2 && zip(right, examples).allSatisfy { 0 <= $0 && $0 <= $1 && $1 <= total }
+    }
+  }
+
   /// The number of examples, at least 1. All tokens of a text, or all pixels of an image, are one example.
   public var examples: Int
   /// By class: the number of examples in which it occurs. Nil if the model has no recalls.
   public var classes: [Int]?
+  /// The share of the most frequent class among the targets. Only a classifier without recalls has it.
+  public var majority: Double?
+  /// Nil unless an example can have several labels, for each of which the model has an output.
+  public var labels: [Label]?
   /// The standard error of the mean loss; nil if the losses of single examples are unknown.
   public var error: Double?
   /// The loss of always predicting the mean target; nil if it is unknown.
@@ -22,6 +38,10 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   /// Whether a validation can have these numbers. They may come from a user's program, or from an attacker's file.
   package var isPossible: Bool {
     let counts = classes ?? []
+    let labels = labels ?? []
+    guard labels.count <= Evaluation.maxMetrics, labels.allSatisfy({ $0.isPossible(among: examples) }),
+      0...1 ~= majority ?? 0
+    else { return false }
     return 1...1 << 48 ~= examples && counts.count <= Evaluation.maxMetrics
       && (counts + [overflows ?? 0]).allSatisfy { 0...examples ~= $0 }
       && [error, baseline].allSatisfy { 0..<1e150 ~= $0 ?? 0 }

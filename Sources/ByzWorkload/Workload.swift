@@ -369,7 +369,7 @@ public struct Evaluation: Equatable, Sendable {
   public let metrics: [String: Double]
   /// What the user's program has newly warned of, such as a metric that it has omitted.
   public var warnings: [String] = []
-  /// Only of a validation; nil if the user's program does not tell.
+  /// What a verdict needs; nil if the user's program does not tell. Servers do not record it.
   public var sample: ValidationSample?
 
   /// The name of the metric for a targeted `Poison`: the share of the attacked test examples that get the target.

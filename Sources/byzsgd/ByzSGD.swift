@@ -23,7 +23,9 @@ struct ByzSGD: ParsableCommand {
       CommandGroup(name: "Training", subcommands: [LaunchCommand.self, ResumeCommand.self, FollowCommand.self]),
       CommandGroup(
         name: "Result",
-        subcommands: [ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self]),
+        subcommands: [
+          ReportCommand.self, VerdictCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
+        ]),
       CommandGroup(
         name: "Deployment",
         subcommands: [

@@ -2,12 +2,12 @@ import ByzMetrics
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
-import ByzWorkload
 import Foundation
 import Testing
 
 @testable import ByzRecord
 @testable import ByzReport
+@testable import ByzWorkload
 
 /// The result of a classifier with these recalls, on so many examples of each class.
 private func classifier(_ recalls: [Double], examples: [Int]? = nil, step: Int = 40) -> Validation {
@@ -81,6 +81,74 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     #expect(ModelChecks(joint: classifier([0.9, 0.9, 0.2]), alone: classifier([0.9, 0.9, 0.1])).findings.isEmpty)
   }
 
+  @Test func aModelThatMissesTheIllIsWorseThanAloneAtTheSameAccuracy() {
+    let checks = ModelChecks(
+      joint: classifier([1, 0.3], examples: [360, 40]), alone: classifier([0.93, 0.9], examples: [360, 40]))
+    #expect(checks.findings == ["is worse than training alone on class 1 (recall 0.300 instead of 0.900)"])
+  }
+
+  @Test(arguments: [[360, 40], [40, 360]]) func callingEverybodyIllAloneIsNotBetter(examples: [Int]) {
+    let checks = ModelChecks(
+      joint: classifier([0.8, 0.6], examples: examples), alone: classifier([0, 1], examples: examples))
+    #expect(checks.outcome == .noSign)
+  }
+
+  @Test(arguments: [
+    classifier([1, 0], examples: [381, 19]),
+    classifier([1] + Array(repeating: 0, count: 8) + [0.9], examples: [26] + Array(repeating: 56, count: 8) + [26]),
+    classifier([0.1, 1] + Array(repeating: 0, count: 8), examples: [365] + Array(repeating: 15, count: 9)),
+  ])
+  func classesThatAreNeverFoundArePoorWhateverTrainingAloneGives(joint: Validation) {
+    #expect(ModelChecks(joint: joint).outcome == .poor)
+    #expect(ModelChecks(joint: joint, alone: joint).outcome == .poor)
+  }
+
+  @Test(arguments: [
+    classifier([1, 0], examples: [4, 12]), classifier([1, 1], examples: [8, 8]),
+    classifier([1, 0], examples: [400, 0]),
+    classifier([1, 1], examples: [397, 3]), classifier([0.9, 0.9, 0], examples: [200, 200, 5]),
+  ])
+  func fewExamplesProveNothing(joint: Validation) {
+    #expect(ModelChecks(joint: joint).outcome == .tooFewExamples)
+  }
+
+  @Test func eachLabelIsComparedWithGuessingAndWithTrainingAlone() {
+    func labelled(_ right: [Int]) -> Validation {
+      var result = regression(loss: 0.5)
+      result.sample?.labels = [[95, 95], right].map { ValidationSample.Label(examples: [100, 100], right: $0) }
+      return result
+    }
+    let guessed = ModelChecks(joint: labelled([55, 45])).findings
+    #expect(guessed.first?.hasPrefix("is not measurably better than guessing for label 1") == true)
+    #expect(ModelChecks(joint: labelled([95, 60])).outcome == .noSign)
+    #expect(ModelChecks(joint: labelled([95, 60]), alone: labelled([95, 95])).outcome == .poor)
+    #expect(!labelled([95, 101]).isPossible)
+  }
+
+  @Test func aModelWithoutRecallsMustBeatTheMostFrequentClass() {
+    var joint = Validation(step: 40, accuracy: 0.2, metrics: [:], sample: ValidationSample(examples: 500))
+    joint.sample?.majority = 0.2
+    #expect(ModelChecks(joint: joint).outcome == .poor)
+    joint.sample?.majority = 0.1
+    #expect(ModelChecks(joint: joint).outcome == .noSign)
+  }
+
+  @Test(arguments: [50, 70, 90]) func aRareClassThatBothModelsLearnPassesIn19Of20Draws(recallPercent: Int) {
+    var generator = SeededGenerator(seed: 1, path: [])
+    func count(among examples: Int, percent: Int) -> Int {
+      (0..<examples).count { _ in generator.index(below: 100) < percent }
+    }
+    func drawn(_ examples: [Int]) -> Validation {
+      let recalls = zip(examples, [97, recallPercent]).map { Double(count(among: $0, percent: $1)) / Double($0) }
+      return classifier(recalls, examples: examples)
+    }
+    let passes = (0..<200).count { _ in
+      let ill = count(among: 500, percent: 5)
+      return ModelChecks(joint: drawn([500 - ill, ill]), alone: drawn([500 - ill, ill])).outcome == .noSign
+    }
+    #expect(passes >= 190)
+  }
+
   @Test(arguments: [5, 20, 100]) func equallyGoodModelsRarelyCauseAnAlarm(examples: Int) {
     var generator = SeededGenerator(seed: 1, path: [])
     func drawn() -> Validation {
@@ -129,14 +197,14 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
 
   @Test func anotherSitesResultsDoNotCount() throws {
     try write(poor, of: 0)
-    #expect(try verdict().conclusion == .unknown)
+    #expect(try verdict().outcome == .tooFewExamples)
     try write(good)
-    #expect(try verdict().conclusion == .passed)
+    #expect(try verdict().outcome == .noSign)
   }
 
   @Test func anEarlierModelDoesNotStandForTheFinalOne() throws {
     try write(classifier([0.9, 0.9], step: 39))
-    #expect(try verdict().conclusion == .unknown)
+    #expect(try verdict().outcome == .tooFewExamples)
     #expect(try verdict().text.contains("last validated step 39"))
   }
 
@@ -149,12 +217,12 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     forged.sample = sample
     try write(forged)
     try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.joint = forged }
-    #expect(try verdict().conclusion == .unknown)
+    #expect(try verdict().outcome == .tooFewExamples)
   }
 
   @Test func resultsFromAfterTheRunAreInTheVerdictAndInNoSummary() throws {
     try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.joint = poor }
-    #expect(try verdict().conclusion == .poor)
+    #expect(try verdict().outcome == .poor)
     #expect(run.directory.readSummary()?.validations.isEmpty == true)
   }
 

@@ -23,7 +23,7 @@ import Testing
     let groups = [
       "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
       "TRAINING SUBCOMMANDS:": ["launch", "resume", "follow"],
-      "RESULT SUBCOMMANDS:": ["report", "evaluate", "export", "verify"],
+      "RESULT SUBCOMMANDS:": ["report", "verdict", "evaluate", "export", "verify"],
       "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
     ]

@@ -12,6 +12,8 @@ import Foundation
 package final class ClusterFiles {
   private let topology: Topology
   private let names: KubernetesNames
+  /// The names of the kinds of files that stay in the cluster.
+  private let withheld: [String]
   private let kubectl: [String]
   private let interruption = Interruption()
   /// Those that have a claim.
@@ -19,9 +21,12 @@ package final class ClusterFiles {
 
   package var isInterrupted: Bool { interruption.isRaised }
 
-  /// - Parameter namespace: nil for that of kubectl's context.
+  /// - Parameters:
+  ///   - namespace: nil for that of kubectl's context.
+  ///   - ownFiles: private files that are copied, too, since the copy stays at the site.
   /// - Throws: if kubectl fails, or finds no claim of the run.
-  package init(of topology: Topology, namespace: String?) throws {
+  package init(of topology: Topology, namespace: String?, including ownFiles: [NodeFile] = []) throws {
+    withheld = NodeFile.all.filter(\.isPrivate).map(\.name).filter { !ownFiles.map(\.name).contains($0) }
     self.topology = topology
     names = KubernetesNames(run: topology.name)
     kubectl = ["kubectl"] + (namespace.map { ["--namespace=\($0)"] } ?? [])
@@ -37,7 +42,7 @@ package final class ClusterFiles {
 
   deinit { interruption.cancel() }
 
-  /// Copies the directory of `node`, without its private files.
+  /// Copies the directory of `node`, without the files that stay in the cluster.
   package func copy(_ node: NodeID, to directory: RunDirectory) throws {
     let selection = ["--selector=byzsgd/run=\(names.run),byzsgd/node=\(node)", "--field-selector=status.phase=Running"]
     if let pod = try output(of: ["get", "pods", "--output=name"] + selection).split(separator: "\n").first {
@@ -55,7 +60,7 @@ package final class ClusterFiles {
   }
 
   private func copy(_ node: NodeID, from pod: String, to directory: RunDirectory) throws {
-    let excluded = (NodeFile.all.filter(\.isPrivate).map(\.name) + ["lock*", "*.new"]).map { "--exclude=\($0)" }
+    let excluded = (withheld + ["lock*", "*.new"]).map { "--exclude=\($0)" }
     let archive = try Self.temporaryFile(in: directory.path)
     let listing = try Self.temporaryFile()
     // Status 1 says that a running node has changed a file.
@@ -65,7 +70,7 @@ package final class ClusterFiles {
     let source = ["--directory=\(Pod.runDirectory)/nodes/\(node)", "./\(NodeFile.list.name)", "."]
     // No kind has more files than the proofs against all nodes, or than a few checkpoints beside the best models.
     let files = topology.settings.keptBestModels + 8
-    let limit = NodeFile.all.filter { !$0.isPrivate }
+    let limit = NodeFile.all.filter { !withheld.contains($0.name) }
       .map { $0.limit(in: topology) * ($0.isLarge ? files : topology.quorums.nodeIDs.count) }
     try run(
       kubectl + ["exec", pod, "--", "sh", "-c", script, "tar"] + packing + source, output: archive,
@@ -73,7 +78,7 @@ package final class ClusterFiles {
     try run(["tar", "--list"], input: archive, output: listing)
     let members = try Self.text(of: listing).split(separator: "\n").map { String($0.dropFirst("./".count)) }
     // tar creates no file itself: it would follow links that the archives have made.
-    for (name, file) in NodeFile.kept(of: Array(Set(members)), in: topology) where !file.isPrivate {
+    for (name, file) in NodeFile.kept(of: Array(Set(members)), in: topology) where !withheld.contains(file.name) {
       let path = "\(directory.nodeDirectory(of: node))/\(name)"
       defer { unlink("\(path).new") }
       try run(

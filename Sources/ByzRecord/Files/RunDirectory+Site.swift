@@ -6,7 +6,7 @@ import Foundation
 extension RunDirectory {
   private var siteFile: String { "\(path)/site" }
 
-  /// The site whose nodes `launch --site` has run here; nil if the directory is for all nodes.
+  /// The site whose nodes have run here; nil if the directory is for all nodes.
   ///
   /// The name may come from an attacker, like the rest of the directory.
   package var site: String? {
@@ -20,6 +20,17 @@ extension RunDirectory {
         description: "cannot write the run directory \(path): \(reason); name one with --run-directory")
     }
     try replaceFile(at: siteFile, with: Data("\(site)\n".utf8))
+  }
+
+  /// Adds the files that `launch --site` would have written, for nodes that were started otherwise and have ended.
+  /// A directory that also has other sites' nodes stays as it is.
+  package func adopt(asOfSite site: String, in topology: Topology) throws {
+    let own = try topology.nodes(ofSite: site)
+    guard topology.quorums.nodeIDs.allSatisfy({ own.contains($0) || names(of: $0).isEmpty }) else { return }
+    if self.site != site { try mark(asOfSite: site) }
+    if (try? readTopology())?.digest != topology.digest { try write(topology) }
+    let summary = readSummary()
+    if summary?.topologyDigest != topology.digestText || summary?.outcome != .completed { _ = try summarize(topology) }
   }
 
   /// The nodes that this directory is for: those of `site`, or all if `topology` has no such site.

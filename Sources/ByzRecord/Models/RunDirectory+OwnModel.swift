@@ -45,9 +45,35 @@ extension RunDirectory {
     }
     problems.append(
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "
+        + "collect leaves it out, but byzsgd verdict takes it from there, also with --kubernetes. "
         + "If it has missed the end, ask the other sites for their servers' directories, and export the result of "
         + "byzsgd collect")
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
+  }
+
+  /// As `lastModel(of:in:)`, for a verdict.
+  ///
+  /// - Throws: unless `nodes` have ended, and one of them has the model after the last step of this `topology`.
+  package func finalModel(ofEnded nodes: [NodeID], in topology: Topology) throws -> OwnModel {
+    func failure(_ reason: String) -> RunDirectoryFailure {
+      RunDirectoryFailure(description: "\(Self.shown(path)): \(reason)")
+    }
+    if nodes.allSatisfy({ names(of: $0).isEmpty }) {
+      throw failure("no file of \(Self.list(nodes)) can be read here; name their directory with --run-directory")
+    }
+    if let node = nodes.first(where: { lock(of: $0).isHeld }) {
+      throw failure("\(node) still runs; wait until it has ended, or stop it if it has missed the end of the run")
+    }
+    if let node = nodes.first(where: { hasResultOfOtherTopology($0, than: topology) }) {
+      throw failure("\(node) has completed a run of another topology; name the one that it ran, with the same --set")
+    }
+    let model = try lastModel(of: nodes, in: topology)
+    guard model.step == topology.training.steps else {
+      throw failure(
+        "the newest model of your nodes is that of step \(model.step) of \(topology.training.steps); a verdict needs "
+          + "the final one, so let them complete the run")
+    }
+    return model
   }
 
   /// The model that was best on the validation data of the one worker among `nodes` that has such data.

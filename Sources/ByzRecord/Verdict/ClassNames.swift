@@ -5,8 +5,18 @@ import ByzWorkload
 /// What a reader calls the classes of a model.
 package struct ClassNames {
   private let names: [String]
+  /// The columns of an example's last table, if it has several.
+  private let targets: [String]
 
-  package init(in topology: Topology? = nil) { names = topology?.model.python?.classNames ?? [] }
+  package init(in topology: Topology? = nil) {
+    names = topology?.model.python?.classNames ?? []
+    targets = topology?.model.python?.names.columns.dropFirst().last ?? []
+  }
+
+  /// For example `label 'edema'`, or `label 1` if the program does not name its `count` labels.
+  package func label(_ index: Int, of count: Int) -> String {
+    [targets, names].first { $0.count == count }.map { "label '\($0[index].shown())'" } ?? "label \(index)"
+  }
 
   /// For example `class 'ill'`, or `class 1` if the program does not name its classes.
   package subscript(label: Int) -> String {

@@ -52,6 +52,15 @@ package struct Estimate: Equatable {
     return own.upperBound < others.lowerBound && other.value - value > margin
   }
 
+  /// Whether this is below `other` by more than `z` standard errors of their difference.
+  ///
+  /// Source: Newcombe, "Interval Estimation for the Difference Between Independent Proportions" (Statistics in Medicine
+  /// 17, 1998), method 10.
+  func isBelow(_ other: Estimate, errors z: Double) -> Bool {
+    guard let own = interval(errors: z), let others = other.interval(errors: z) else { return false }
+    return other.value - value > hypot(own.upperBound - value, other.value - others.lowerBound)
+  }
+
   package var valueText: String { text(of: value) }
 
   /// For example `0.264 (0.227 to 0.304)`.
@@ -83,6 +92,20 @@ extension Validation {
       return Recall(label: label, examples: examples, estimate: Estimate(share: share, of: examples))
     }
   }
+
+  /// Of the examples without the label `index` as class 0, and of those with it as class 1.
+  func recalls(ofLabel index: Int) -> [Recall] {
+    guard let labels = sample?.labels, labels.indices.contains(index) else { return [] }
+    return zip(labels[index].right, labels[index].examples).enumerated().compactMap { label, counts in
+      let (right, examples) = counts
+      guard examples > 0 else { return nil }
+      let estimate = Estimate(share: Double(right) / Double(examples), of: examples)
+      return Recall(label: label, examples: examples, estimate: estimate)
+    }
+  }
+
+  /// The share of the examples with the label `index` in which the model finds it; nil if there are none.
+  package func recall(ofLabel index: Int) -> Estimate? { recalls(ofLabel: index).first { $0.label == 1 }?.estimate }
 
   /// Of several equally low ones, that with the most examples.
   package var lowestRecall: Recall? {

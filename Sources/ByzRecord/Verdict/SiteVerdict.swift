@@ -3,15 +3,6 @@ import ByzTopology
 
 /// Whether the joint model is good for one site, judged only by the files of that site's own nodes.
 package struct SiteVerdict {
-  package enum Conclusion {
-    /// A check has failed on the data of at least one worker.
-    case poor
-    /// All checks that were possible have passed.
-    case passed
-    /// No check was possible.
-    case unknown
-  }
-
   package struct Worker {
     package let id: NodeID
     /// The final model on its validation data; nil if that was not measured.
@@ -37,27 +28,31 @@ package struct SiteVerdict {
   package init?(of topology: Topology, in directory: RunDirectory, summary: RunSummary) {
     guard summary.outcome == .completed, let site = directory.site, let nodes = try? topology.nodes(ofSite: site)
     else { return nil }
+    self.init(site: site, nodes: nodes, of: topology, in: directory)
+  }
+
+  /// The verdict from the files of `nodes`, which have ended.
+  package init(site: String, nodes: [NodeID], of topology: Topology, in directory: RunDirectory) {
     let servers = nodes.filter { $0.role == .server }.compactMap { directory.readSummary(of: $0, in: topology) }
     self.site = site
     isPrivate = topology.training.privacy != nil
     workers = nodes.filter { $0.role == .worker }.map { id in
-      let local = directory.localResults(of: id, in: topology)
-      let last = directory.lastValidation(of: id, in: topology)
+      let results = directory.finalResults(of: id, in: topology)
       let momentums = directory.readSummary(of: id, in: topology)?.momentums
-      // An earlier model says nothing about the final one: attackers can wait for the last steps.
       return Worker(
-        id: id, joint: last?.step == topology.training.steps ? last : local.joint, alone: local.alone,
-        lastValidatedStep: last?.step,
+        id: id, joint: results.joint, alone: results.alone,
+        lastValidatedStep: directory.lastValidation(of: id, in: topology)?.step,
         momentums: momentums.flatMap { $0.steps > 0 && $0.isPossible(in: topology.training.steps) ? $0 : nil },
         relativeWeight: median(of: servers.compactMap { $0.relativeWeight(of: id) }),
         classNames: ClassNames(in: topology))
     }
   }
 
-  package var conclusion: Conclusion {
-    let checks = workers.compactMap(\.checks)
-    if checks.contains(where: { !$0.findings.isEmpty }) { return .poor }
-    return checks.contains { !$0.passed.isEmpty } ? .passed : .unknown
+  /// The worst outcome among the workers that have validation data.
+  package var outcome: VerdictOutcome {
+    let outcomes = workers.filter { $0.joint != nil || $0.lastValidatedStep != nil }.map { $0.checks?.outcome }
+    if outcomes.contains(.poor) { return .poor }
+    return !outcomes.isEmpty && outcomes.allSatisfy { $0 == .noSign } ? .noSign : .tooFewExamples
   }
 }
 

@@ -8,6 +8,10 @@ public enum ExitStatus {
   public static let stopped: Int32 = 3
   /// A node cannot continue this run: it has diverged, or has spent its privacy budget.
   public static let unrecoverable: Int32 = 4
+  /// `verdict` or `evaluate` has found the model poor.
+  public static let poorModel: Int32 = 5
+  /// `verdict` or `evaluate` has too few examples to tell whether the model is poor.
+  public static let tooFewExamples: Int32 = 6
   /// Wrong usage, or a topology that cannot be run.
   public static let usage: Int32 = 64
   /// A node whose fault is `crash`.

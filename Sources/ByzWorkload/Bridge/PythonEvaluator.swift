@@ -40,7 +40,7 @@ struct PythonEvaluator: Evaluator {
     let (answer, _): (Answer, Vector) = try model.perform(
       PythonRequest(
         task: .evaluate, threads: run.threads, batch: run.batch, poison: run.targetedPoison.map(PythonPoison.init),
-        path: run.dataPath ?? model.dataPath),
+        staysAtSite: run.staysAtSite ? true : nil, path: run.dataPath ?? model.dataPath),
       seed: run.seed, at: parameters)
     return try answer.evaluation(by: model.program.path)
   }

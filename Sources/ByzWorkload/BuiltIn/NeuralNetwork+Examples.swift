@@ -82,8 +82,12 @@ final class NetworkEvaluator: Evaluator {
       break
     }
     let correct = zip(predictions, dataset.labels).count { $0 == Int($1) }
-    return Evaluation(
+    var result = Evaluation(
       accuracy: Double(correct) / Double(dataset.count), loss: lossSum / Double(dataset.count), metrics: metrics)
+    var classes = [Int](repeating: 0, count: model.classes)
+    for label in dataset.labels where Int(label) < classes.count { classes[Int(label)] += 1 }
+    result.sample = ValidationSample(examples: dataset.count, classes: classes)
+    return result
   }
 
   /// Among the examples whose true label `isCounted`, the share that is classified as `label`; nil if there are none.

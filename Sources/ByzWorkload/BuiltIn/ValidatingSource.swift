@@ -5,7 +5,6 @@ import ByzProtocol
 final class ValidatingSource: GradientSource {
   private let source: NetworkGradientSource
   private let evaluator: NetworkEvaluator
-  private let sample: ValidationSample
   private var schedule: ValidationSchedule?
 
   /// - Parameter heldOut: at least one example, and none on which `source` trains.
@@ -13,23 +12,15 @@ final class ValidatingSource: GradientSource {
     self.source = source
     self.schedule = schedule
     evaluator = NetworkEvaluator(model: source.model, dataset: heldOut)
-    let classes = (0..<source.model.classes).map { label in heldOut.labels.count { Int($0) == label } }
-    sample = ValidationSample(examples: heldOut.count, classes: classes)
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
     var result = try source.gradient(at: parameters, step: step, draw: draw, poison: poison, work: work)
-    if draw == 0, schedule?.isDue(before: step) == true { result.validation = validate(parameters) }
+    if draw == 0, schedule?.isDue(before: step) == true { result.validation = evaluator.evaluate(parameters) }
     return result
   }
 
-  func finish(with parameters: Vector) -> Evaluation? { validate(parameters) }
-
-  private func validate(_ parameters: Vector) -> Evaluation {
-    var evaluation = evaluator.evaluate(parameters)
-    evaluation.sample = sample
-    return evaluation
-  }
+  func finish(with parameters: Vector) -> Evaluation? { evaluator.evaluate(parameters) }
 }

@@ -6,6 +6,7 @@ import ByzNode
 import ByzNumerics
 import ByzProtocol
 import ByzRecord
+import ByzSystem
 import ByzText
 import ByzTopology
 import ByzWorkload
@@ -21,11 +22,14 @@ struct EvaluateCommand: Command {
         byzsgd evaluate runs/first model.py
         byzsgd evaluate model.safetensors model.py --data patients
 
-      The second form needs no training data, so it also serves a site that has not taken part.
+      The second form also serves a site that has not taken part.
 
       A whole run is measured on the test data. One site's run, one node's model and the file of a Python model are \
-      measured on the validation data, with a note if the model is clearly poor. If there is only one kind of data, \
-      that is used.
+      measured on the validation data. If there is only one kind of data, that is used. The result has a verdict, by \
+      the checks of byzsgd verdict.
+
+      Exit status: 0 if nothing shows that the model is poor; 5 if it is poor; 6 if there are too few examples to \
+      tell; 1 or 64 after an error.
       """)
 
   @Argument(help: "The run directory, or a file that export wrote.", completion: .file())
@@ -46,10 +50,13 @@ struct EvaluateCommand: Command {
   @Flag(help: "Measure only on this kind of data.")
   var kind: DataKind?
 
+  @Flag(help: "Print the result and its verdict as JSON.")
+  var json = false
+
   @OptionGroup var choice: ModelChoice
   @OptionGroup var code: CodeOption
 
-  func perform() throws -> Int32 { try finish(printing: isFile ? evaluateFile() : evaluateRun()) }
+  func perform() throws -> Int32 { try isFile ? evaluateFile() : evaluateRun() }
 
   private var isFile: Bool {
     var isDirectory: ObjCBool = false
@@ -57,7 +64,7 @@ struct EvaluateCommand: Command {
     return exists ? !isDirectory.boolValue : model.hasSuffix(".safetensors")
   }
 
-  private func evaluateRun() throws -> String {
+  private func evaluateRun() throws -> Int32 {
     let directory = RunDirectory(path: RunDirectory.absolute(model))
     var topology = try checkingUsage { try directory.readTopology() }
     let found = try choice.model(in: directory, of: topology)
@@ -65,35 +72,41 @@ struct EvaluateCommand: Command {
     if topology.model.python != nil || program != nil {
       topology = topology.computing(with: try found.program(at: program, in: topology))
     }
-    let result = try measure(found.parameters, in: topology, at: directory.site == nil ? nil : directory)
-    return "step \(found.step): \(result)\n\(found.origin)\nmodel hash: \(topology.hash(ofModel: found.parameters))\n"
+    let isOwn = directory.site != nil || choice.node != nil
+    var result = try measure(found.parameters, in: topology, at: isOwn ? directory : nil)
+    if data == nil { result.alone = result.worker.flatMap { directory.finalResults(of: $0, in: topology).alone } }
+    let hash = topology.hash(ofModel: found.parameters)
+    let details = "\(found.origin)\nmodel hash: \(hash)\n"
+    return try report(result, in: topology, step: found.step, details: details, hash: hash)
   }
 
-  private func evaluateFile() throws -> String {
+  private func evaluateFile() throws -> Int32 {
     let (file, parameters, topology) = try readFile()
     let result = try measure(parameters, in: topology, at: nil)
-    return "\(model): \(result)\n\(try file.text(for: topology.model))"
+    return try report(result, in: topology, step: nil, details: file.text(for: topology.model), hash: file.modelHash())
   }
 
-  /// The result on the first kind of data that gives one, as text.
+  /// The result on the first kind of data that gives one.
   ///
   /// - Parameter site: the directory of `launch --site`, whose nodes say where the data are.
-  private func measure(_ parameters: Vector, in topology: Topology, at site: RunDirectory?) throws -> String {
+  private func measure(_ parameters: Vector, in topology: Topology, at site: RunDirectory?) throws -> Measurement {
     try require(data == nil || !(topology.model is AnalyticProblem), "--data: this model needs no data")
     let own = try choice.trustedNodes(ofSite: site?.site, in: topology)
     let server = own?.first { $0.role == .server }
     let worker = (own ?? topology.quorums.workerIDs).first { $0.role == .worker }
-    func tested() throws -> String? {
-      try kind == .validation ? nil : test(parameters, at: server ?? own?.first, in: topology)?.description
+    func tested() throws -> Measurement? {
+      guard kind != .validation, let result = try test(parameters, at: server ?? own?.first, in: topology) else {
+        return nil
+      }
+      return Measurement(result: result, data: result.sample.map { "\($0.examples) test examples" })
     }
-    func validated() throws -> String? {
+    func validated() throws -> Measurement? {
       guard kind != .test, let worker, let result = try validate(parameters, at: worker, in: topology, site) else {
         return nil
       }
-      let checks = ModelChecks(joint: Validation(result, step: 0), names: ClassNames(in: topology))
       let examples = result.sample.map { "\($0.examples) validation examples" } ?? "validation data"
-      let findings = checks.findings.map { "\nThe model is POOR on these data: it \($0)." }
-      return "\(result), on \(examples)\(own == nil ? "" : " of \(worker)")\(findings.joined())"
+      if own == nil { return Measurement(result: result, data: examples) }
+      return Measurement(result: result, data: "\(examples) of \(worker)", worker: worker)
     }
     // A site asks how good the model is on its own data.
     let result =
@@ -101,7 +114,7 @@ struct EvaluateCommand: Command {
     return try unwrap(
       result,
       "there are no \(kind.map { "\($0)" } ?? "test or validation") data, or they give no finite result. "
-        + "A program passes test= or validate= to byzsgd.train, or test= to byzsgd.join; "
+        + "A program passes test= or validate= to byzsgd.train or byzsgd.join; "
         + "a built-in data set has data.validation")
   }
 
@@ -109,6 +122,7 @@ struct EvaluateCommand: Command {
     var run = WorkloadRun(
       seed: topology.seed, workers: topology.quorums.workers.indexLimit, batch: topology.training.batch,
       dataPath: data.map(RunDirectory.absolute) ?? node.flatMap { topology.nodes[$0]?.dataPath })
+    run.staysAtSite = true
     run.targetedPoison = topology.targetedPoison
     let evaluator = try checkingUsage { try topology.model(of: node).evaluator(in: run) }
     let result = try evaluator.evaluate(parameters)
@@ -118,14 +132,18 @@ struct EvaluateCommand: Command {
   private func validate(
     _ parameters: Vector, at worker: NodeID, in topology: Topology, _ site: RunDirectory?
   ) throws -> Evaluation? {
-    // A script would take the model as the end of its loop, and then replace the files that it has saved.
-    if topology.model.loop.outlivesTraining { return nil }
     // The state has the worker's local layers.
     let state = try topology.model.python == nil ? nil : site?.makeProgramState(of: worker, isKept: true)
     let here = topology.with { if let data { $0.nodes[worker]?.dataPath = RunDirectory.absolute(data) } }
     let source = try checkingUsage {
       try GradientPlan.source(of: worker, in: here, keepingIn: state, staysAtSite: true)
     }
-    return try source.finish(with: parameters)
+    do {
+      return try source.finish(with: parameters)
+    } catch  where topology.model.loop.outlivesTraining {
+      throw Failure(
+        description: "\(error.inWords)\nA script validates at its first step. If you have no training data, let your "
+          + "validation data stand in for them, or pass --test to use the script's test=")
+    }
   }
 }

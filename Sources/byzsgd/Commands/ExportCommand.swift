@@ -66,6 +66,7 @@ struct ExportCommand: Command {
           + "byzsgd follow \(run.run.shellQuoted)")
     }
     let model = try choice.model(in: directory, of: topology)
+    defer { choice.warnIfPoor(in: directory, of: topology) }
     var export = ModelExport(model: model, directory: directory, topology: topology, program: program)
     if local {
       let nodes = try choice.trustedNodes(ofSite: directory.site, in: topology) ?? topology.quorums.nodeIDs

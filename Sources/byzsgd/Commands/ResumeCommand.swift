@@ -89,8 +89,11 @@ struct StoppedRun {
   private func completeVerdict(_ options: LaunchOptions) throws {
     let permitted = try options.code.prepare(
       directory.topology, overriding: [], faults: [], running: directory.ownNodes, isInRun: true)
-    SiteMeasurement(topology: permitted, directory: directory, display: Display(isQuiet: options.terminal.quiet))
-      .complete(comparesAlone: options.compareAlone)
+    let display = Display(isQuiet: options.terminal.quiet)
+    SiteMeasurement(
+      topology: permitted, directory: directory, nodes: directory.ownNodes(in: topology), display: display
+    )
+    .complete(comparesAlone: options.compareAlone)
   }
 
   /// The summary of the run; nil unless it has completed all steps.

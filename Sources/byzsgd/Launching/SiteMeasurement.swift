@@ -14,39 +14,56 @@ struct SiteMeasurement {
   /// With a program that may run.
   let topology: Topology
   let directory: RunDirectory
+  /// The site's own nodes.
+  let nodes: [NodeID]
   let display: Display
 
   /// Writes the `LocalResults` that are missing. An error is only a warning, since the run itself has completed.
-  func complete(comparesAlone: Bool) {
+  ///
+  /// - Returns: whether there was no error.
+  @discardableResult func complete(comparesAlone: Bool) -> Bool {
     defer { topology.model.release() }
-    for worker in workers where topology.training.privacy != nil && results(of: worker).joint == nil {
+    var successes = workers.filter { results(of: $0).joint == nil }.map { worker in
       attempt("the final model was not validated for \(worker)") { try validateFinalModel(of: worker) }
     }
-    if comparesAlone { attempt("there is no comparison with training alone", trainAlone) }
+    if comparesAlone { successes.append(attempt("there is no comparison with training alone", trainAlone)) }
+    return !successes.contains(false)
   }
 
-  private var workers: [NodeID] { directory.ownNodes(in: topology).filter { $0.role == .worker } }
+  private var workers: [NodeID] { nodes.filter { $0.role == .worker } }
 
-  private func results(of worker: NodeID) -> LocalResults { directory.localResults(of: worker, in: topology) }
+  private func results(of worker: NodeID) -> LocalResults { directory.finalResults(of: worker, in: topology) }
 
-  private func attempt(_ consequence: String, _ work: () throws -> Void) {
+  private func attempt(_ consequence: String, _ work: () throws -> Void) -> Bool {
     // A new process has no optimizer and no local layers of an earlier measurement.
     topology.model.release()
-    do { try work() } catch { note("warning: \(consequence): \(error.inWords.harmless(atMost: 4_000))") }
+    do {
+      try work()
+      return true
+    } catch {
+      note("warning: \(consequence): \(error.inWords.harmless(atMost: 4_000))")
+      return false
+    }
   }
 
   private func validateFinalModel(of worker: NodeID) throws {
-    let model = try directory.finalModel(of: worker, in: topology)
-    let state = try directory.makeProgramState(of: worker, isKept: true)
+    // A worker that has missed the end gets the model of another node of its site.
+    let model = try directory.lastModel(of: [worker] + nodes, in: topology)
+    try require(model.step == topology.training.steps, "no node of this site has it")
+    let hasLocalLayers = topology.model.tensors.contains { $0.name.hasPrefix("local:") }
+    try require(
+      !hasLocalLayers || directory.names(of: worker).contains(NodeFile.programState.name),
+      "its local layers are not here; copy the worker's \(NodeFile.programState.name) to "
+        + RunDirectory.shown(directory.programState(of: worker)))
+    try directory.makeDirectory(of: worker)
+    let state = try topology.model.python == nil ? nil : directory.makeProgramState(of: worker, isKept: true)
     let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state, staysAtSite: true)
-    guard let result = try source.finish(with: model) else { return }
-    try directory.updateLocalResults(of: worker, in: topology) {
-      $0.joint = Validation(result, step: topology.training.steps)
-    }
+    guard let result = try source.finish(with: model.parameters) else { return }
+    try directory.updateLocalResults(of: worker, in: topology) { $0.joint = Validation(result, step: model.step) }
   }
 
   private func trainAlone() throws {
-    let validating = workers.filter { results(of: $0).joint ?? directory.lastValidation(of: $0, in: topology) != nil }
+    let validating = workers.filter { results(of: $0).joint != nil }
     if validating.isEmpty { throw Failure(description: "no worker of this site has validation data") }
     if validating.allSatisfy({ results(of: $0).alone != nil }) { return }
     let steps = topology.training.steps

@@ -37,6 +37,11 @@ struct ModelChoice: ParsableArguments {
     }
   }
 
+  /// Repeats the verdicts that call the run's final model poor.
+  func warnIfPoor(in directory: RunDirectory, of topology: Topology) {
+    warn(directory.poorVerdicts(of: directory.ownNodes(in: topology), in: topology))
+  }
+
   private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> Model {
     let found = best ? try directory.bestModel(in: topology) : nil
     let model = try found?.model ?? directory.medianModel(in: topology)
@@ -50,19 +55,26 @@ struct ModelChoice: ParsableArguments {
 
   private func ownModel(of nodes: [NodeID], in directory: RunDirectory, of topology: Topology) throws -> Model {
     let model = try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, in: topology)
+    return Model(model, ofSite: directory.site, in: topology)
+  }
+}
+
+extension ModelChoice.Model {
+  /// Prints why `model` may not be the wanted one.
+  init(_ model: OwnModel, ofSite site: String?, in topology: Topology) {
     warn(model.warnings)
     let isWorker = model.node.role == .worker
     if isWorker, topology.training.precision == .bfloat16 {
       note("note: workers get models in bfloat16; for full precision, name a server of your own with --node")
     }
-    let view = directory.site.map { "the view of site \($0.shown()): " } ?? ""
+    let view = site.map { "the view of site \($0.shown()): " } ?? ""
     let source = isWorker ? "the model that \(model.node) got from a quorum of servers" : "the model of \(model.node)"
     let measured = model.ranked.map { ", where it measured \($0.valueText.harmless) on its validation data" } ?? ""
-    return Model(
+    self.init(
       parameters: model.parameters, step: model.step, origin: "\(view)\(source) after step \(model.step)\(measured)")
   }
+}
 
-  private func warn(_ warnings: [String]) {
-    for warning in warnings { note("warning: \(warning.harmless(atMost: 4_000))") }
-  }
+private func warn(_ warnings: [String]) {
+  for warning in warnings { note("warning: \(warning.harmless(atMost: 4_000))") }
 }

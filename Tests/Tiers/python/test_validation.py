@@ -110,3 +110,82 @@ def test_a_script_that_trains_alone_replaces_no_file_of_the_joint_run():
 
 def test_examples_without_a_finite_loss_are_counted():
     assert validation(loss=np.nan, losses=[1, np.inf, np.nan])["sample"] == {"examples": 3, "overflows": 2}
+
+
+def test_servers_measure_the_accuracy_of_a_single_logit():
+    def data(_):
+        return INPUTS, np.clip(TARGETS, 0, 1)
+
+    def loss(output, target):
+        return functional.binary_cross_entropy_with_logits(output[:, 0], target)
+
+    with Node(lambda: byzsgd.train(lambda: nn.Linear(3, 1, bias=False), loss, data, data)) as node:
+        node.start()
+        assert node.evaluate([1, 1, 1])["recall_of_class_1"] == 1
+        assert node.evaluate([-1, 1, 1])["accuracy"] == 0.5
+
+
+# Whether the first example has the last label is unknown.
+LABELS = torch.eye(3)[TARGETS]
+LABELS[0, 2] = -1
+
+
+def masked(output, target):
+    return functional.binary_cross_entropy_with_logits(output, target, reduction="none")[target >= 0].mean()
+
+
+def selected(output, target):
+    return functional.binary_cross_entropy_with_logits(output[target >= 0], target[target >= 0])
+
+
+def weighted(output, target):
+    return functional.binary_cross_entropy(output.sigmoid(), target.clamp(min=0), weight=(target >= 0).float())
+
+
+WITH_LABELS = {
+    "train, masked": trained(masked, LABELS),
+    "train, selected": trained(selected, LABELS),
+    "train, weighted": trained(weighted, LABELS),
+    "join, masked": script(lambda output, _: masked(output, LABELS)),
+    "join, selected": script(lambda output, _: selected(output, LABELS)),
+    "join, weighted": script(lambda output, _: weighted(output, LABELS)),
+    "join, reported": script(lambda output, _: {"loss": 1, "predictions": output > 0, "targets": LABELS}),
+}
+
+
+@pytest.mark.parametrize("kind", WITH_LABELS)
+def test_each_label_is_counted_where_it_is_known(kind):
+    if kind == "join, selected" and torch.__version__.startswith("1."):
+        pytest.skip("this PyTorch does not show an observer how a tensor is indexed")
+    assert validated(WITH_LABELS[kind])["sample"]["labels"] == [
+        {"examples": [4, 4], "right": [1, 3]},
+        {"examples": [6, 2], "right": [5, 1]},
+        {"examples": [5, 2], "right": [5, 0]},
+    ]
+
+
+def test_a_model_with_too_many_classes_for_recalls_reports_the_most_frequent_one():
+    assert validation([0, 0, 0, 0], [99, 99, 99, 0], loss=1)["sample"] == {"examples": 4, "majority": 0.75}
+
+
+@pytest.mark.parametrize("uses_copy", [False, True])
+def test_a_script_validates_a_given_model_and_ends_before_it_saves(uses_copy):
+    def program():
+        model = nn.Linear(3, 3, bias=False)
+        measured = nn.Linear(3, 3, bias=False) if uses_copy else model
+        run = byzsgd.join(model, validate=lambda: functional.cross_entropy(measured(inputs), torch.tensor(TARGETS)))
+        inputs = torch.tensor(INPUTS)
+        for _ in run.epochs(1):
+            nn.init.zeros_(model.weight)
+            run.step()
+        print("after the loop")
+
+    with Node(program, steps=1) as node:
+        node.start()
+        node.gradient_facts["stays_at_site"] = True
+        node.begin_gradient(IDENTITY, 1, task="finish")
+        result = node.answer()["validation"]
+        node.wait_for_end()
+        assert result["loss"] == pytest.approx(LOSSES.mean())
+        assert result["sample"]["classes"] == [4, 2, 2]
+        assert "after the loop" not in node.printed()

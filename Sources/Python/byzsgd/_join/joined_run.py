@@ -22,6 +22,7 @@ from .._worker.runtime import use_threads
 from .loader import Loader
 from .loop import Loop
 from .testing import ServerTest
+from .validating_loop import ValidatingLoop
 
 Path = TypeVar("Path", str, "os.PathLike[str]")
 Batches = TypeVar("Batches", bound=Iterable[Any])
@@ -212,9 +213,12 @@ def join(
     while isinstance(request, EvaluationRequest):
         use_threads(request.threads)
         network.load(request.parameters)
-        bridge.answer_evaluation(server_test.measure())
+        bridge.answer_evaluation(server_test.measure(has_sample=request.stays_at_site))
         request = next(requests)
-    bridge.joined = JoinedRun(request.worker, Loop(network, request, requests, epochs, validate))
+    if validate and request.is_final and request.stays_at_site:
+        bridge.joined = JoinedRun(request.worker, ValidatingLoop(network, request, epochs, validate))
+    else:
+        bridge.joined = JoinedRun(request.worker, Loop(network, request, requests, epochs, validate))
     return bridge.joined
 
 

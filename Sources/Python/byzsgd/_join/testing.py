@@ -26,7 +26,7 @@ def measure(network: Network, test: Callable[[], Any] | None, seed: int) -> dict
     return measured
 
 
-def validate(network: Network, function: Callable[[], Any], seed: int) -> dict[str, Any]:
+def validate(network: Network, function: Callable[[], Any] | None, seed: int) -> dict[str, Any]:
     """As `measure`, with the sample: the one that the function reports, or else the one that its loss gets."""
     with LossObserver() as observer:
         values = evaluate(network, function, seed)
@@ -64,17 +64,17 @@ class ServerTest:
         # Each copy with its original. None until a model that differs from the initial one has been tested.
         self._copies: list[tuple[torch.nn.Module, torch.nn.Module]] | None = None
 
-    def measure(self) -> dict[str, Any]:
-        """Tests the network's current model, and returns the result for the node."""
+    def measure(self, has_sample: bool) -> dict[str, Any]:
+        """Tests the network's current model, and returns the result for the node. A verdict needs its sample."""
         if self._copies is None and self._fingerprints() != self._initial:
-            return self._measure_and_find_copies()
+            return self._measure_and_find_copies(has_sample)
         for copy, original in self._copies or ():
             copy.load_state_dict(original.state_dict())
-        return self._call()
+        return self._call(has_sample)
 
-    def _call(self) -> dict[str, Any]:
+    def _call(self, has_sample: bool) -> dict[str, Any]:
         try:
-            return measure(self._network, self._test, self._seed)
+            return (validate if has_sample else measure)(self._network, self._test, self._seed)
         except NameError as error:
             annotate(error, "Servers run the script only until byzsgd.join, so define what test= uses before that")
             raise
@@ -84,7 +84,7 @@ class ServerTest:
         # Constants, such as the ones of a normalisation, occur in any module.
         return {each for each in found if len(set(each)) > 1}
 
-    def _measure_and_find_copies(self) -> dict[str, Any]:
+    def _measure_and_find_copies(self, has_sample: bool) -> dict[str, Any]:
         called: dict[int, torch.nn.Module] = {}
         used: set[tuple[float, ...]] = set()
 
@@ -95,7 +95,7 @@ class ServerTest:
 
         current = self._fingerprints()
         with register_module_forward_pre_hook(record):
-            result = self._call()
+            result = self._call(has_sample)
         self._copies = []
         if not used & (self._initial - current):
             return result
@@ -114,7 +114,7 @@ class ServerTest:
                 f"that has joined. {remedy}"
             )
         warn(f"test= uses a copy of the model that only workers update, so servers test the common model. {remedy}")
-        return self.measure()
+        return self.measure(has_sample)
 
 
 def is_copy(module: torch.nn.Module, original: torch.nn.Module) -> bool:

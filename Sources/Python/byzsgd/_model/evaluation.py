@@ -27,6 +27,8 @@ NUMBERS = {
     functional.binary_cross_entropy,
     functional.binary_cross_entropy_with_logits,
 }
+# For each loss that compares answers of yes or no, the output above which the model says yes.
+THRESHOLDS: dict[Any, float] = {functional.binary_cross_entropy: 0.5, functional.binary_cross_entropy_with_logits: 0}
 
 
 class LossCall(NamedTuple):
@@ -78,7 +80,11 @@ class Comparison(TorchFunctionMode):
 
     def classified(self, output: Any, target: Any) -> Classified | None:
         """The model's classes beside the targets; None if the model does not classify, or if that is unclear."""
-        found = [each for each in map(classified_by, self.calls) if each]
+        if self.labelled(output, target):
+            return None
+        # Beside other losses, one for yes or no is usually an auxiliary task.
+        calls = [call for call in self.calls if call.function in CLASSES or len(self.calls) == 1]
+        found = [each for each in map(classified_by, calls) if each]
         if found:
             return found[0] if len(found) == 1 else None
         classes = class_dimension(output, target)
@@ -87,10 +93,40 @@ class Comparison(TorchFunctionMode):
         counted = torch.ones_like(target, dtype=torch.bool)
         return Classified(output.argmax(classes), target.long(), counted, output.shape[classes])
 
+    def labelled(self, output: Any, target: Any) -> Classified | None:
+        """The answers of a model with several labels, of shape (examples, labels); None for any other model."""
+        if not self.calls or any(call.function not in THRESHOLDS for call in self.calls):
+            return None
+        call = self.calls[0]
+        if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor) and output.shape == target.shape:
+            # The program's loss may have replaced the unknown targets, selected the known ones, or split the labels.
+            if call.output.shape == output.shape:
+                return labelled_by(call._replace(target=torch.where(target >= 0, call.target, -1.0)))
+            are_logits = call.function is functional.binary_cross_entropy and ((output < 0) | (output > 1)).any()
+            scores = output.sigmoid() if are_logits else output
+            return labelled_by(call._replace(output=scores, target=target.float(), options={}))
+        return labelled_by(call) if len(self.calls) == 1 else None
+
+
+def answers_of(call: LossCall) -> Classified:
+    """No and yes as the classes 0 and 1. A target is unknown if it is negative or NaN, or if its weight is 0."""
+    known = call.target >= 0
+    if call.options.get("weight") is not None:
+        known = known & (call.options["weight"] != 0)
+    return Classified((call.output > THRESHOLDS[call.function]).long(), (call.target > 0.5).long(), known, classes=2)
+
+
+def labelled_by(call: LossCall) -> Classified | None:
+    """The answers that a loss has compared; None unless it has got several labels for each example."""
+    has_labels = call.function in THRESHOLDS and call.target.dim() == 2 and call.target.shape[1] > 1
+    return answers_of(call) if has_labels else None
+
 
 def classified_by(call: LossCall) -> Classified | None:
     """The classes that a loss has compared; None if it has compared numbers."""
     function, output, target, options, _ = call
+    if function in THRESHOLDS and target.dim() and target.numel() == len(target):
+        return answers_of(call)
     if function not in CLASSES or target.is_floating_point():
         return None
     classes = min(1, output.dim() - 1)
@@ -108,7 +144,7 @@ def class_dimension(output: Any, target: Any) -> int | None:
         return None
     shapes = {1: output.shape[:1] + output.shape[2:], output.dim() - 1: output.shape[:-1]}
     found = [dimension for dimension, shape in shapes.items() if shape == target.shape]
-    return found[0] if len(found) == 1 else None
+    return found[0] if len(found) == 1 and output.shape[found[0]] > 1 else None
 
 
 class Evaluation:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
@@ -12,10 +13,7 @@ from torch.overrides import TorchFunctionMode
 
 from .._node.sample import Sample, as_array
 from .classes import Classified
-from .evaluation import CLASSES, NUMBERS, LossCall, classified_by
-
-# For each loss with two classes, the output above which the model predicts class 1.
-THRESHOLDS: dict[Any, float] = {functional.binary_cross_entropy: 0.5, functional.binary_cross_entropy_with_logits: 0}
+from .evaluation import CLASSES, NUMBERS, THRESHOLDS, LossCall, classified_by, labelled_by
 
 
 class LossSample(Sample):
@@ -26,20 +24,18 @@ class LossSample(Sample):
         # The number of a regression's targets, their sum, and that of their squares.
         self._moments = [0.0, 0.0, 0.0]
 
-    def add(self, rows: int, classified: Classified | None, call: LossCall | None) -> None:
+    def add(self, rows: int, classified: Classified | None, labelled: Classified | None, call: LossCall | None) -> None:
         """Counts a batch. `call` has computed its loss; None if no single call has."""
         self.examples += rows
-        if classified and classified.target.dim():
-            targets = classified.target.masked_fill(~classified.counted, -1)
-            self.add_classes(as_array(classified.predicted), as_array(targets), classified.classes)
+        if classified and classified.target.dim() and len(classified.target):
+            self.add_classes(as_array(classified.predicted), known_targets(classified), classified.classes)
+        if labelled:
+            self.add_labels(as_array(labelled.predicted), known_targets(labelled))
         if call is None or not call.target.dim():
             return
         self._add_losses(call)
         if call.function is functional.mse_loss:
             self._add_numbers(as_array(call.target))
-        elif call.function in THRESHOLDS and call.target.numel() == rows:
-            labels = as_array(call.target).round()
-            self.add_classes(as_array(call.output > THRESHOLDS[call.function]), labels, classes=2)
 
     def _add_losses(self, call: LossCall) -> None:
         function, output, target, options, _ = call
@@ -49,6 +45,10 @@ class LossSample(Sample):
             counted = target != options["ignore_index"]
             by_class = options.get("weight")
             weights = counted if by_class is None else by_class[target.long() * counted] * counted
+        elif function in THRESHOLDS and options.get("reduction") == "none" and losses.shape == target.shape:
+            # The script takes the mean itself, over the targets that are known.
+            weights = target >= 0
+            losses = losses.masked_fill(~weights, 0)
         # The old option size_average overrides reduction.
         if losses.shape == weights.shape and len(losses) == len(target):
             self.add_losses(as_array(losses), as_array(weights))
@@ -61,6 +61,15 @@ class LossSample(Sample):
         self.baseline = variance if 0 < variance < 1e100 else None
 
 
+def known_targets(batch: Classified) -> Any:
+    """The targets as an array, with -1 for those that do not count."""
+    return as_array(batch.target.masked_fill(~batch.counted, -1))
+
+
+def is_mask_of_table(table: torch.Tensor, index: Any) -> bool:
+    return isinstance(index, torch.Tensor) and index.dtype == torch.bool and index.dim() == table.dim() == 2
+
+
 class LossObserver(TorchFunctionMode):
     """Counts what a script's own function passes to PyTorch's losses, and changes none of its results."""
 
@@ -68,6 +77,8 @@ class LossObserver(TorchFunctionMode):
         super().__init__()
         # By loss and number of classes, since a script may compute several.
         self._samples: dict[tuple[Any, int], LossSample] = {}
+        # The last results of `table[mask]`, each with its table and its mask.
+        self._selections: deque[tuple[torch.Tensor, torch.Tensor, torch.Tensor]] = deque(maxlen=2)
 
     def __torch_function__(
         self, function: Callable[..., Any], types: Any, arguments: Any = (), options: dict[str, Any] | None = None
@@ -75,15 +86,27 @@ class LossObserver(TorchFunctionMode):
         result = function(*arguments, **(options or {}))
         if (function in CLASSES or function in NUMBERS) and len(arguments) == 2:
             self._count(LossCall(function, arguments[0], arguments[1], options or {}, result))
+        elif function is torch.Tensor.__getitem__ and is_mask_of_table(*arguments):
+            self._selections.append((result, arguments[0], arguments[1]))
         return result
+
+    def _before_selection(self, call: LossCall) -> LossCall:
+        """Turns `loss(output[known], target[known])` into a call with all examples and labels."""
+        for selected, output, known in self._selections:
+            if selected is call.output:
+                target = torch.full_like(output, -1).masked_scatter(known, call.target.to(output))
+                return call._replace(output=output, target=target, options={})
+        return call
 
     def _count(self, call: LossCall) -> None:
         if not call.target.dim() or not call.target.numel():
             return
         with torch.no_grad():
-            classified = classified_by(call)
+            whole = self._before_selection(call) if call.function in THRESHOLDS else call
+            classified = classified_by(whole)
+            labelled = labelled_by(whole)
             kind = call.function, classified.classes if classified else 0
-            self._samples.setdefault(kind, LossSample()).add(len(call.target), classified, call)
+            self._samples.setdefault(kind, LossSample()).add(len(whole.target), classified, labelled, call)
 
     def added_to(self, measured: dict[str, Any]) -> dict[str, Any]:
         """As `Sample.added_to`. Counts are used only if they give the loss or the accuracy that the script reports."""

@@ -228,7 +228,8 @@ class Network:
                 weight = comparison.weight(loss)
                 evaluation.add(output, target, loss, weight, classified, count)
                 if sample:
-                    sample.add(count, classified, comparison.calls[0] if weight else None)
+                    call = comparison.calls[0] if weight else None
+                    sample.add(count, classified, comparison.labelled(output, target), call)
                 if classes and classified:
                     classes.add(classified)
                     if classes.poison and classes.poison.kind == "backdoor":

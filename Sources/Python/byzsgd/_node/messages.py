@@ -80,6 +80,8 @@ class EvaluationRequest:
     batch: int
     # The attack whose success is to be measured.
     poison: Poison | None = None
+    # Whether the result serves a verdict, which needs its sample.
+    stays_at_site: bool = False
 
 
 @dataclass(frozen=True)

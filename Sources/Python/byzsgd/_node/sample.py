@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,8 @@ from .metrics import MAX_METRICS, measurement
 
 # A model with more classes, such as a language model, reports no recalls.
 MAX_CLASSES = 32
+# A model with more outputs for yes or no, such as one for each pixel, is judged by its loss.
+MAX_LABELS = 64
 
 
 class Sample:
@@ -32,6 +35,12 @@ class Sample:
         self._classes = 0
         # By class: the right predictions, the targets, and the rows with such a target.
         self._by_class = np.zeros((MAX_CLASSES, 3), np.int64)
+        # The targets by class, also of a model with too many classes for recalls.
+        self._frequencies: Counter[float] = Counter()
+        self._labels = 0
+        # By label, for the examples without it and those with it: their numbers, and the right predictions.
+        self._label_examples = np.zeros((MAX_LABELS, 2), np.int64)
+        self._label_right = np.zeros((MAX_LABELS, 2), np.int64)
         # For each batch, the sums of the losses in each row, and those of their weights.
         self._losses: list[Any] = []
 
@@ -42,9 +51,19 @@ class Sample:
         self._right += int(right.sum())
         self._counted += int((targets >= 0).sum())
         self._classes = max(self._classes, classes)
+        labels, counts = np.unique(targets[targets >= 0], return_counts=True)
+        self._frequencies.update(dict(zip(labels.tolist(), counts.tolist())))
         for label in range(classes if classes <= MAX_CLASSES else 0):
             own = targets == label
             self._by_class[label] += (own & right).sum(), own.sum(), own.any(1).sum()
+
+    def add_labels(self, predictions: Any, targets: Any) -> None:
+        """Counts a batch of shape (examples, labels), with 1 for yes and 0 for no. Negative targets are unknown."""
+        labels = targets.shape[1]
+        self._labels = max(self._labels, labels)
+        for answer in (0, 1) if labels <= MAX_LABELS else ():
+            self._label_examples[:labels, answer] += (targets == answer).sum(0)
+            self._label_right[:labels, answer] += ((targets == answer) & (predictions == answer)).sum(0)
 
     def add_losses(self, losses: Any, weights: Any) -> None:
         """Counts a batch whose mean loss is the sum of `losses`, divided by that of `weights`."""
@@ -87,6 +106,14 @@ class Sample:
         elif recalls:
             # A loss may get the tokens of all texts as rows.
             sample["classes"] = [min(rows, self.examples) for _, _, rows in counts]
+        if self._counted and "classes" not in sample:
+            sample["majority"] = max(self._frequencies.values()) / self._counted
+        # With more rows than examples, the loss has got parts of examples, which are not independent.
+        if 0 < self._labels <= MAX_LABELS and self._label_examples.max() <= self.examples:
+            sample["labels"] = [
+                {"examples": self._label_examples[label].tolist(), "right": self._label_right[label].tolist()}
+                for label in range(self._labels)
+            ]
         accuracy = self.accuracy if measured["accuracy"] is None else measured["accuracy"]
         return {**measured, "accuracy": accuracy, "metrics": metrics, "sample": sample}
 
@@ -97,11 +124,15 @@ def validation(predictions: Any = None, targets: Any = None, losses: Any = None,
     sample = Sample()
     try:
         if predictions is not None or targets is not None:
+            are_answers = str(getattr(predictions, "dtype", "")).endswith("bool")
             predictions = _labels(predictions, "predictions")
             targets = _labels(targets, "targets")
             if predictions.size != targets.size:
                 raise ValueError(f"there are {predictions.size} predictions for {targets.size} targets")
-            sample.add_classes(predictions, targets, int(max(predictions.max(), targets.max())) + 1)
+            if are_answers and targets.ndim == 2 and 1 < targets.shape[1] <= MAX_LABELS:
+                sample.add_labels(predictions.reshape(targets.shape), targets)
+            else:
+                sample.add_classes(predictions, targets, int(max(predictions.max(), targets.max())) + 1)
             sample.examples = len(targets)
         if losses is not None:
             losses = as_array(losses)

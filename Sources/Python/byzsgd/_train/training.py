@@ -117,7 +117,9 @@ class Training:
         network = self.network_of("servers")
         network.load(request.parameters)
         classes = ClassMetrics(request.poison)
-        return measurement(**network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes))
+        sample = LossSample() if request.stays_at_site else None
+        values = network.measure(tested, self.program.metrics, request.batch, self.bridge.seed, classes, sample)
+        return sample.added_to(measurement(**values)) if sample else measurement(**values)
 
     def work(self, request: GradientRequest) -> GradientAnswer:
         key = request.worker.index, request.draw

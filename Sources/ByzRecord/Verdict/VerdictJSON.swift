@@ -1,0 +1,26 @@
+/// What `verdict --json` and `evaluate --json` print. Documentation/guides/verdict.md describes the fields.
+package struct VerdictJSON: Encodable {
+  package struct Measurement: Encodable {
+    let worker: String?
+    let joint: Validation?
+    let alone: Validation?
+
+    package init(worker: String?, joint: Validation?, alone: Validation?) {
+      self.worker = worker
+      self.joint = joint
+      self.alone = alone
+    }
+  }
+
+  let outcome: VerdictOutcome
+  let reasons: [String]
+  let measurements: [Measurement]
+  let modelHash: String?
+
+  package init(outcome: VerdictOutcome, reasons: [String], measurements: [Measurement], modelHash: String?) {
+    self.outcome = outcome
+    self.reasons = reasons
+    self.measurements = measurements
+    self.modelHash = modelHash
+  }
+}

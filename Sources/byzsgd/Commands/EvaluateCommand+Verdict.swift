@@ -1,0 +1,49 @@
+import ByzCommandLine
+import ByzProtocol
+import ByzRecord
+import ByzReport
+import ByzSystem
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+extension EvaluateCommand {
+  /// A model's result on one kind of data.
+  struct Measurement {
+    let result: Evaluation
+    /// What it was measured on, such as `500 test examples`; nil if that is unknown.
+    let data: String?
+    /// The worker whose validation data these are; nil unless the user trusts it.
+    var worker: NodeID?
+    /// Training alone on the same data, if the site has measured that.
+    var alone: Validation?
+  }
+
+  /// Prints the measurement with its verdict, and returns the exit status.
+  ///
+  /// - Parameters:
+  ///   - step: that of the model; nil for a file.
+  ///   - details: the lines that describe the model.
+  ///   - hash: the model hash; nil for a file of the old format.
+  func report(_ measured: Measurement, in topology: Topology, step: Int?, details: String, hash: String?) throws
+    -> Int32
+  {
+    let joint = Validation(measured.result, step: step ?? 0)
+    let checks = ModelChecks(joint: joint, alone: measured.alone, names: ClassNames(in: topology))
+    let reasons = checks.reasons.map { "It \($0)." }
+    if json {
+      let measurement = VerdictJSON.Measurement(
+        worker: measured.worker?.description, joint: joint, alone: measured.alone)
+      let verdict = VerdictJSON(outcome: checks.outcome, reasons: reasons, measurements: [measurement], modelHash: hash)
+      note(details)
+      try StandardOutput.write(JSON.text(of: verdict))
+    } else {
+      let subject = step.map { "step \($0)" } ?? model
+      let headline = "Verdict: \(checks.outcome.statement(about: "the model")) on these data."
+      let data = measured.data.map { ", on \($0)" } ?? ""
+      let lines = ["\(subject): \(measured.result)\(data)", headline] + reasons.map { "  \($0)" } + [details]
+      try StandardOutput.write(Data(lines.joined(separator: "\n").utf8))
+    }
+    return checks.outcome.exitStatus
+  }
+}

@@ -1,0 +1,143 @@
+import ArgumentParser
+import ByzCommandLine
+import ByzLaunch
+import ByzProtocol
+import ByzRecord
+import ByzReport
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+struct VerdictCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "verdict", abstract: "Judge the final model for your site, and save it.",
+    discussion: """
+      Use this when your site's nodes have ended, however you have started them. Name your own copy of the topology, \
+      and the run directory of your nodes:
+
+        byzsgd verdict topology.yaml model.safetensors --site beta --run-directory run
+
+      It says whether the model is poor on your workers' validation data, and writes the model even if it is. It needs \
+      no file of a partner, and sends nothing. Your program runs only to measure what the workers have not. \
+      Afterwards, export, evaluate and report take the directory as that of your site.
+
+      With --kubernetes, kubectl first copies your nodes' files into the run directory. Unlike collect, it includes \
+      the workers' own models, so keep that directory at your site.
+
+      Exit status: 0 if nothing shows that the model is poor; 5 if it is poor; 6 if there are too few examples to \
+      tell; 1 if a measurement has failed; 64 for wrong usage, or if there is no final model.
+      """)
+
+  @Argument(help: "Your copy of the topology.", completion: .file(extensions: ["yaml", "yml"]))
+  var topology: String
+
+  @Argument(help: "The file for the model, NAME.safetensors. Default: none is written.", completion: .file())
+  var file: String?
+
+  @Option(help: "Your site or host in the topology. Default: the one of the run directory.")
+  var site: String?
+
+  @Option(help: "The run directory of your nodes. Default: runs/NAME, as for launch --site.", completion: .directory)
+  var runDirectory: String?
+
+  @Flag(help: "First copy your nodes' files out of Kubernetes.")
+  var kubernetes = false
+
+  @Option(name: .shortAndLong, help: "With --kubernetes: the namespace. Default: that of kubectl's context.")
+  var namespace: String?
+
+  @Flag(help: "Repeat the training with this site alone, and compare.")
+  var compareAlone = false
+
+  @Option(help: "Where your worker's data are on this host. Default: as in the topology.", completion: .directory)
+  var data: String?
+
+  @Flag(help: "Print the verdict as JSON.")
+  var json = false
+
+  @OptionGroup var fields: FieldOverrides
+
+  @OptionGroup var arguments: ProgramArguments
+
+  @OptionGroup var code: CodeOption
+
+  private var assignments: [String] { fields.assignments + arguments.assignments }
+
+  func perform() throws -> Int32 {
+    try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
+    if let file { try require(file.fileExtension == "safetensors", "\(file): the name must end in .safetensors") }
+    let topology = try readTopology()
+    let directory = RunDirectory(path: RunDirectory.absolute(runDirectory ?? "runs/\(topology.runName)"))
+    let site = try unwrap(site ?? directory.site, "name your site with --site")
+    let nodes = try checkingUsage { try topology.nodes(ofSite: site) }
+    try require(
+      data == nil || nodes.count { $0.role == .worker } == 1,
+      "--data is for a site with one worker; write the path of each worker into its field data in the topology")
+    if kubernetes, try !copyFromCluster(nodes, of: topology, to: directory) { return ExitStatus.interrupted }
+    let own = try directory.finalModel(ofEnded: nodes, in: topology)
+    try directory.adopt(asOfSite: site, in: topology)
+    let model = ModelChoice.Model(own, ofSite: site, in: topology)
+    let hash = topology.hash(ofModel: model.parameters)
+    let export = ModelExport(model: model, directory: directory, topology: topology)
+    let lines = try file.map { try export.write(toFile: $0) } ?? "\(model.origin)\nmodel hash: \(hash)\n"
+
+    let isMeasured = measure(nodes, of: topology, in: directory)
+    let verdict = SiteVerdict(site: site, nodes: nodes, of: topology, in: directory)
+    // The measurement that has failed might have shown that the model is poor.
+    guard isMeasured || verdict.outcome == .poor else {
+      throw Failure(description: "there is no verdict, since a measurement has failed")
+    }
+    if json { note(lines) }
+    try StandardOutput.write(
+      json ? JSON.text(of: verdict.json(modelHash: hash)) : Data("\(verdict.text)\n\n\(lines)".utf8))
+    return verdict.outcome.exitStatus
+  }
+
+  private func readTopology() throws -> Topology {
+    try require(
+      access("\(topology)/nodes", F_OK) != 0,
+      "\(topology) is a run directory; name your topology: byzsgd verdict TOPOLOGY --run-directory \(topology.shellQuoted)"
+    )
+    let read = try checkingUsage { try TopologyFile(path: topology).read(overriding: assignments) }
+    return try read.isDescribed ? read : code.prepare(topology, overriding: assignments)
+  }
+
+  /// Returns false after an interruption.
+  private func copyFromCluster(_ nodes: [NodeID], of topology: Topology, to directory: RunDirectory) throws -> Bool {
+    try require(
+      RunDirectory.isUnused(directory.path) || (try? directory.readTopology())?.digest == topology.digest,
+      "\(RunDirectory.shown(directory.path)) has other files than this run's; name a new one with --run-directory")
+    let cluster = try ClusterFiles(of: topology, namespace: namespace, including: [.finalModel, .ownBest])
+    try directory.makeDirectory(of: nodes[0])
+    try directory.write(topology)
+    for node in cluster.nodes where nodes.contains(node) {
+      try directory.makeDirectory(of: node)
+      do { try cluster.copy(node, to: directory) } catch {
+        if cluster.isInterrupted { return false }
+        if node.role == .worker { throw Failure(description: "\(node) was not copied: \(error)") }
+        note("warning: \(node) was not copied: \(error)")
+      }
+    }
+    return true
+  }
+
+  /// Measures what the workers' files lack. Returns whether that has succeeded.
+  private func measure(_ nodes: [NodeID], of topology: Topology, in directory: RunDirectory) -> Bool {
+    let workers = nodes.filter { $0.role == .worker }
+    let results = workers.map { directory.finalResults(of: $0, in: topology) }
+    guard results.contains(where: { $0.joint == nil || compareAlone && $0.alone == nil }) else { return true }
+    do {
+      let here = topology.with { if let data { $0.nodes[workers[0]]?.dataPath = RunDirectory.absolute(data) } }
+      let consent = try code.consent(beside: self.topology, assignments: assignments)
+      let permitted = try consent.prepare(self.topology, running: { _ in workers }, { here })
+      let measurement = SiteMeasurement(
+        topology: permitted, directory: directory, nodes: nodes, display: Display(isQuiet: json))
+      if measurement.complete(comparesAlone: compareAlone) { return true }
+    } catch {
+      note("warning: \(error.inWords.harmless(atMost: 4_000))")
+    }
+    if data == nil { note("note: if your worker's data have another path on this host, name it with --data") }
+    return false
+  }
+}
