@@ -40,8 +40,9 @@ extension EvaluateCommand {
     } else {
       let subject = step.map { "step \($0)" } ?? model
       let headline = "Verdict: \(checks.outcome.statement(about: "the model")) on these data."
+      let result = measured.result.text(naming: topology.model.python?.classNames ?? [])
       let data = measured.data.map { ", on \($0)" } ?? ""
-      let lines = ["\(subject): \(measured.result)\(data)", headline] + reasons.map { "  \($0)" } + [details]
+      let lines = ["\(subject): \(result)\(data)", headline] + reasons.map { "  \($0)" } + [details]
       try StandardOutput.write(Data(lines.joined(separator: "\n").utf8))
     }
     return checks.outcome.exitStatus

@@ -97,7 +97,7 @@ struct VerdictCommand: Command {
   private func readTopology() throws -> Topology {
     try require(
       access("\(topology)/nodes", F_OK) != 0,
-      "\(topology) is a run directory; name your topology: byzsgd verdict TOPOLOGY --run-directory \(topology.shellQuoted)"
+      "\(topology) is a run directory; use: byzsgd verdict TOPOLOGY --run-directory \(topology.shellQuoted)"
     )
     let read = try checkingUsage { try TopologyFile(path: topology).read(overriding: assignments) }
     return try read.isDescribed ? read : code.prepare(topology, overriding: assignments)
