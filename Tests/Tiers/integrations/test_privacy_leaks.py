@@ -4,6 +4,7 @@ Both get equal weights, equal noise, and equal draws of their common examples.
 """
 
 import math
+import threading
 from functools import partial
 
 import numpy as np
@@ -264,6 +265,23 @@ def test_each_write_lasts_until_the_end_of_its_example(holder, write):
             assert not earlier.any()
             assert not earlier.requires_grad
             assert memory(rows).all()
+
+
+def test_an_example_that_fails_leaves_no_hook_mode_or_bytes_behind():
+    module = linear()
+    module.view = memoryview(bytearray(2))
+    module.per_thread = threading.local()
+    calls = []
+    with pytest.raises(ValueError, match="unusable"), isolation.ModuleState(Network(module, None)).isolated():
+        module.view[0] = 1
+        module.per_thread.seen = 1
+        module.weight.register_post_accumulate_grad_hook(calls.append)
+        torch.set_grad_enabled(False)
+        raise ValueError("unusable")
+    module(INPUTS[:1]).sum().backward()
+    assert calls == []
+    assert module.view[0] == 0
+    assert vars(module.per_thread) == {}
 
 
 def test_a_large_frozen_layer_is_not_copied():

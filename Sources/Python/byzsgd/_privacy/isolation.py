@@ -11,6 +11,7 @@ import functools
 import operator
 import random
 import secrets
+import threading
 import types
 from collections import OrderedDict, deque
 from collections.abc import Iterator
@@ -29,6 +30,8 @@ GENERATORS = torch.Generator, random.Random, np.random.RandomState, np.random.Ge
 CONSTANTS = {type(None), bool, int, float, str, bytes}
 # Objects of these packages belong to the whole process, and other threads may use them.
 PROCESS_WIDE = "logging.", "threading.", "asyncio.", "concurrent.", "multiprocessing.", "torch._dynamo.", "torch._ops."
+# The attributes in which a tensor has its hooks: each is a dictionary, or None before the first hook.
+HOOKS = "_backward_hooks", "_post_accumulate_grad_hooks"
 # The value of a slot that is not set.
 MISSING = object()
 
@@ -64,7 +67,9 @@ class ModuleState:
         try:
             for tensor in self._tensors:
                 tensor.lend()
-            yield
+            # An example can fail while its code has turned gradients off.
+            with torch.set_grad_enabled(torch.is_grad_enabled()):
+                yield
         finally:
             self.restore()
 
@@ -94,6 +99,10 @@ class ModuleState:
             self._generators.append(value)
         elif isinstance(value, (types.MethodType, types.BuiltinMethodType)):
             held.append(value.__self__)
+        elif isinstance(value, memoryview):
+            held.append(value.obj)
+        elif isinstance(value, threading.local):
+            held.append(vars(value))
         elif isinstance(value, functools.partial):
             held += value.func, value.args, value.keywords
         elif isinstance(value, torch.nn.Module):
@@ -134,7 +143,7 @@ class SavedTensor:
         self.tensor = tensor
         self.is_leaf = tensor.is_leaf
         self.requires_grad = tensor.requires_grad
-        self.hooks = dict(tensor._backward_hooks or {})
+        self.hooks = {name: dict(getattr(tensor, name, None) or {}) for name in HOOKS}
         if tensor._base is not None and not tensor.requires_grad:
             # `restore` could not detach a view.
             with contextlib.suppress(RuntimeError):
@@ -159,9 +168,10 @@ class SavedTensor:
             tensor.grad = None
             tensor.requires_grad = self.requires_grad
         tensor.data = self.data
-        if tensor._backward_hooks is not None:
-            tensor._backward_hooks.clear()
-            tensor._backward_hooks.update(self.hooks)
+        for name, saved in self.hooks.items():
+            if (hooks := getattr(tensor, name, None)) is not None:
+                hooks.clear()
+                hooks.update(saved)
 
 
 def copied(tensor: torch.Tensor, is_lazy: bool) -> torch.Tensor:
@@ -187,10 +197,11 @@ def elements(container: Any, base: Any) -> list[Any]:
 
 def refill(container: Any, base: Any, content: list[Any]) -> None:
     """Replaces the `elements` of a container. It avoids the methods of subclasses, which may refuse or track that."""
-    if base is array.array:
-        del container[:]
-    else:
-        base.clear(container)
+    if base in (bytearray, array.array):
+        # While a view of them exists, these cannot be emptied.
+        container[:] = bytes(content) if base is bytearray else array.array(container.typecode, content)
+        return
+    base.clear(container)
     if issubclass(base, dict):
         for key, value in zip(content, content[len(content) // 2 :]):
             base.__setitem__(container, key, value)
