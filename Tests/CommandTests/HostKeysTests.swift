@@ -16,7 +16,9 @@ import Testing
     for name in Hosts.names {
       let keys = "\(try hosts.remoteDirectory(name))/keys"
       let own = Hosts.nodes.filter { Hosts.host(of: $0) == name }
-      #expect(try FileManager.default.contentsOfDirectory(atPath: keys).sorted() == own.map { "\($0).secret" })
+      // The nodes add their signing records.
+      let sent = try FileManager.default.contentsOfDirectory(atPath: keys).filter { !$0.hasSuffix(".signed") }
+      #expect(sent.sorted() == own.map { "\($0).secret" })
       #expect(try permissions(keys) == 0o700)
       for node in own {
         #expect(try permissions("\(keys)/\(node).secret") == 0o600)

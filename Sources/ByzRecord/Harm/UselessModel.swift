@@ -103,8 +103,8 @@ extension RunSummary {
 }
 
 extension RunHistory {
-  /// A clause if a curve of the loss ended at many times its first value; otherwise nil. This needs no test data, and no
-  /// summary.
+  /// A clause if a curve of the loss ended at many times its first value; otherwise nil. This needs no test data, and
+  /// no summary.
   ///
   /// Training losses are compared with each other, and so are those of evaluations: a program may define them
   /// differently.
