@@ -18,6 +18,12 @@ struct StallWatch {
   /// The first step can take any time, and a worker's includes no waiting for servers.
   private var knowsUsualStep: Bool { stepTimes.count > 1 }
 
+  /// For how long Python programs may take to import their libraries and to read their data.
+  private static let maxLoadingTime = Duration.seconds(300)
+
+  /// Whether `time` at the node's step may have passed because programs are loading.
+  func mayAwaitPrograms(after time: Duration) -> Bool { !knowsUsualStep && time < Self.maxLoadingTime }
+
   /// Whether the node has stalled after `time` at its step, or may be in one of the first steps of a slow run.
   ///
   /// - Parameters:
@@ -119,9 +125,12 @@ extension Topology {
     return group.count - silent.count { $0.peer.role != node.role } >= group.quorum
   }
 
-  /// - Parameter isStalled: false if the step may merely be slow.
+  /// - Parameters:
+  ///   - isStalled: false if the step may merely be slow.
+  ///   - mayAwaitPrograms: whether the nodes may still be loading their Python programs.
   func stallMessage(
-    of node: NodeID, at step: Int, for time: Duration, silent: [LinkReport.SilentPeer], isStalled: Bool = true
+    of node: NodeID, at step: Int, for time: Duration, silent: [LinkReport.SilentPeer], isStalled: Bool = true,
+    mayAwaitPrograms: Bool = false
   ) -> String {
     let needed = node.role == .worker ? Role.server : .worker
     let group = node.role == .worker ? quorums.servers : quorums.workers
@@ -132,6 +141,9 @@ extension Topology {
     let peers = quorums.nodeIDs.count { $0 != node && ($0.role == .server || node.role == .server) }
     let names = silent.map { "\($0.peer) (\($0.reason))" }.joined(separator: ", ")
     if silent.isEmpty { return "\(stall); no peer is silent" }
+    if mayAwaitPrograms {
+      return "\(stall); nodes may still be loading their programs, which can take minutes; silent: \(names)"
+    }
     guard isStalled, silent.count == peers, peers > 1 else { return "\(stall); silent: \(names)" }
     return "\(stall); all peers are silent: check the network of this host, and whether the other nodes run: \(names)"
   }

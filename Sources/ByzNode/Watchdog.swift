@@ -60,7 +60,10 @@ final class Watchdog {
       time, hasQuorum: topology.hasQuorum(for: id, without: silent),
       startGrace: .milliseconds(topology.settings.startGraceMilliseconds))
     if isStalled { health.noteStall(at: step) }
-    log.logger.notice("\(topology.stallMessage(of: id, at: step, for: time, silent: silent, isStalled: isStalled))")
+    let message = topology.stallMessage(
+      of: id, at: step, for: time, silent: silent, isStalled: isStalled,
+      mayAwaitPrograms: topology.model.python != nil && stall.mayAwaitPrograms(after: time))
+    log.logger.notice("\(message)")
     guard !topology.quorums.hasServerMajority, wasRestarted else { return }
     log.logger.notice(
       """

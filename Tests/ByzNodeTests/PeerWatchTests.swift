@@ -48,6 +48,17 @@ import Testing
       ])
   }
 
+  @Test func theNetworkIsNotBlamedWhileProgramsLoad() {
+    let silent = (0..<5).map { LinkReport.SilentPeer(peer: .server($0), reason: "sends nothing") }
+    func message(after time: Duration) -> String {
+      topology.stallMessage(
+        of: .worker(0), at: 0, for: time, silent: silent, mayAwaitPrograms: StallWatch().mayAwaitPrograms(after: time))
+    }
+    #expect(message(after: .seconds(40)).contains("may still be loading their programs"))
+    #expect(!message(after: .seconds(40)).contains("check the network"))
+    #expect(message(after: .seconds(310)).contains("check the network"))
+  }
+
   @Test func aStalledNodeNamesSilentPeersOrItsOwnNetwork() {
     func message(_ silent: [Int]) -> String {
       topology.stallMessage(

@@ -91,6 +91,18 @@ import Testing
       })
   }
 
+  /// A server that loads its program is as silent as this socket.
+  @Test func theKeyIsBlamedOnlyIfThePeerClosesTheConnection() throws {
+    let listener = try TCPSocket(listeningOn: 0)
+    let worker = try TestNetwork(.tcp, relay: listener.port()).node(.worker(0))
+    #expect(try run(worker) { reports(worker, "does not answer yet") })
+    #expect(
+      try run(worker) {
+        _ = try listener.accepted()
+        return reports(worker, "or uses another protocol")
+      })
+  }
+
   /// The forwarder keeps the connection open, but has lost the server.
   @Test func aConnectionWithoutHeartbeatsIsReplaced() throws {
     let forwarder = try TCPSocket(listeningOn: 0)

@@ -7,6 +7,7 @@ final class DialedLink {
   enum Problem: String {
     case unreachable = "cannot be reached"
     case rejected = "rejects this node's key"
+    case unanswered = "accepts connections, but does not answer yet"
     case wrongPeer = """
       does not have the expected key, limits connections for now, is a forwarder without its server, or uses another \
       protocol
@@ -29,6 +30,10 @@ final class DialedLink {
   let address: String
   /// Nil while the link works.
   private(set) var problem: Problem? = .unreachable
+  private var connectedAt = ContinuousClock.now
+  /// A peer that cannot make a handshake closes the connection within this time. A server that still loads its program
+  /// lets the handshake time out, which takes longer.
+  private static let maxRefusalTime = Duration.seconds(4)
   var connections: Connections
   /// Whether the link has begun to connect.
   private(set) var isOpen = false
@@ -123,7 +128,8 @@ final class DialedLink {
       switch event.number {
       case ZMQ_EVENT_CONNECTED:
         isAbandoned = false
-        if problem != .rejected { problem = .wrongPeer }
+        connectedAt = now
+        if problem != .rejected && problem != .wrongPeer { problem = .unanswered }
         connections.opened(event.value, of: peer, at: now)
         enlargeBuffers(of: event.value, at: address)
       case ZMQ_EVENT_HANDSHAKE_SUCCEEDED:
@@ -142,6 +148,9 @@ final class DialedLink {
         // A long vector before the next hello would delay the server's heartbeats.
         isAbandoned = true
         isHolding = true
+        if problem == .unanswered || problem == .wrongPeer {
+          problem = now - connectedAt < Self.maxRefusalTime ? .wrongPeer : .unanswered
+        }
         problem = problem ?? .lost
       default:
         // A connection may have opened just before the dialer left its address.
