@@ -1,6 +1,8 @@
 """A convolutional network on MNIST.
 
-topologies/digits.yaml trains it; `byzsgd try topologies/digits.py` tries it alone.
+topologies/digits.yaml trains it. This tries it alone:
+
+    byzsgd try topologies/digits.py --data Datasets/mnist --test-data Datasets/mnist
 """
 
 import gzip

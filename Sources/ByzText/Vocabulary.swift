@@ -43,15 +43,33 @@ package enum Vocabulary: String {
     switch self {
     case .command: ["run": "launch", "start": "launch", "train": "launch"]
     case .rule: ["mean": "average", "fedavg": "average"]
-    case .field: ["lr": "learning_rate", "batch_size": "batch", "rounds": "steps", "rule": "aggregation"]
+    case .field:
+      [
+        "lr": "learning_rate", "batch_size": "batch", "rounds": "steps", "num_rounds": "steps", "max_steps": "steps",
+        "rule": "aggregation",
+      ]
     case .fault, .attack: ["alie": "little-is-enough", "ipm": "fall-of-empires"]
     default: [:]
     }
   }
 
+  /// What to do instead of setting a field that other tools have, and for which there is no synonym.
+  private static func replacement(ofField path: String) -> String? {
+    switch path {
+    case "epochs", "training.epochs", "training.num_epochs", "training.max_epochs", "training.num_train_epochs":
+      "a run counts steps: set training.steps to epochs x examples of one worker / (batch x local_steps). For a script "
+        + "with its own loop, byzsgd try prints the steps"
+    case "training.local_epochs":
+      "a run counts steps: set training.local_steps to local epochs x examples of one worker / batch"
+    case "training.optimizer", "training.scheduler":
+      "a Python program chooses this itself: pass optimizer= and scheduler= to byzsgd.train"
+    default: nil
+    }
+  }
+
   /// What has replaced `name`, or else a question about the nearest of `known`; nil if there is neither.
   package func advice(about name: String, at path: String? = nil, among known: [String]) -> String? {
-    retired[path ?? name]
+    retired[path ?? name] ?? path.flatMap(Self.replacement)
       ?? NearestName.nearest(to: synonyms[name.lowercased()] ?? name, among: known).map { "did you mean '\($0)'?" }
   }
 

@@ -29,9 +29,14 @@ struct TryCommand: Command {
   var program: String
 
   @Option(
-    help: "The data directory, which the program gets as worker.path. Default: the directory of the program.",
+    help: "The directory that the program gets as worker.path. Default: the directory of the program.",
     completion: .directory, transform: pathOrExample)
   var data: String?
+
+  @Option(
+    help: "The directory that the program gets as server.path. Default: the directory of the program.",
+    completion: .directory, transform: pathOrExample)
+  var testData: String?
 
   @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
@@ -46,7 +51,11 @@ struct TryCommand: Command {
     display.show("\(program) trains \(topology.model.trainedText)")
     if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
     let start = ContinuousClock.now
-    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
+    let summary: RunSummary
+    do { summary = try SimulatedRun(topology, directory: directory, display: display).run() } catch {
+      guard let advice = Self.advice(after: error.inWords) else { throw error }
+      throw Failure(description: "\(error.inWords); \(advice)")
+    }
     let seconds = start.duration(to: .now) / .seconds(1)
     // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
     let hasExploded = RunHistory(of: topology, in: directory).updated().explodedLoss != nil
@@ -56,7 +65,11 @@ struct TryCommand: Command {
       return status == ExitStatus.completed && rise != nil ? ExitStatus.failed : status
     }
     guard summary.outcome == .completed else {
-      note("\(program) \(summary.outcome.rawValue): \(summary.reasons.joined(separator: "; "))")
+      // With a single worker, it is no news that the run cannot do without it.
+      let losses = topology.weakQuorums(in: topology.quorums.nodeIDs).map(\.lossSentence)
+      let reasons = summary.reasons.filter { !losses.contains($0) }
+      let sentences = reasons + reasons.compactMap(Self.advice).prefix(1)
+      note("\(program) \(summary.outcome.rawValue): \(sentences.joined(separator: "; "))")
       return summary.outcome.exitStatus
     }
     if let rise { throw Failure(description: "\(program): \(rise)") }
@@ -70,18 +83,27 @@ struct TryCommand: Command {
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
 
+  /// Which options can help after an error of the program; nil if none can.
+  private static func advice(after error: String) -> String? {
+    guard error.contains("FileNotFoundError") else { return nil }
+    return "if the file is in another directory, set worker.path with --data, or server.path with --test-data"
+  }
+
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
   private func prepare() throws -> (Topology, ScriptLength?) {
     let path = RunDirectory.absolute(program)
     let programDirectory = URL(filePath: path).deletingLastPathComponent().path
     let name = URL(filePath: path).deletingPathExtension().lastPathComponent
+    // The common data directory is that of the server.
+    let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar
+    let workers = data == testData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
     let text = """
       name: \(RunName.isGood(name) ? name : "try")
       model: {python: \(path.yamlScalar)}
-      data: {path: \((data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
+      data: {path: \((testData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
       training: {evaluate_every: 100}
       servers: {count: 1, byzantine: 0}
-      workers: {count: 1, byzantine: 0}
+      workers: {\(workers), byzantine: 0}
       """
     let given = try checkingUsage {
       try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
