@@ -102,7 +102,7 @@ final class Gradients {
       do { try source.awaitEnd { mailbox.isInterrupted } } catch {
         mailbox.post(.failed("after its training loop: \(error)"))
       }
-      mailbox.post(.programEnded)
+      mailbox.post(.programEnded(warnings: source.finalWarnings))
     }
   }
 

@@ -38,6 +38,8 @@ struct LocalSteps: GradientSource {
   /// How many elements at the end of a gradient are statistics. They are taken from the last gradient, not averaged.
   let statistics: Int
 
+  var finalWarnings: [String] { source.finalWarnings }
+
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {

@@ -82,7 +82,8 @@ extension Node {
       try pass(.ignoresWork)
     case .saved(let checkpoint):
       if lifecycle.isActive, id.role == .server { try pass(.saved(checkpoint)) }
-    case .programEnded:
+    case .programEnded(let warnings):
+      record.note(warnings: warnings)
       gradients?.noteEndOfProgram()
     case .failed(let reason, let status):
       // A program fails, too, if there is no room for its vectors.

@@ -104,7 +104,7 @@ enum NodeEvent: Sendable {
   /// The worker's program has not reduced its work, as it was asked to.
   case ignoresWork
   /// The worker's program has ended after its training loop.
-  case programEnded
+  case programEnded(warnings: [String])
   /// The checkpoint is on the disk.
   case saved(Checkpoint)
   case evaluated(step: Int, Evaluation)

@@ -22,7 +22,8 @@ public final class SimulatedRun {
   private var ends: [NodeID: TraceEvent.End] = [:]
   /// The last notice of each node, until it continues.
   private var notices: [NodeID: Notice] = [:]
-  private var gradientFailures: [NodeID: String] = [:]
+  /// The errors that have ended nodes.
+  private var failures: [NodeID: String] = [:]
   private var progress: RunProgress
   private var now = VirtualTime.start
   private let common = CommonExamples()
@@ -74,7 +75,7 @@ public final class SimulatedRun {
         try note(event)
       }, threads: threads,
       gradients: { [unowned self] node in
-        let source = try GradientPlan.source(of: node, in: topology, sharing: common)
+        let source = try makeSource(of: node)
         sources.append((node, source))
         return ObservedSource(source: source) { step, model, sample in
           self.records[node]?.note(fallbacksOf: sample)
@@ -110,15 +111,30 @@ public final class SimulatedRun {
       realSeconds: (ContinuousClock.now - start) / .seconds(1), convicted: convicted)
   }
 
+  /// A worker that cannot start its program or load its data ends at its first gradient.
+  private func makeSource(of worker: NodeID) throws -> any GradientSource {
+    do { return try GradientPlan.source(of: worker, in: topology, sharing: common) } catch {
+      try tolerate(error, of: worker)
+      return FailedSource(error: error)
+    }
+  }
+
+  /// Notes an error in the program or the data of `node`, and throws it if too many nodes have had one.
+  private func tolerate(_ error: any Error, of node: NodeID) throws {
+    failures[node] = "\(error)"
+    if !topology.weakQuorums(in: failures.keys).isEmpty { throw error }
+  }
+
   /// Hands the final model to the workers' sources, and lets scripts end: they may still save their models.
   private func endPrograms() {
     for (node, source) in sources where !interruption.isRaised && ends[node] ?? .finished == .finished {
       do {
         if case .finalModel(let parameters, _) = notices[node] { try finish(source, of: node, with: parameters) }
         try source.awaitEnd { interruption.isRaised }
+        records[node]?.note(warnings: source.finalWarnings)
       } catch {
         ends[node] = .crashed
-        gradientFailures[node] = "after its training loop: \(error)"
+        failures[node] = "after its training loop: \(error)"
         display.show("\(node) failed after its training loop: \("\(error)".harmless)")
       }
     }
@@ -148,7 +164,7 @@ public final class SimulatedRun {
 
   private func nodeOutcome(of node: NodeID) -> NodeOutcome.State {
     switch (ends[node], notices[node]) {
-    case (.crashed, _), (.silenced, _): .lost(gradientFailures[node])
+    case (.crashed, _), (.silenced, _): .lost(failures[node])
     case (.diverged, _): .diverged(topology.divergence(of: node.role, at: records[node]?.step ?? 0))
     case (_, .left): .left(notices[node]?.description)
     // Nothing ends a stall in a simulation.
@@ -162,14 +178,15 @@ public final class SimulatedRun {
   private func judge(_ node: NodeID) throws {
     let nodeOutcomes = Dictionary(
       uniqueKeysWithValues: topology.quorums.nodeIDs.map {
-        ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: gradientFailures[$0] != nil))
+        ($0, NodeOutcome(nodeOutcome(of: $0), hasFailed: failures[$0] != nil))
       })
     switch RunResult.early(nodeOutcomes, in: topology)?.outcome {
     case .diverged, .failed: throw Stop()
     case .completed, .interrupted, .left, .stopped, nil: break
     }
     if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
-      display.show("\(node) ended at step \(records[node]?.step ?? 0): \(reason.harmless)")
+      display.show(
+        "\(node) ended at step \(records[node]?.step ?? 0): \(reason.harmless(atMost: NodeOutcome.maxReasonLength))")
     }
   }
 
@@ -235,7 +252,7 @@ extension SimulatedRun {
       if case .finalModel = notice { records[node]?.noteFinalModel() }
       if case .left = notice { display.show("\(node) \(notice)") }
     case .failed(let reason):
-      gradientFailures[node] = reason
+      failures[node] = reason
     case .ended(let end):
       ends[node] = end
       if end != .finished { try judge(node) }
@@ -278,7 +295,11 @@ extension SimulatedRun {
         record.note(initial: try evaluation(of: initial, by: server))
       }
       guard topology.training.evaluates(after: step) else { return }
-      let result = try evaluation(of: parameters, by: server)
+      let result: Evaluation
+      do { result = try evaluation(of: parameters, by: server) } catch {
+        try tolerate(error, of: server)
+        throw Simulation.NodeFailure(reason: "the evaluation of step \(step) failed: \(error)")
+      }
       records[server]?.note(result, step: step)
       best[server]?.note(result, of: parameters, step: step)
     case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
@@ -309,5 +330,16 @@ private struct ObservedSource: GradientSource {
     let sample = try source.gradient(at: parameters, step: step, draw: draw, poison: poison, work: work)
     note(step, parameters, sample)
     return sample
+  }
+}
+
+/// Stands for a source that could not be made.
+private struct FailedSource: GradientSource {
+  let error: any Error
+
+  func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
+    -> GradientSample
+  {
+    throw error
   }
 }

@@ -316,6 +316,9 @@ public protocol GradientSource {
   /// - Parameter isCancelled: whether to return earlier. Called about fifty times a second.
   /// - Throws: if the program failed.
   func awaitEnd(unless isCancelled: () -> Bool) throws
+
+  /// What a user's program has warned of after its last gradient. The list is complete after `awaitEnd`.
+  var finalWarnings: [String] { get }
 }
 
 extension GradientSource {
@@ -324,6 +327,9 @@ extension GradientSource {
 
   /// By default, there is no such program.
   public func awaitEnd(unless isCancelled: () -> Bool) {}
+
+  /// By default, there are none.
+  public var finalWarnings: [String] { [] }
 
   /// The gradient at `parameters` on one mini-batch, without poison.
   public func gradient(at parameters: Vector, step: Int, draw: Int) throws -> GradientSample {

@@ -110,6 +110,9 @@ package final class NodeRecord {
     known.addWarnings(sample.warnings)
   }
 
+  /// Records warnings of the node's program that came without a gradient or an evaluation.
+  package func note(warnings: [String]) { known.addWarnings(warnings) }
+
   /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
   ///
   /// An `epsilon` of NaN means that this is unknown.

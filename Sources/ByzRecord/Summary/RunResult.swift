@@ -22,6 +22,9 @@ package struct NodeOutcome: Hashable, Sendable {
     case lost(String?)
   }
 
+  /// How many characters of a reason are shown. The error of a program has its advice at the end.
+  package static let maxReasonLength = 1_000
+
   package var state: State
   package var restarts = 0
   /// Whether the node itself reports an error.
@@ -150,7 +153,8 @@ package struct RunResult: Equatable {
     let reasons = nodes.compactMap { nodeOutcomes[$0]?.reason }
     return reasons.indices.filter { reasons.firstIndex(of: reasons[$0]) == $0 }.map { index in
       let same = nodes.filter { nodeOutcomes[$0]?.reason == reasons[index] }
-      return "\(same.map(\.description).joined(separator: ", ")): \(reasons[index].harmless)"
+      return
+        "\(same.map(\.description).joined(separator: ", ")): \(reasons[index].harmless(atMost: NodeOutcome.maxReasonLength))"
     }
   }
 }

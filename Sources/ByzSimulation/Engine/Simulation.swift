@@ -35,6 +35,11 @@ public final class Simulation {
   /// Receives all events in order.
   public typealias Observer = (TraceEvent) throws -> Void
 
+  /// What an observer throws at a node's report to end only that node.
+  struct NodeFailure: Error {
+    let reason: String
+  }
+
   enum SimulationEvent {
     case event(Event, node: Int, incarnation: Int)
     case timer(Timer, node: Int, incarnation: Int, generation: Int)
@@ -369,7 +374,10 @@ public final class Simulation {
         .timer(timer, node: node, incarnation: nodes[node].incarnation, generation: nodes[node].session.generation),
         at: now + VirtualTime(milliseconds: Double(milliseconds)))
     case .report(let report):
-      try trace(.reported(report), at: node)
+      do { try trace(.reported(report), at: node) } catch let failure as NodeFailure {
+        try trace(.failed(failure.reason), at: node)
+        return try end(node, .crashed)
+      }
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
       if case .counted = report { return }

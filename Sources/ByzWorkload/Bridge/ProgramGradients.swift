@@ -47,6 +47,8 @@ final class ProgramGradients: DescendingSource {
     return try worker.finish(with: parameters, of: worker.run.steps)
   }
 
+  var finalWarnings: [String] { worker.finalWarnings }
+
   private func payingOnce(for step: Int, draw: Int, _ compute: () throws -> GradientSample) throws -> GradientSample {
     guard draw == 0 else { return try compute() }
     if step == lastStep, let paidSample { return paidSample }

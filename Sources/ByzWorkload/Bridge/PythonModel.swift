@@ -36,7 +36,13 @@ public struct PythonModel: Hashable, Sendable {
   /// The same model, which does not share its process with this one.
   func withNewProcess() -> PythonModel { running(program.path) }
 
-  private func forOneOfSeveralWorkers() -> PythonModel { loop.needsOwnProcess ? withNewProcess() : self }
+  /// Workers share a process unless they have a state in it. Only `byzsgd.train` keeps an optimizer for each worker.
+  private func forOneOfSeveralWorkers(seed: UInt64) throws -> PythonModel {
+    if loop.needsOwnProcess { return withNewProcess() }
+    guard hasOwnOptimizer else { return self }
+    _ = try program.describe(seed: seed)
+    return program.obeysPrivacy ? self : withNewProcess()
+  }
 
   /// The same model with the program that the user has named on the command line, and has thereby permitted.
   ///
@@ -166,7 +172,7 @@ extension PythonModel: Workload {
   /// The source of the gradients that the program computes.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     // The workers of a simulation share this model.
-    let model = run.common == nil ? self : forOneOfSeveralWorkers()
+    let model = try run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed)
     let worker = try PythonWorker(worker, of: model, in: run)
     // Starts the program now, and not with the first gradient.
     _ = try model.program.describe(seed: run.seed)
@@ -180,7 +186,8 @@ extension PythonModel: Workload {
   public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
     if partition == .equal || run.privacy != nil { return nil }
     let start = try initialParameters(seed: run.seed)
-    return try PythonWorker(worker, of: forOneOfSeveralWorkers(), in: run).firstAnswer(at: start).examples
+    let model = try forOneOfSeveralWorkers(seed: run.seed)
+    return try PythonWorker(worker, of: model, in: run).firstAnswer(at: start).examples
   }
 
   /// Nil, since only the program knows its examples.

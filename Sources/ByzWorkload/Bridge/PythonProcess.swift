@@ -28,6 +28,7 @@ final class PythonProcess {
   private struct ErrorReply: Decodable {
     let error: String
     let final: Bool?
+    let continues: Bool?
   }
 
   private struct Introduction: Decodable {
@@ -155,7 +156,9 @@ final class PythonProcess {
 
   static func answer<Answer: Decodable>(in line: Data, of program: String) throws(PythonError) -> Answer {
     if let failure = try? JSONDecoder().decode(ErrorReply.self, from: line) {
-      throw PythonError(program: program, problem: failure.error, isFinal: failure.final ?? false)
+      throw PythonError(
+        program: program, problem: failure.error, isFinal: failure.final ?? false, continues: failure.continues ?? false
+      )
     }
     if let answer = try? JSONDecoder().decode(Answer.self, from: line) { return answer }
     let text = String(decoding: line.prefix(200), as: UTF8.self).harmless

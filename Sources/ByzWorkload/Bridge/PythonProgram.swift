@@ -25,6 +25,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let memory: SlotFile
     /// The names that the process has got. They can be too many to send with each request.
     var names: DataNames?
+    /// Whether an error has ended the process. The other nodes of a simulation then need a new one.
+    var hasFailed = false
   }
 
   init(_ path: String, _ options: ProgramOptions = ProgramOptions()) {
@@ -149,11 +151,16 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     request.parameters = visible.flatMap(location)
     request.result = location(of: result)
     if let store = VectorStore.current?.settings, store.movesLastingVectors { request.scratch = store.directory }
-    return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
+    do {
+      return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
+    } catch let error as PythonError where !error.continues {
+      self.running?.hasFailed = true
+      throw error
+    }
   }
 
   private func start(seed: UInt64) throws -> Running {
-    if let running, running.seed == seed { return running }
+    if let running, running.seed == seed, !running.hasFailed { return running }
     let (process, description) = try PythonProcess.start(path, options, seed: seed)
     startCount += 1
     let memory = SlotFile(process.memory, count: description.dimension)
@@ -272,6 +279,8 @@ struct PythonError: NodeError, CustomStringConvertible {
   var hasLostSharedProcess = false
   /// Whether the program says that a new process would fail in the same way.
   var isFinal = false
+  /// Whether the process goes on to serve other nodes.
+  var continues = false
 
   var nodeStatus: Int32 { isFinal ? ExitStatus.unrecoverable : wasKilled ? ExitStatus.temporary : ExitStatus.failed }
 

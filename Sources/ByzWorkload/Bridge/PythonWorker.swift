@@ -40,6 +40,10 @@ final class PythonWorker {
   private var validation: ValidationSchedule?
   /// The resets of the optimizer that the program has reported, and the process that did.
   private var reported = (resets: 0, start: 0)
+  /// Which of the program's processes has computed the previous gradient, as a value of its `starts`.
+  private var previousStart: Int?
+  /// See ``GradientSource/finalWarnings``.
+  private(set) var finalWarnings: [String] = []
 
   /// - Throws: if the site does not permit such gradients.
   init(_ index: Int, of model: PythonModel, in run: WorkloadRun) throws {
@@ -70,7 +74,9 @@ final class PythonWorker {
   }
 
   func perform(_ request: PythonRequest, at parameters: Vector) throws -> Reply {
-    try model.perform(request, seed: run.seed, at: parameters)
+    let reply: Reply = try model.perform(request, seed: run.seed, at: parameters)
+    if request.task == .finish || reply.answer.hasLeft == true { finalWarnings = reply.answer.warnings ?? [] }
+    return reply
   }
 
   /// Hands the program the last model that it gets, that of `step`, and returns its validation.
@@ -106,6 +112,12 @@ final class PythonWorker {
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
     // The program may be restarted while its node runs on.
     if sample.epsilon != nil { run.privacy?.start = .resumed }
+    if run.common != nil, model.hasOwnOptimizer, let previousStart, previousStart != model.program.starts {
+      sample.warnings.append(
+        "its process was restarted, and a simulation saves no state, so its optimizer and local layers have begun "
+          + "anew; byzsgd launch would keep them")
+    }
+    previousStart = model.program.starts
     if draw == 0 { sample.resets = newResets(in: answer) }
     return sample
   }

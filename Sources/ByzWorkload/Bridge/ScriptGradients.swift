@@ -80,6 +80,8 @@ final class ScriptGradients: GradientSource {
     if let failure = model.program.failure { throw failure }
   }
 
+  var finalWarnings: [String] { own.worker.finalWarnings }
+
   private var sampleAfterLeaving: GradientSample {
     GradientSample(gradient: Vector(repeating: .nan, count: model.dimension), loss: .nan, hasLeft: true)
   }

@@ -119,6 +119,31 @@ def print_ledgers(directories: list[str]) -> NoReturn:
     sys.exit()
 
 
+def explain(error: BaseException) -> str:
+    """The node's message for an exception of the program. If a traceback can help, this prints it."""
+    if isinstance(error, _errors.ProgramError):
+        return str(error)
+    if isinstance(error, ModuleNotFoundError):
+        return f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_in_pod(error)}"
+    # Without the frames of this package.
+    frames = [
+        frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(package + os.sep)
+    ]
+    lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
+    print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
+    if program == "--functions":
+        own = [frame for frame in frames if frame.filename.startswith("/") and "-packages/" not in frame.filename]
+        location = f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
+    else:
+        # The second name is that of functions from a notebook.
+        own = [frame for frame in frames if frame.filename in (program, "<dynamic-code>")]
+        location = f" (line {own[-1].lineno})" if own else ""
+    # The status with which argparse rejects a command line.
+    is_usage = isinstance(error, SystemExit) and error.code == 2
+    hint = "; give the program its arguments in model.arguments, or after --" * is_usage
+    return f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_in_pod(error)}"
+
+
 def fail(message: str, is_final: bool = False) -> NoReturn:
     """Reports an error to the node, and ends this process."""
     # Importing the module fails without NumPy, for example.
@@ -170,6 +195,7 @@ if __name__ == "__main__":
         sys.path[0] = os.path.dirname(os.path.abspath(program))
     sys.path.append(os.path.dirname(package))
     bridge = shared_bridge.SharedBridge.open(listener) if listener else _bridge.Bridge.open()
+    bridge.explain = explain
     try:
         if program == "--functions":
             from byzsgd._node import functions
@@ -190,27 +216,5 @@ if __name__ == "__main__":
         bridge.joined.leave()
     except _bridge.NodeGone:
         pass
-    except _errors.ProgramError as error:
-        fail(str(error), is_final=isinstance(error, _errors.BudgetError))
-    except ModuleNotFoundError as error:
-        fail(f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_in_pod(error)}")
     except BaseException as error:
-        # Without the frames of this package.
-        frames = [
-            frame
-            for frame in traceback.extract_tb(error.__traceback__)
-            if not frame.filename.startswith(package + os.sep)
-        ]
-        lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
-        print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
-        if program == "--functions":
-            own = [frame for frame in frames if frame.filename.startswith("/") and "-packages/" not in frame.filename]
-            location = f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
-        else:
-            # The second name is that of functions from a notebook.
-            own = [frame for frame in frames if frame.filename in (program, "<dynamic-code>")]
-            location = f" (line {own[-1].lineno})" if own else ""
-        # The status with which argparse rejects a command line.
-        is_usage = isinstance(error, SystemExit) and error.code == 2
-        hint = "; give the program its arguments in model.arguments, or after --" * is_usage
-        fail(f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_in_pod(error)}")
+        fail(explain(error), is_final=isinstance(error, _errors.BudgetError))

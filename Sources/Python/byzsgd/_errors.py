@@ -4,9 +4,18 @@ from __future__ import annotations
 
 import sys
 
-# The warnings of this process, in order. The bridge passes them to the node.
+# The warnings since the last answer, in order. The bridge passes them to the node that has asked.
 warnings: list[str] = []
+# The first warnings of this process, which are not printed again.
+_known_warnings: set[str] = set()
 MAX_WARNINGS = 20
+
+# The remedy for all that `byzsgd.train` cannot do, as a part of a sentence.
+USE_JOIN = "keep your own training loop, and call byzsgd.join (Documentation/guides/own-loop.md)"
+NO_GRADIENTS = (
+    "A model that does not learn by gradients, such as a tree, a forest or nearest neighbours, cannot be trained with "
+    "ByzSGD"
+)
 
 
 class ProgramError(Exception):
@@ -31,6 +40,8 @@ def warn(message: str, prints: bool = True) -> None:
     """
     if message not in warnings and len(warnings) < MAX_WARNINGS:
         warnings.append(message)
+    if message not in _known_warnings and len(_known_warnings) < MAX_WARNINGS:
+        _known_warnings.add(message)
         if prints:
             log(f"warning: {message}")
 

@@ -121,8 +121,14 @@ class Node:
         from byzsgd._node.bridge import Bridge, NodeGone
         from byzsgd._node.process import keep_freed_memory
 
+        def explain(error):
+            traceback.print_exc()
+            problem = str(error) if isinstance(error, ProgramError) else f"{type(error).__name__}: {error}"
+            return problem + annotation(error)
+
         try:
             bridge = Bridge.open()
+            bridge.explain = explain
             keep_freed_memory(os.environ)
             program()
             if bridge.joined:
@@ -130,11 +136,8 @@ class Node:
         except NodeGone:
             pass
         except BaseException as error:
-            traceback.print_exc()
-            problem = str(error) if isinstance(error, ProgramError) else f"{type(error).__name__}: {error}"
-            problem += annotation(error)
             with contextlib.suppress(OSError):
-                node.sendall(json.dumps({"error": problem}).encode() + b"\n")
+                node.sendall(json.dumps({"error": explain(error)}).encode() + b"\n")
         sys.stderr.flush()
         os._exit(0)
 

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import torch
 
-from .._errors import ProgramError, annotate
-from .tensors import describe, each_tensor, outline, tensors_in
+from .._errors import USE_JOIN, ProgramError, annotate
+from .tensors import describe, each_tensor, is_batch_object, outline, tensors_in
 
 # The types of inputs for modules without 64-bit parameters. NumPy and pandas return 64-bit numbers, which other layers
 # do not accept.
@@ -18,7 +18,7 @@ SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
 
 EXAMPLES = (
     "An example is (input, ..., target, ...), or a dictionary whose entries the model gets by name. The first "
-    "dimension of each tensor is the batch"
+    f"dimension of each tensor is the batch. If the model must be called otherwise, {USE_JOIN}"
 )
 
 
@@ -78,8 +78,8 @@ class Caller:
         )
         if isinstance(batch, Mapping):
             return batch, batch
-        if not isinstance(batch, (tuple, list)):
-            raise ProgramError(f"collate= must return (input, target) or a dictionary, not {describe(batch)}")
+        if is_batch_object(batch):
+            return (batch,), batch
         count = int(max(1, min(self._max_inputs, len(batch) - self._min_targets)))
         target = tuple(batch[count:]) if len(batch) > count + 1 else batch[-1]
         if any(isinstance(part, (tuple, list)) and part and isinstance(part[0], str) for part in batch[count:]):
@@ -115,15 +115,21 @@ class Caller:
         try:
             value = self._loss(output, target)
         except Exception as error:
-            several = ". Several targets come as a tuple, unless the loss has a parameter for each"
+            if isinstance(target, tuple):
+                advice = "Several targets come as a tuple, unless the loss has a parameter for each"
+            elif is_batch_object(target):
+                advice = "Take the targets out of the batch, as in lambda output, batch: loss(output, batch.y)"
+            else:
+                advice = f"If the loss needs more than these, {USE_JOIN}"
             annotate(
                 error,
                 f"ByzSGD called the loss with the model's output, {outline(output)}, and the target, {outline(target)}"
-                f", and expects the mean over the batch{several if isinstance(target, tuple) else ''}",
+                f", and expects the mean over the batch. {advice}",
             )
             raise
         if not isinstance(value, torch.Tensor) or value.numel() != 1:
             raise ProgramError(
-                f"the loss must be a tensor of one element, the mean over the batch, not {describe(value)}"
+                f"the loss must be a tensor of one element, the mean over the batch, not {describe(value)}. Add up "
+                f"several losses; if each has its own optimizer, {USE_JOIN}"
             )
         return value

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Union
 
 import numpy as np
@@ -18,9 +18,10 @@ from .._data.columns import columns, each, is_text, listing
 from .._data.columns import rows as count_rows
 from .._data.names import Names
 from .._data.shares import Share
-from .._errors import NoExamples, ProgramError, annotate, log
+from .._data.streams import is_stream
+from .._errors import USE_JOIN, NoExamples, ProgramError, annotate, log
 from .generators import seeded
-from .tensors import all_finite, describe, outline, tensors_in
+from .tensors import all_finite, describe, is_batch_object, outline, tensors_in
 
 # Indices of examples.
 Rows = Union[list[int], NDArray[Any]]
@@ -55,6 +56,7 @@ class Examples:
         self.alignment = alignment or Alignment(origin, Names(), None)
         self.origin = origin
         self.collate = collate
+        self.collate_name = "collate=" if collate else "the collate_fn of the DataLoader"
         self.loader: DataLoader | None = None
         self.epoch: tuple[tuple[int, int], list[list[int]]] | None = None
         # The rows that were unusable when they were last drawn, and the number of times that a row was added.
@@ -63,6 +65,7 @@ class Examples:
         # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
         self.was_readable = False
         self.handles_nonfinite = False
+        self.is_screened = False
         if isinstance(data, DataLoader):
             data = self.unpack(data)
         if hasattr(data, "to_numpy") or isinstance(data, (np.ndarray, torch.Tensor)):
@@ -83,7 +86,7 @@ class Examples:
             except TypeError:
                 raise ProgramError(
                     f"{origin} must return examples with a length, such as (inputs, targets) or a Dataset, not "
-                    f"{describe(data)}"
+                    f"{describe(data)}" + (f". For a stream, {USE_JOIN}" if is_stream(data) else "")
                 ) from None
             self.alignment.check_dataset(data)
             self.data = data
@@ -120,6 +123,7 @@ class Examples:
                 f"{self.origin} returned a DataLoader "
                 + ("of an IterableDataset" if isinstance(loader.dataset, IterableDataset) else "with batch_size=None")
                 + ". Workers need access to examples by index: return a Dataset with a length, and set a batch size"
+                + f". Otherwise, {USE_JOIN}"
             )
         if loader.num_workers:
             log(
@@ -139,7 +143,8 @@ class Examples:
             epoch, index = divmod(step, len(sampler))
         except (TypeError, ZeroDivisionError):
             raise ProgramError(
-                f"{self.origin}: the DataLoader's sampler must have a length, and at least one batch"
+                f"{self.origin}: the DataLoader's sampler must have a length, and at least one batch. For a sampler "
+                f"without a length, {USE_JOIN}"
             ) from None
         seed = int(np.random.default_rng([*key, epoch]).integers(2**63))
         if self.epoch is None or self.epoch[0] != (seed, epoch):
@@ -279,17 +284,55 @@ class Examples:
             f"{self.origin}: example {row} {reason}, and most others cannot be used either: remove or fill such values"
         )
 
+    def screen(self, size: int, function: Callable[..., Any], is_good: Callable[[Any], bool]) -> None:
+        """Raises the error for too many unusable examples now, and not when the run has met enough of them.
+
+        It reads random batches of about `size` rows, or those of the DataLoader, until the share of unusable examples
+        is clearly below the limit. Without any, that takes 37 examples. The other arguments are those of `compute`,
+        which gets only batches with infinite numbers or NaN.
+        """
+        self.is_screened = True
+        if self.is_finite:
+            return
+        random = np.random.default_rng(0)
+        if self.loader is None:
+            batches = np.array_split(random.permutation(self.count), max(1, self.count // size))
+        else:
+            batches = self.batches(size, seed=0)
+        seen = 0
+        unusable = 0
+        for index in random.permutation(len(batches)):
+            batch, rows = self.at(batches[index], replaces=True)
+            if nonfinite_rows(batch, len(rows)):
+                self.compute(rows, function, is_good, replaces=True)
+            seen += len(batches[index])
+            unusable += len(self.skipped.intersection(batches[index].tolist()))
+            standard_deviation = math.sqrt(seen * MAX_SKIPPED * (1 - MAX_SKIPPED))
+            if unusable < seen * MAX_SKIPPED - 2 * standard_deviation:
+                return
+
     def collated(self, examples: list[Any]) -> Any:
         if self.collate:
             try:
-                return self.collate(examples)
+                batch = self.collate(examples)
             except Exception as error:
                 given = f"a list of {len(examples)} examples such as {outline(examples[0])}"
-                annotate(error, f"ByzSGD called collate with {given}, and expects (input, target) or a dictionary")
+                annotate(
+                    error,
+                    f"ByzSGD called {self.collate_name} with {given}, and expects (input, target) or a dictionary",
+                )
                 raise
+            if isinstance(batch, (tuple, list, Mapping)) or is_batch_object(batch):
+                return batch
+            raise ProgramError(
+                f"{self.origin}: {self.collate_name} returns {describe(batch)}. Let it return (inputs, targets) or a "
+                f"dictionary, or {USE_JOIN}"
+            )
         if not isinstance(examples[0], (tuple, list, dict)) and not hasattr(examples[0], "keys"):
             raise ProgramError(
-                f"{self.origin}: an example must be (input, target) or a dictionary, not {describe(examples[0])}"
+                f"{self.origin}: an example must be (input, target) or a dictionary, not {describe(examples[0])}. For "
+                "other examples, pass collate= to byzsgd.train, a function that makes (inputs, targets) of a list of "
+                "them"
             )
         try:
             batch = default_collate(examples)
@@ -297,7 +340,7 @@ class Examples:
             raise ProgramError(
                 f"{self.origin}: its examples cannot be collated ({error}). Pass collate= to byzsgd.train, a function "
                 "that makes a batch from a list of "
-                "examples, as in a DataLoader"
+                "examples, or return the DataLoader of your library"
             ) from None
         # Several targets stay a tuple. A list could also have an element for each example.
         has_group = isinstance(batch, list) and type(examples[0][-1]) is tuple

@@ -10,7 +10,7 @@ import torch
 from torch.nn.modules.loss import _Loss
 from torch.nn.parameter import UninitializedTensorMixin
 
-from .._errors import ProgramError, some
+from .._errors import NO_GRADIENTS, ProgramError, some
 from .._roles import COUNTER, FROZEN, LOCAL, STATISTIC, TRAINED, role_by_name
 from .frozen import Fingerprint
 from .selectors import selected
@@ -159,7 +159,7 @@ class Layout:
                 f"training changes {some(changed)} in the model, which is not sent to other nodes: servers would "
                 "evaluate and export a model without it. "
                 + (
-                    f"To send a frozen parameter, pass trained_later={self.patterns(parameters)}"
+                    f"To send a frozen parameter, pass trained_later={self.patterns(parameters)} to byzsgd.join"
                     if parameters
                     else "A buffer is sent if it starts with finite floating-point numbers, or has a single integer"
                 )
@@ -266,7 +266,10 @@ def advice(model: Any) -> str:
         return ": set KERAS_BACKEND=torch, or compute gradients in a loop over byzsgd.tasks"
     if callable(model) and libraries <= {"builtins"}:
         return ": call the function, or pass it to byzsgd.train"
-    return ": for models of other libraries, compute gradients in a loop over byzsgd.tasks"
+    # An estimator in the style of scikit-learn fits itself to all examples at once.
+    if hasattr(model, "fit") or hasattr(model, "predict"):
+        return f". {NO_GRADIENTS}. Write a linear model or a neural network with torch.nn instead"
+    return f". If its library computes gradients, as JAX does, write a loop over byzsgd.tasks. {NO_GRADIENTS}"
 
 
 def role_of(slot: Slot, is_trained_later: bool, is_persistent: bool) -> str | None:

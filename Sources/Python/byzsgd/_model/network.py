@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, NoReturn
 
 import torch
 
-from .._errors import ProgramError, log, some, warn
+from .._errors import NO_GRADIENTS, USE_JOIN, ProgramError, annotate, log, some, warn
 from .._node.arrays import Vector
 from .._node.messages import GradientRequest, Poison
 from .._roles import COUNTER, FROZEN_PREFIX, LOCAL, LOCAL_PREFIX, STATISTIC, TRAINED
@@ -62,10 +62,10 @@ class Network:
         self.layout = Layout(module, local, trained_later)
         self.trained = tensors_of(self.layout.having(TRAINED))
         if not self.trained:
-            raise ProgramError(
-                "the model has no parameter that requires a gradient"
-                + (" and is not local: nodes would have nothing to train together" if self.layout.chosen_local else "")
-            )
+            problem = "the model has no parameter that requires a gradient"
+            if self.layout.chosen_local:
+                raise ProgramError(f"{problem} and is not local: nodes would have nothing to train together")
+            raise ProgramError(f"{problem}: if it is frozen, unfreeze the layers to train. {NO_GRADIENTS}")
         self.sent = self.layout.having(STATISTIC, COUNTER)
         self.kept = self.layout.having(LOCAL)
         self.initial_model = initial_model
@@ -192,8 +192,15 @@ class Network:
             batch = with_backdoor(batch, poison.target or 0, self.backdoor, share=0.5)
         _, _, value, _ = self.apply(batch, poison)
         if not value.requires_grad:
-            raise ProgramError("the loss does not depend on any parameter that is trained")
-        value.backward()
+            raise ProgramError(
+                "the loss has no gradient for any parameter that is trained: look for detach, no_grad and argmax. If "
+                f"your code changes the parameters itself, {USE_JOIN}. {NO_GRADIENTS}"
+            )
+        try:
+            value.backward()
+        except RuntimeError as error:
+            annotate(error, f"ByzSGD calls backward once for each batch. If the model needs other steps, {USE_JOIN}")
+            raise
         value = value.item()
         if not math.isfinite(value) and not all(
             tensor.isfinite().all() for tensor in tensors_in(batch) if is_floating(tensor)
@@ -220,7 +227,7 @@ class Network:
         evaluation = Evaluation(self.caller.loss, metrics)
         with torch.no_grad():
             for rows in batches:
-                count, computed = examples.compute(rows, self.measured, lambda computed: math.isfinite(computed[2]))
+                count, computed = examples.compute(rows, self.measured, has_finite_loss)
                 if not count:
                     continue
                 output, target, loss, comparison, used = computed
@@ -237,6 +244,11 @@ class Network:
             if not evaluation.rows:
                 raise ProgramError(f"{examples.origin}: all {len(examples)} examples were skipped")
             found = evaluation.result()
+        if examples.skipped:
+            warn(
+                f"{examples.origin}: {len(examples.skipped)} of {len(examples)} examples cannot be used, so the "
+                "metrics leave them out: repair or remove them"
+            )
         if not math.isfinite(found["loss"]):
             log(f"the loss on the test set is {found['loss']}: the parameters or the targets may be too large")
         return classes.added_to(found) if classes else found
@@ -361,6 +373,11 @@ class Network:
                 if isinstance(value, (int, float, list)) and name != "training":
                     found[plain(f"{prefix}.{name}".lstrip("."))] = repr(value)
         return found
+
+
+def has_finite_loss(measured: tuple[Any, ...]) -> bool:
+    """Whether a result of `Network.measured` can be used."""
+    return math.isfinite(measured[2])
 
 
 def tensors_of(entries: dict[str, Entry]) -> dict[str, torch.Tensor]:

@@ -30,6 +30,11 @@ def each_tensor(
     return value
 
 
+def is_batch_object(value: Any) -> bool:
+    """Whether a value is a library's own object for inputs and targets, such as a batch of graphs."""
+    return hasattr(value, "to") and not isinstance(value, (torch.Tensor, Mapping, tuple, list))
+
+
 def tensors_in(value: Any) -> list[torch.Tensor]:
     """All tensors in a tuple, list, dictionary or tensor."""
     if isinstance(value, torch.Tensor):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import math
 import mmap
@@ -15,7 +16,7 @@ from typing import Any
 
 from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import ProgramError, warnings
+from .._errors import BudgetError, ProgramError, warnings
 from .arrays import Vector, map_memory
 from .initial import InitialModel
 from .messages import (
@@ -88,7 +89,8 @@ class Bridge:
         self._owes_answer = False
         # What `byzsgd.join` returned.
         self.joined: Any = None
-        self._sent_warnings = 0
+        # Makes the node's message of an exception.
+        self.explain: Callable[[BaseException], str] = repr
         greeting = self.receive()
         if greeting["version"] != VERSION:
             raise ProgramError(
@@ -116,13 +118,30 @@ class Bridge:
         self._owes_answer = False
         self.node.socket.sendall(json.dumps(answer).encode() + b"\n")
 
-    def fail(self, message: str, is_final: bool = False) -> None:
-        """Reports an error, after which the program must end. After a final one, the node is not restarted."""
-        self.answer({"error": message, "final": True} if is_final else {"error": message})
+    def fail(self, message: str, is_final: bool = False, continues: bool = False) -> None:
+        """Reports an error, after which the program must end unless it `continues` for other nodes.
+
+        After a final error, the node is not restarted.
+        """
+        warnings.clear()
+        self.answer({"error": message, "final": is_final, "continues": continues})
+
+    @contextlib.contextmanager
+    def confining_errors(self) -> Iterator[None]:
+        """Lets an exception end only the node that has asked. In a simulation, others have their state here."""
+        try:
+            yield
+        except (Exception, SystemExit) as error:
+            self.fail(self.explain(error), is_final=isinstance(error, BudgetError), continues=True)
+
+    def answer_with_warnings(self, answer: dict[str, Any]) -> None:
+        """Completes a request, and adds the warnings that it has caused. The node reports each text once."""
+        self.answer({**answer, "warnings": warnings} if warnings else answer)
+        warnings.clear()
 
     def answer_evaluation(self, measured: dict[str, Any]) -> None:
         """Completes a request with a result of `metrics.measurement`."""
-        self.answer({**measured, **self._new_warnings()})
+        self.answer_with_warnings(measured)
 
     def answer_gradient(self, request: GradientRequest, answer: GradientAnswer) -> None:
         """Completes a request whose result is written."""
@@ -130,7 +149,7 @@ class Bridge:
             self._check_share(request.worker)
         fields = {**vars(answer), "examples": None if request.privacy else request.worker.examples}
         stated = {name: value for name, value in fields.items() if value}
-        self.answer({"loss": answer.loss, **stated, **self._new_warnings()})
+        self.answer_with_warnings({"loss": answer.loss, **stated})
 
     def _check_share(self, worker: Worker) -> None:
         """Rejects a partition that has no effect. A program may call `worker.share` once, and keep the result."""
@@ -141,11 +160,6 @@ class Bridge:
                 f"data.partition is '{worker.partition[0]}' in the topology, but data(worker) does not call "
                 "worker.share: return worker.share(...) of a common data set, or remove data.partition"
             )
-
-    def _new_warnings(self) -> dict[str, list[str]]:
-        new = warnings[self._sent_warnings :]
-        self._sent_warnings = len(warnings)
-        return {"warnings": new} if new else {}
 
     def vector(self, location: int | str | None) -> Vector:
         """The vector at this offset in the node's memory, or in this file; for None, one that the node does not see."""
@@ -185,9 +199,8 @@ class Bridge:
                 self.names = declared.agreed_with(Names(**message["names"]))
             if message["task"] == "survey":
                 found = survey(self._decode_survey(message)) if survey else declared
-                self.answer({"names": vars(found), **self._new_warnings()})
-                # The process may go on to serve the nodes of a simulation, whose summary needs the warnings, too.
-                self._sent_warnings = 0
+                # The warnings stay: the process may go on to serve a simulation, whose summary needs them, too.
+                self.answer({"names": vars(found), **({"warnings": warnings} if warnings else {})})
             elif message["task"] == "start":
                 self.initial.write(self.vector(message["result"]).flat)
                 self.answer({})

@@ -71,15 +71,23 @@ class Batch:
 
         Both are NaN if no example can be used.
         """
-        trained = self.network.trained.values()
-        count, loss = self.examples.compute(
-            self.rows, self.gradient, lambda loss: is_finite(loss, trained), replaces=True
-        )
+        count, loss = self.examples.compute(self.rows, self.gradient, self.is_usable, replaces=True)
         if count:
             return loss
-        for tensor in trained:
+        for tensor in self.network.trained.values():
             tensor.grad = torch.full_like(tensor, math.nan)
         return math.nan
+
+    def screen(self) -> None:
+        """As `Examples.screen`. The module's tensors are afterwards as before."""
+        previous = [tensor.clone() for tensor in self.network.running]
+        self.examples.screen(self.request.full_batch, self.gradient, self.is_usable)
+        for tensor, kept in zip(self.network.running, previous):
+            tensor.copy_(kept)
+        self.network.load(self.request.parameters)
+
+    def is_usable(self, loss: float) -> bool:
+        return is_finite(loss, self.network.trained.values())
 
     def gradient(self, batch: Any) -> float:
         if self.network.needs_probe and self.request.draw == 0:

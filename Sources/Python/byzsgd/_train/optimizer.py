@@ -9,7 +9,7 @@ from typing import Any
 
 import torch
 
-from .._errors import ProgramError, annotate
+from .._errors import USE_JOIN, ProgramError, annotate
 from .._model.tensors import all_finite, outline
 from .._worker.runtime import Runtime
 from .._worker.schedule import Schedule
@@ -65,7 +65,8 @@ def made(
         raise
     if not hasattr(optimizer, "param_groups"):
         raise ProgramError(
-            f"optimizer= must return a PyTorch optimizer, not an object of type {type(optimizer).__name__}"
+            f"optimizer= must return a PyTorch optimizer, not an object of type {type(optimizer).__name__}. For "
+            f"several optimizers, {USE_JOIN}"
         )
     schedule = schedule(optimizer) if schedule else None
     if schedule is None and any("initial_lr" in group for group in optimizer.param_groups):
@@ -79,7 +80,7 @@ def made(
     if "metrics" in (inspect.signature(schedule.step).parameters if schedule else ()):
         raise ProgramError(
             f"scheduler= returns a {type(schedule).__name__}, which needs metrics that workers do not have: use a "
-            "scheduler that depends on steps alone"
+            f"scheduler that depends on steps alone, or {USE_JOIN}"
         )
     return optimizer, schedule
 

@@ -9,8 +9,9 @@ from typing import Any
 import torch
 
 from .._data.names import Names
-from .._errors import ProgramError
+from .._errors import USE_JOIN, ProgramError
 from .._model.calls import arity
+from .._model.layout import as_module
 from .._model.tensors import describe
 
 FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
@@ -43,7 +44,8 @@ class Program:
     names: Names
 
     def check(self) -> None:
-        if isinstance(self.model, torch.nn.Module):
+        if isinstance(self.model, torch.nn.Module) or not callable(self.model):
+            require_module(self.model)
             raise ProgramError(
                 "model= must be a function that returns the model, not the model: it is called with the run's seed"
             )
@@ -60,8 +62,20 @@ class Program:
         if self.scheduler and not self.optimizer:
             raise ProgramError("scheduler= needs optimizer=")
 
+    def make_model(self) -> torch.nn.Module:
+        return require_module(self.model())
+
     def schedule(self, optimizer: torch.optim.Optimizer, steps: int) -> Any:
         """The scheduler for a run with so many steps of the optimizer."""
         parameters = inspect.signature(self.scheduler).parameters if inspect.isfunction(self.scheduler) else {}
         takes_steps = len([each for each in parameters.values() if each.default is each.empty]) == 2
         return self.scheduler(optimizer, *[steps] * takes_steps)
+
+
+def require_module(model: Any) -> torch.nn.Module:
+    """Returns the model if it is one module. Otherwise, the error says how else it can be trained."""
+    if isinstance(model, torch.nn.Module):
+        return model
+    # This rejects what `byzsgd.join` would not take either.
+    as_module(model)
+    raise ProgramError(f"byzsgd.train takes one module, not {describe(model)}. For several, as in a GAN, {USE_JOIN}")

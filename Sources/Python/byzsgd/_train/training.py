@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+import torch
 
 from .._data.alignment import Alignment
 from .._data.names import Names
@@ -21,7 +22,7 @@ from .._model.classes import ClassMetrics
 from .._model.examples import Examples
 from .._model.generators import seeded
 from .._model.loss_sample import LossSample
-from .._model.network import Network
+from .._model.network import Network, has_finite_loss
 from .._model.poison import attacked_class
 from .._node.bridge import Bridge
 from .._node.messages import Description, EvaluationRequest, GradientAnswer, GradientRequest, Server, SurveyRequest
@@ -102,12 +103,16 @@ class Training:
             survey=self.survey,
         )
         for request in requests:
-            if isinstance(request, GradientRequest):
-                self.bridge.answer_gradient(request, self.finish(request) if request.is_final else self.work(request))
-            else:
-                self.bridge.answer_evaluation(self.evaluate(request))
+            with self.bridge.confining_errors():
+                self.serve(request)
             # Its vectors may be files, which the node has released.
             del request
+
+    def serve(self, request: GradientRequest | EvaluationRequest) -> None:
+        if isinstance(request, GradientRequest):
+            self.bridge.answer_gradient(request, self.finish(request) if request.is_final else self.work(request))
+        else:
+            self.bridge.answer_evaluation(self.evaluate(request))
 
     def evaluate(self, request: EvaluationRequest) -> dict[str, Any]:
         if self.program.test is None:
@@ -146,6 +151,8 @@ class Training:
             else Batch(runtime, own, request, number, self.make_network, self.classes_of(own, request))
             for number in range(first, first + request.local_steps)
         ]
+        if not own.is_screened and isinstance(batches[0], Batch):
+            batches[0].screen()
         if self.program.optimizer:
             losses = self.optimize(worker, batches, request)
         elif request.descent:
@@ -242,7 +249,13 @@ class Training:
             return None
         # Loaded with the first gradient, so that errors appear at once.
         held_out = self.examples_of(request.worker, "validate")
-        if not request.validates or held_out is None:
+        if held_out is None:
+            return None
+        if not held_out.is_screened:
+            with torch.no_grad():
+                held_out.screen(request.full_batch, network.measured, has_finite_loss)
+            network.load(request.parameters)
+        if not request.validates:
             return None
         sample = LossSample()
         measured = network.measure(held_out, self.program.metrics, request.full_batch, self.bridge.seed, sample=sample)
@@ -271,7 +284,7 @@ class Training:
     def make_network(self) -> Network:
         program = self.program
         first = next(iter(self.networks.values()), None)
-        module = seeded(self.bridge.seed, program.model)
+        module = seeded(self.bridge.seed, program.make_model)
         return Network(
             module,
             program.loss,
@@ -286,7 +299,17 @@ class Training:
             self.networks[node] = self.networks.pop("")
         elif node not in self.networks:
             self.networks[node] = self.make_network()
+            self.check_local_tensors()
         return self.networks[node]
+
+    def check_local_tensors(self) -> None:
+        """Warns if the nodes of this process do not each have their own."""
+        local = [id(tensor) for network in self.networks.values() for tensor in network.local.values()]
+        if self.program.local and len(set(local)) < len(local):
+            warn(
+                "model() returns the same local layers at each call, so the nodes of this process share them, unlike "
+                "real sites: make the layers inside of that function"
+            )
 
     def examples_of(self, node: Worker | Server, function: str, is_private: bool = False) -> Any:
         """The examples that one of the program's functions returns for a node. Only `validate` may return None."""
