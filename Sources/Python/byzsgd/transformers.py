@@ -100,6 +100,8 @@ class JoinCallback(transformers.TrainerCallback):
         """Continues where a restarted worker was."""
         if not self._fit:
             return
+        if state.global_step:
+            self._fit.loop.warn_of_own_resuming()
         state.num_train_epochs = self._fit.epochs
         steps = StepCount(lambda: state.global_step, lambda count: setattr(state, "global_step", count))
         best = Attributes(state, ["best_metric", "best_global_step", "best_model_checkpoint"])

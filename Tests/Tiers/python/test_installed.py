@@ -155,5 +155,7 @@ pathlib.Path(run.file("saved")).write_text(str(epoch))
 def test_scripts_come_to_their_end_when_the_run_stops(command):
     pathlib.Path("program.py").write_text(STOPPING)
     pathlib.Path("two.yaml").write_text(TWO_SITES)
-    assert subprocess.run([COMMAND, command, "two.yaml"], capture_output=True, text=True).stdout.startswith("stopped")
+    output = subprocess.run([COMMAND, command, "two.yaml"], capture_output=True, text=True).stdout
+    assert output.startswith("stopped")
+    assert output.count("the script's loops end early") == 1
     assert pathlib.Path("saved-worker-1").read_text() in ("3", "4")

@@ -49,6 +49,9 @@ class Script:
     def on_end_epoch(self):
         return self.machine.end_epoch()
 
+    def on_complete(self):
+        return self.machine.complete_phase()
+
     def on_break(self):
         self.machine.end_phase()
 

@@ -43,6 +43,16 @@ class LoadCommonModel(Action):
 
 
 @dataclass(frozen=True)
+class SetChangeAside(Action):
+    """As `LoadCommonModel`, but keep the script's changes, which it has not sent yet, for `TakeChangeBack`."""
+
+
+@dataclass(frozen=True)
+class TakeChangeBack(Action):
+    """Undo `SetChangeAside`, except in the elements that the script has changed since."""
+
+
+@dataclass(frozen=True)
 class AdvanceSchedules(Action):
     """Tell the schedulers that a step was taken, and that the script continues at `position`."""
 
@@ -77,9 +87,7 @@ class DropSavedState(Action):
 
 @dataclass(frozen=True)
 class Finish(Action):
-    """Confirm the final model. With `keeps_model`, copy it first, since `LoadCommonModel` can follow."""
-
-    keeps_model: bool
+    """Confirm the final model, and keep a copy for `LoadCommonModel`."""
 
 
 @dataclass(frozen=True)

@@ -65,6 +65,9 @@ class Fit:
     """
 
     def __init__(self, loop: Loop, count: int | None, accumulate: int) -> None:
+        if count is not None:
+            # Only for its warning: the framework numbers the epochs itself.
+            loop.epoch_numbers(range(count))
         epochs = loop.machine.plan_phase(count)
         self.steps = loop.machine.clock.start(epochs.stop) - loop.machine.clock.start(epochs.start)
         self.loop = loop

@@ -29,6 +29,12 @@ class Clock:
         first, position = self.origin
         return position + max(0, epoch - first) * (self.steps - position) // max(1, self.epochs - first)
 
+    def steps_with(self, epoch_steps: int) -> int:
+        """The length of a run in which each epoch from `origin` on has so many steps."""
+        assert self.epochs
+        first, position = self.origin
+        return position + (self.epochs - first) * epoch_steps
+
     @property
     def epoch_steps(self) -> int:
         """The length of the longest remaining epoch."""

@@ -38,7 +38,8 @@ class JoinedRun:
         loop: For the package's adapters only; None outside of a run.
     """
 
-    def __init__(self, worker: Worker, loop: Loop | None) -> None:
+    def __init__(self, module: torch.nn.Module, worker: Worker, loop: Loop | None) -> None:
+        self._module = module
         self.worker = worker
         self.loop = loop
 
@@ -87,7 +88,8 @@ class JoinedRun:
         """Replaces `range(count)`, as in `for epoch in run.epochs(5, optimizer, scheduler)`.
 
         The epochs divide the run's steps equally. An epoch has one step, or one loop over the result of `loader`. A
-        restarted worker continues where it was. After the script's last loop, the model is the final common one.
+        restarted worker continues where it was. Unless the script leaves the loop or the run, the loop ends with the
+        last common model. After the script's last loop, that is the final one.
 
         Args:
             count: The number of epochs, or their numbers, such as `range(1, 11)`.
@@ -100,15 +102,21 @@ class JoinedRun:
             ProgramError: The script has several loops, and their sum is not the argument `epochs` of `byzsgd.join`.
         """
         numbers = count if isinstance(count, range) else range(count)
-        if not self.loop or not numbers:
-            self.keep(*parts)
+        if not self.loop:
             yield from numbers
+            return
+        numbers = self.loop.epoch_numbers(numbers)
+        if not numbers:
+            self.keep(*parts)
+            if self.ended:
+                self.loop.complete_phase()
             return
         indices = self.loop.epochs(len(numbers), without_loaders(parts))
         try:
             yield from (numbers[index] for index in indices)
         finally:
             indices.close()
+        self.loop.complete_phase()
 
     def step(self, loss: torch.Tensor | float | None = None) -> bool:
         """Counts a step. Call it after each step of the optimizer.
@@ -128,6 +136,27 @@ class JoinedRun:
         if self.loop:
             self.loop.step(loss)
         return not self.ended
+
+    def common_model(self) -> dict[str, torch.Tensor]:
+        """Returns the common model of the last exchange, from which the worker's current local steps have begun.
+
+        Any call of `step` can bring a new one, so call this in each step. The tensors are copied once for each
+        exchange. Do not change them.
+
+        Returns:
+            The names, shapes, types and devices of `model.state_dict()`, without gradients. If several models have
+            joined, each name begins with its model's index or key, as in `0.weight`. Frozen and local tensors are the
+            model's own, and outside of a run all are.
+
+        Examples:
+            The penalty of FedProx:
+
+            ```python
+            common = run.common_model()
+            distance = sum((tensor - common[name]).square().sum() for name, tensor in model.named_parameters())
+            ```
+        """
+        return self.loop.common_model.state_dict() if self.loop else self._module.state_dict()
 
     def keep(self, *parts: Any) -> None:
         """Saves the state of `parts` with the run's checkpoints, and loads it after a restart.
@@ -186,7 +215,7 @@ def join(
     if epochs is not None:
         require_count(epochs, "epochs= of byzsgd.join")
     if bridge is None:
-        return JoinedRun(Worker(0, 1, 0, os.getcwd()), None)
+        return JoinedRun(module, Worker(0, 1, 0, os.getcwd()), None)
     if bridge.joined:
         # The trainer of a second phase joins again.
         if list(map(id, module.parameters())) == list(map(id, bridge.joined.loop.runtime.network.module.parameters())):
@@ -216,9 +245,9 @@ def join(
         bridge.answer_evaluation(server_test.measure(has_sample=request.stays_at_site))
         request = next(requests)
     if validate and request.is_final and request.stays_at_site:
-        bridge.joined = JoinedRun(request.worker, ValidatingLoop(network, request, epochs, validate))
+        bridge.joined = JoinedRun(module, request.worker, ValidatingLoop(network, request, epochs, validate))
     else:
-        bridge.joined = JoinedRun(request.worker, Loop(network, request, requests, epochs, validate))
+        bridge.joined = JoinedRun(module, request.worker, Loop(network, request, requests, epochs, validate))
     return bridge.joined
 
 

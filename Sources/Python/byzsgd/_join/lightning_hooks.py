@@ -91,6 +91,8 @@ class Joining:
         """Continues where a restarted worker was."""
         if not self._fit:
             return
+        if trainer.ckpt_path:
+            self._fit.loop.warn_of_own_resuming()
         for saver in trainer.checkpoint_callbacks:
             if getattr(saver, "dirpath", None):
                 saver.dirpath = self.run.file(saver.dirpath)

@@ -118,6 +118,9 @@ class Loader:
             for batch in self._rest:
                 self._taken += 1
                 return batch
+            if self.steps_alone is None:
+                # Only now is the length of a stream known.
+                self._loop.check_budget(-(-self._taken // self.accumulate))
             self._rest = None
             self._order = None
             self._pass += 1

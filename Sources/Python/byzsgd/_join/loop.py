@@ -12,7 +12,6 @@ from typing import Any
 import torch
 
 from .._data.names import classes_of, misnumbered
-from .._data.streams import is_instance
 from .._errors import ProgramError, log, warn
 from .._model import generators
 from .._model.network import Network
@@ -21,8 +20,10 @@ from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest,
 from .._node.metrics import mean_loss
 from .._worker.runtime import Runtime
 from . import actions, testing
+from .budget import check_budget
 from .clock import Clock
-from .machine import LoopMachine, RunStep
+from .common_model import CommonModel
+from .machine import OWN_RESUMING, LoopMachine, RunStep
 
 
 @dataclasses.dataclass
@@ -39,7 +40,8 @@ class Loop:
 
     Attributes:
         loaders: The results of `run.loader` whose positions are saved.
-        steps_alone: How many steps the script takes without a run; None if that is unknown.
+        common_model: The model of the last exchange.
+        steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
         stays_at_site: Whether the site trains alone for its verdict.
     """
 
@@ -58,6 +60,10 @@ class Loop:
         self.loaders: list[Any] = []
         self.steps_alone: int | None = None
         self.stays_at_site = first.stays_at_site
+        # The same number as it follows from the length of the first loader.
+        self._steps_by_loader: int | None = None
+        # The start, stop and step of the epochs' numbers, for each loop that the script has begun.
+        self._ranges: list[list[int]] = []
         self._bridge = Bridge.open()
         self._requests = requests
         self._validate = validate
@@ -74,6 +80,27 @@ class Loop:
         self.runtime.keep(parts, self.machine.schedule_start)
         if self.runtime.progress is None:
             self.machine.reject_saved_state()
+
+    def epoch_numbers(self, numbers: range) -> range:
+        """The numbers of the epochs in the script's next loop, for which it has asked with `numbers`.
+
+        They differ if a restarted script leaves out its first epochs, which the run would skip a second time.
+        """
+        saved = (self.runtime.progress or {}).get("ranges", [])[len(self._ranges) :]
+        previous = range(*saved[0]) if saved else numbers
+        # Without a saved state, only the number of the first epoch shows it. Scripts count from 0 or from 1.
+        begins_late = not saved and not self._ranges and numbers.start > 1
+        if len(numbers) < len(previous) or begins_late:
+            self.warn_of_own_resuming()
+            if (numbers.stop, numbers.step) == (previous.stop, previous.step):
+                numbers = previous
+        self._ranges.append([numbers.start, numbers.stop, numbers.step])
+        return numbers
+
+    def warn_of_own_resuming(self) -> None:
+        """The script skips epochs itself. That is harmless at the start of a run."""
+        if self.machine.is_restarted:
+            warn(f"the script skips epochs itself after its restart. {OWN_RESUMING}")
 
     def epochs(self, count: int, parts: Iterable[Any], watchers: Sequence[Any] = ()) -> Generator[int]:
         """Yields the index of each epoch in this loop, from the one in which the state was saved.
@@ -92,18 +119,29 @@ class Loop:
                 self.runtime.generators.begin_training()
                 with self._hidden_from(watchers) if machine.epoch.is_missed else contextlib.nullcontext():
                     yield machine.epoch.number - epochs.start
+                if machine.remaining_steps:
+                    self.check_budget(machine.epoch.steps)
                 self._perform(machine.end_epoch())
         finally:
             machine.end_phase()
 
+    def complete_phase(self) -> None:
+        """A loop over `run.epochs` has come to its end."""
+        self._perform(self.machine.complete_phase())
+
+    def check_budget(self, epoch_steps: int | None, batches: Any = None) -> None:
+        """As `budget.check_budget`, for a script whose current epoch has so many steps alone, if that is known."""
+        if steps := self.steps_alone or epoch_steps and self.machine.clock.steps_with(epoch_steps):
+            check_budget(self.runtime.network, self._pending.request, steps, batches)
+
     def begin_batches(self, batches: Any, steps_of_pass: int | None) -> None:
         """A loader begins to yield the batches of the epoch. Without a run, it would have so many steps."""
         self._check_classes(batches)
-        self._check_accountant(batches, steps_of_pass)
+        self.check_budget(steps_of_pass, batches)
         for schedule in self.runtime.schedules:
             schedule.forget_moves()
-        if self.steps_alone is None and steps_of_pass and self.machine.clock.epochs:
-            self.steps_alone = self.machine.clock.epochs * steps_of_pass
+        if self._steps_by_loader is None and steps_of_pass and self.machine.clock.epochs:
+            self._steps_by_loader = self.machine.clock.epochs * steps_of_pass
 
     def begin_batch(self) -> None:
         """A loader is about to yield a batch."""
@@ -112,6 +150,8 @@ class Loop:
     def step(self, loss: Any) -> None:
         """Counts a step of the optimizer, and exchanges the model if it is time."""
         self.runtime.generators.begin_training()
+        if self.machine.remaining_steps and not self.machine.has_loader:
+            self.check_budget(epoch_steps=1)
         self._perform(self.machine.step(), loss)
 
     def leave(self) -> None:
@@ -129,7 +169,11 @@ class Loop:
                 self._send_change()
                 self._receive()
             elif isinstance(action, actions.LoadCommonModel):
-                self.runtime.network.load(self._pending.request.parameters)
+                self.common_model.load()
+            elif isinstance(action, actions.SetChangeAside):
+                self.common_model.set_change_aside()
+            elif isinstance(action, actions.TakeChangeBack):
+                self.common_model.take_change_back()
             elif isinstance(action, actions.SaveState):
                 self._save(action)
             elif isinstance(action, actions.SeekSavedEpoch):
@@ -139,12 +183,13 @@ class Loop:
             elif isinstance(action, actions.DropSavedState):
                 self.runtime.end_restart(restores_again=False)
             elif isinstance(action, actions.Finish):
-                self._finish(action)
+                self._finish()
             elif isinstance(action, actions.Leave):
                 self._leave()
             else:
                 assert isinstance(action, actions.Warn), action
-                warn(action.message)
+                # A request that measures the script's length does not have the steps of a run.
+                warn(action.message, prints=not self._pending.request.measures_length)
 
     # The script's data
 
@@ -159,30 +204,13 @@ class Loop:
         if own and not common and self._pending.request.worker.count > 1:
             warn("each site's data set numbers its own classes: pass classes= to byzsgd.join to have them compared")
 
-    def _check_accountant(self, batches: Any, steps_of_pass: int | None) -> None:
-        """Rejects a script whose privacy budget is planned for fewer steps than the run has."""
-        clock = self.machine.clock
-        request = self._pending.request
-        planned = self.steps_alone or (clock.epochs or 0) * (steps_of_pass or 0)
-        if not 0 < planned < clock.steps or request.measures_length:
-            return
-        trained = self.runtime.network.trained.values()
-        if is_instance(batches, "opacus.data_loader", "DPDataLoader") or any(
-            hasattr(each, "grad_sample") for each in trained
-        ):
-            raise ProgramError(
-                f"the script uses Opacus, and takes {planned} steps in its epochs at this site. The run has "
-                f"{clock.steps}, which would spend more privacy than the script plans. Set training.steps to at most "
-                f"{planned // request.full_local_steps}, or give Opacus and run.epochs "
-                "math.ceil(run.steps / len(loader)) epochs, before run.loader"
-            )
-
     # The node
 
     def _accept(self, request: GradientRequest) -> PendingAnswer:
         if request.poison:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the script knows")
         self.runtime.begin(request)
+        self.common_model: CommonModel = CommonModel(self.runtime.network, request.parameters)
         if request.validates and self._validate:
             return PendingAnswer(request, testing.validate(self.runtime.network, self._validate, request.worker.seed))
         return PendingAnswer(request)
@@ -192,11 +220,12 @@ class Loop:
         self.runtime.write_change(pending.request)
         self.runtime.generators.check()
         self.runtime.network.check(pending.request)
+        single_steps = None if self.machine.has_loader else self.machine.clock.epochs
         answer = GradientAnswer(
             loss=mean_loss([float(loss) for loss in pending.losses if loss is not None]),
             validation=pending.validation,
             resets=self.runtime.resets,
-            steps_alone=self.steps_alone or (None if self.machine.has_loader else self.machine.clock.epochs),
+            steps_alone=self.steps_alone or self._steps_by_loader or single_steps,
         )
         self._bridge.answer_gradient(pending.request, answer)
         while self._hooks:
@@ -208,13 +237,10 @@ class Loop:
         self._pending = self._accept(request)
         self._perform(self.machine.receive(run_step(request)))
 
-    def _finish(self, action: actions.Finish) -> None:
+    def _finish(self) -> None:
         pending = self._pending
-        if pending.request.position < pending.request.steps:
-            log(f"the run has stopped early, so the script's loop ends with the model of step {pending.request.step}")
-        if action.keeps_model:
-            pending.request = dataclasses.replace(pending.request, parameters=pending.request.parameters.copy())
-        self._bridge.answer({"validation": pending.validation} if pending.validation else {})
+        self.common_model = self.common_model.copy()
+        self._bridge.answer_with_warnings({"validation": pending.validation} if pending.validation else {})
         if self.stays_at_site:
             # The rest of the script would save this model in place of the joint one.
             os._exit(0)
@@ -222,7 +248,8 @@ class Loop:
     def _leave(self) -> None:
         machine = self.machine
         log(f"the script leaves the run after {machine.position} of {machine.clock.steps} steps of the optimizer")
-        self._bridge.answer({"left": True})
+        self.common_model = self.common_model.copy()
+        self._bridge.answer_with_warnings({"left": True})
 
     # The saved state
 
@@ -231,6 +258,7 @@ class Loop:
             return
         progress = {
             **vars(action.progress),
+            "ranges": self._ranges,
             "loaders": [loader.position() for loader in self.loaders],
             "random": generators.snapshot() if self.runtime.generators.is_reproducible else None,
         }

@@ -40,9 +40,16 @@ from .actions import (
     SaveState,
     SeekSavedEpoch,
     SendChange,
+    SetChangeAside,
+    TakeChangeBack,
     Warn,
 )
 from .clock import Clock
+
+OWN_RESUMING = (
+    "If the script resumes from checkpoints of its own, remove that code, or run it only if not run.is_in_run: the run "
+    "continues in the right epoch by itself"
+)
 
 
 class Stage(enum.Enum):
@@ -125,6 +132,8 @@ class LoopMachine:
     def __init__(self, clock: Clock, first: RunStep, saved: Progress | None) -> None:
         self.clock = clock
         self.stage = Stage.RESTARTING if first.start > 0 else Stage.TRAINING
+        # Whether this process has begun after the run's first step.
+        self.is_restarted = first.start > 0
         # The script's next step. It only grows, and is below the start of the run's step only while the script
         # restarts or catches up.
         self.position = 0
@@ -139,6 +148,7 @@ class LoopMachine:
         self._run_step = first
         self._saved = saved
         self._due_save = DueSave.NONE
+        self._has_change_aside = False
 
     @property
     def has_ended(self) -> bool:
@@ -168,7 +178,8 @@ class LoopMachine:
         if not self._run_step.is_final:
             return []
         self.stage = Stage.MISSED_END
-        return [Finish(keeps_model=True)]
+        warning = "the script has started after the run's last step, so its loops are empty"
+        return [Warn(warning), Finish()]
 
     def receive(self, step: RunStep) -> list[Action]:
         """The node's next request has arrived after `SendChange`, and the module has its model."""
@@ -176,7 +187,7 @@ class LoopMachine:
         self._run_step = step
         if step.is_final:
             self.stage = Stage.STOPPED if step.start < self.clock.steps else Stage.ENDED
-            return [Finish(keeps_model=self.stage is Stage.STOPPED), AdvanceSchedules(self.position)]
+            return [*self._warn_of_early_end(), Finish(), AdvanceSchedules(self.position)]
         self._catch_up()
         return self._end_step()
 
@@ -213,7 +224,12 @@ class LoopMachine:
         `is_rescheduled` says whether the script or the run's length has changed since the state was saved.
         """
         self.phase = Phase(epochs, self.clock.start(epochs.start), upcoming=epochs.start, has_steps=True)
-        return [*self._skip_saved_epochs(is_rescheduled), *self._enter_next_epoch()]
+        # After the run, the loop is empty. The script may have changed the model for it, as with a new head.
+        actions: list[Action] = [LoadCommonModel()] if self.has_ended else []
+        if self._has_change_aside:
+            actions.append(TakeChangeBack())
+            self._has_change_aside = False
+        return [*actions, *self._skip_saved_epochs(is_rescheduled), *self._enter_next_epoch()]
 
     def end_epoch(self) -> list[Action]:
         """The script has come to the end of an epoch's body. It enters `epoch` next, unless that is None."""
@@ -222,12 +238,30 @@ class LoopMachine:
             raise ProgramError(
                 "the script has not called run.step() in a whole epoch: call it after each step of the optimizer, "
                 "and pass accumulate= to run.loader if a step takes several batches"
+                + (f". {OWN_RESUMING}" if self.is_restarted else "")
             )
         if self.remaining_steps <= 0:
             return self._enter_next_epoch()
-        warning = "the script leaves its loader before the epoch's last step, so it repeats the epoch for the rest"
-        actions: list[Action] = [Warn(warning)] if self.has_loader else []
-        return actions + self._enter_body(self.epoch)
+        if self.has_loader:
+            warning = "the script leaves its loader before the epoch's last step, so it repeats the epoch for the rest"
+        else:
+            warning = (
+                f"the run has {self.clock.steps} steps for {self.clock.epochs} epochs, so it repeats the body of "
+                "epochs that have one step, and a schedule can pass its end: give the loop and its schedules the "
+                "length run.steps, or lower training.steps"
+            )
+        return [Warn(warning), *self._enter_body(self.epoch)]
+
+    def complete_phase(self) -> list[Action]:
+        """A loop over `run.epochs` has come to its end, and leaves the module with the last common model.
+
+        The adapters of frameworks do not call this, since a trainer may end with its best model.
+        """
+        if self.stage is Stage.LEFT or self._has_change_aside:
+            return []
+        # The next loop may complete the run's current step.
+        self._has_change_aside = self.stage is Stage.TRAINING
+        return [SetChangeAside() if self._has_change_aside else LoadCommonModel()]
 
     def end_phase(self) -> None:
         """The script has left its loop, perhaps early."""
@@ -270,9 +304,19 @@ class LoopMachine:
             return [Leave()]
         done = self.phase.epochs.stop
         warning = f"the script has ended after {done} epochs, but byzsgd.join got epochs={self.clock.epochs}"
-        return [Warn(warning), Leave()]
+        return [Warn(f"{warning}. {OWN_RESUMING}"), Leave()]
 
     # Epochs
+
+    def _warn_of_early_end(self) -> list[Action]:
+        """Says if the final model has arrived before the script's last epoch, or before the run's last step."""
+        if self.stage is Stage.STOPPED:
+            cause = "the run has stopped before its last step"
+        elif self.epoch and self.epoch.end < self.clock.steps:
+            cause = "the run has ended before this worker's last epoch"
+        else:
+            return []
+        return [Warn(f"{cause}, so the script's loops end early, with the last common model")]
 
     def _skip_saved_epochs(self, is_rescheduled: bool) -> list[Action]:
         saved = self._saved
@@ -309,8 +353,7 @@ class LoopMachine:
             return actions + self._enter_body(Epoch(number, end, is_missed))
         self.epoch = None
         self.phase.has_steps = False
-        # Such a script has taken no step, but may have loaded another model before this loop.
-        return [*actions, LoadCommonModel()] if self.stage is Stage.MISSED_END else actions
+        return actions
 
     def _enter_body(self, epoch: Epoch) -> list[Action]:
         self.epoch = epoch

@@ -1,0 +1,109 @@
+"""A script's loops do what they say, or the run warns."""
+
+import pytest
+import torch
+from node import Node
+from test_join import COMMON, complete, counting, interrupted, said, say
+from torch import nn
+
+import byzsgd
+
+
+@pytest.mark.parametrize("follows_advice", [False, True])
+def test_repeated_epochs_get_one_warning(follows_advice):
+    def body(run, step, model):
+        count = run.steps if follows_advice else 20
+        schedule = torch.optim.lr_scheduler.CosineAnnealingLR(torch.optim.SGD(model.parameters(), 1), count)
+        for _ in run.epochs(count, schedule):
+            step()
+            schedule.step()
+        say("rate", round(schedule.get_last_lr()[0], 6))
+
+    with Node(counting(body)) as node:
+        complete(node)
+        assert node.printed().count("repeats the body") == (0 if follows_advice else 1)
+        assert said(node, "rate") == [(0 if follows_advice else 1,)]
+
+
+@pytest.mark.parametrize("last_step, cause", [(1, "has stopped"), (40, "has ended before this worker's last epoch")])
+def test_loops_that_end_early_end_with_the_last_common_model(last_step, cause):
+    def body(run, step, model):
+        for count in 20, 20, 0:
+            model.reset_parameters()
+            for _ in run.epochs(count):
+                step()
+                model.reset_parameters()
+            say("after", model.bias.item())
+
+    with Node(counting(body, epochs=40)) as node:
+        node.gradient(COMMON)
+        node.begin_gradient(COMMON + 3, last_step, task="finish")
+        (warning,) = node.answer()["warnings"]
+        node.wait_for_end()
+        assert said(node, "after") == 3 * [(7,)]
+    assert cause in warning
+
+
+def test_a_loop_that_ends_between_two_exchanges_loses_no_step():
+    def body(run, step, model):
+        for count in 3, 37:
+            for _ in run.epochs(count):
+                step()
+            say("after", model.weight[0, 0].item())
+            model.bias.data[0] = 10
+
+    with Node(counting(body, epochs=40), local_steps=5) as node:
+        assert node.gradient(COMMON)[0].tolist() == [-5, 0, 0, 0, -6]
+        assert said(node, "after") == [(0,)]
+
+
+def test_the_common_model_is_that_of_the_last_exchange():
+    def body(run, step, model):
+        nn.init.ones_(model.bias)
+        for _ in run.epochs(4):
+            step()
+            common = run.common_model()
+            say("common", common["weight"][0, 0].item(), common["bias"].item())
+
+    with Node(counting(body, local="bias"), steps=4, local_steps=2) as node:
+        node.gradient(COMMON + 10, 0)
+        node.gradient(COMMON + 20, 1)
+        node.finish(COMMON + 30)
+        assert said(node, "common") == [(10, 1), (20, 1), (20, 1), (30, 1)]
+
+
+def test_outside_of_a_run_the_common_model_is_the_own_one():
+    model = nn.Linear(1, 1)
+    assert byzsgd.join([model]).common_model()["0.bias"].item() == model.bias.item()
+
+
+def resuming(numbers, **options):
+    def body(run, step, _):
+        loader = run.loader(range(4))
+        for epoch in run.epochs(numbers):
+            say("epoch", epoch)
+            for _ in loader:
+                step()
+
+    return counting(body, **options)
+
+
+@pytest.mark.parametrize("options", [{}, {"epochs": 10}])
+@pytest.mark.parametrize("first", [0, 4, 10])
+def test_finished_epochs_are_skipped_only_once(tmp_path, first, options):
+    with Node(resuming(range(10), **options), state=str(tmp_path)) as node:
+        interrupted(node, 18)
+    with Node(resuming(range(first, 10), **options), state=str(tmp_path)) as node:
+        complete(node, range(18, 40))
+        assert said(node, "epoch") == [(epoch,) for epoch in range(4, 10)]
+        assert ("skips epochs itself" in node.printed()) == (first > 0)
+
+
+@pytest.mark.parametrize("numbers, has_state", [(6, True), (range(4, 10), False)])
+def test_other_ways_to_skip_epochs_get_a_warning(tmp_path, numbers, has_state):
+    state = str(tmp_path) if has_state else None
+    with Node(resuming(10), state=state) as node:
+        interrupted(node, 18)
+    with Node(resuming(numbers), state=state) as node:
+        node.begin_gradient(COMMON, 18)
+        assert "skips epochs itself" in node.answer()["warnings"][0]
