@@ -287,7 +287,7 @@ class Examples:
     def screen(self, size: int, function: Callable[..., Any], is_good: Callable[[Any], bool]) -> None:
         """Raises the error for too many unusable examples now, and not when the run has met enough of them.
 
-        It reads random batches of about `size` rows, or those of the DataLoader, until the share of unusable examples
+        It reads random batches of `size` rows, or those of the DataLoader, until the share of unusable examples
         is clearly below the limit. Without any, that takes 37 examples. The other arguments are those of `compute`,
         which gets only batches with infinite numbers or NaN.
         """
@@ -296,7 +296,7 @@ class Examples:
             return
         random = np.random.default_rng(0)
         if self.loader is None:
-            batches = np.array_split(random.permutation(self.count), max(1, self.count // size))
+            batches = list(np.resize(random.permutation(self.count), (math.ceil(self.count / size), size)))
         else:
             batches = self.batches(size, seed=0)
         seen = 0
@@ -363,7 +363,7 @@ class Examples:
             log(f"{self.origin}: skipping example {row}, which {reason} ({count} of {self.count} so far)")
         if count > max(1, MAX_SKIPPED * self.count):
             raise ProgramError(
-                f"{self.origin}: {count} of {self.count} examples cannot be used, which is more than "
+                f"{self.origin}: at least {count} of {self.count} examples cannot be used, which is more than "
                 f"{MAX_SKIPPED:.0%}: repair or remove them. The last is example {row}, which {reason}"
             )
 
