@@ -15,10 +15,15 @@ model: {python: program.py}
 training: {steps: 4, evaluate_every: 2}
 servers:
   byzantine: 1
-  nodes: [{id: server-0, data: empty}, {id: server-1}, {id: server-2}, {id: server-3}, {id: server-4}]
+  nodes:
+    - {id: server-0, address: "ipc://server-0", data: empty}
+    - {id: server-1, address: "ipc://server-1"}
+    - {id: server-2, address: "ipc://server-2"}
+    - {id: server-3, address: "ipc://server-3"}
+    - {id: server-4, address: "ipc://server-4"}
 workers:
   byzantine: 1
-  nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3, arguments: [west]}]
+  nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3, arguments: [west]}, {id: worker-4}]
 """
 
 # Each worker moves the model by the number of its steps so far.
