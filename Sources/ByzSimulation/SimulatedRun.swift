@@ -242,7 +242,10 @@ extension SimulatedRun {
     case .reported(let report):
       if case .stalled = notices[node] { notices[node] = nil }
       records[node]?.note(withExactNoise(report), traffic: { traffic[node] })
-      try evaluate(report, of: node)
+      do { try evaluate(report, of: node) } catch {
+        try tolerate(error, of: node)
+        throw Simulation.NodeFailure(reason: "an evaluation failed at step \(report.step): \(error)")
+      }
       if let trusted = validated[node].take(ifTrustedBy: report) {
         best[node]?.note(trusted.result, of: trusted.model, step: trusted.step)
       }
@@ -295,11 +298,7 @@ extension SimulatedRun {
         record.note(initial: try evaluation(of: initial, by: server))
       }
       guard topology.training.evaluates(after: step) else { return }
-      let result: Evaluation
-      do { result = try evaluation(of: parameters, by: server) } catch {
-        try tolerate(error, of: server)
-        throw Simulation.NodeFailure(reason: "the evaluation of step \(step) failed: \(error)")
-      }
+      let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)
       best[server]?.note(result, of: parameters, step: step)
     case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
