@@ -41,9 +41,9 @@ extension RunDirectory {
     modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }.keys.max()
   }
 
-  /// The path of a server's checkpoint of the highest step; nil if there is none. It is as trustworthy as that server.
-  package func newestCheckpoint(in topology: Topology) -> String? {
-    modelFiles([.checkpoint], in: topology).max { $0.key < $1.key }.map { checkpoint(of: $1[0].server, step: $0) }
+  /// A server that has a checkpoint of the highest step; nil if none has any.
+  package func serverWithNewestModel(in topology: Topology) -> NodeID? {
+    modelFiles([.checkpoint], in: topology).max { $0.key < $1.key }?.value.first?.server
   }
 
   /// Whether the file at `path`, which the host of `server` has sent, is usable. If not, the reason is kept for the

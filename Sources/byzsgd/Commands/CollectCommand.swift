@@ -65,8 +65,8 @@ struct CollectCommand: Command {
     try directory.write(topology)
     for failure in failures { note(failure) }
     let shown = RunDirectory.shown(directory.path)
-    let newest = directory.newestCheckpoint(in: topology).map {
-      "the newest model of your servers is \(RunDirectory.shown($0))"
+    let newest = directory.serverWithNewestModel(in: topology).map {
+      "for the newest model of your servers: byzsgd export \(shown.shellQuoted) model.safetensors --node \($0)"
     }
     let median = directory.newestCommonStep(in: topology).map {
       "the model of step \($0) is there: byzsgd export \(shown.shellQuoted) model.safetensors"

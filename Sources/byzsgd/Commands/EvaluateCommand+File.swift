@@ -19,8 +19,10 @@ extension EvaluateCommand {
       var topology = try self.topology(at: program, seed: file.seed)
       if let own = topology.model.python {
         let names = own.names.completed(by: file.names)
-        if file.names == DataNames() {
-          note("note: the file names no columns or classes, so check yourself that yours are in the order of its run")
+        if file.names == DataNames() || !file.names.isComparable(with: names) {
+          note(
+            "note: the file lacks names of columns or classes, so check yourself that yours are in the order of its "
+              + "run. If the run knew them, export it again")
         }
         topology = topology.computing(with: own.named(names))
       }
