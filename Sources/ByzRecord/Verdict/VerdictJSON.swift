@@ -16,6 +16,8 @@ package struct VerdictJSON: Encodable {
   let reasons: [String]
   let measurements: [Measurement]
   let modelHash: String?
+  /// Only for a file with added tensors, for which `modelHash` does not vouch.
+  package var hashOfAllTensors: String?
 
   package init(outcome: VerdictOutcome, reasons: [String], measurements: [Measurement], modelHash: String?) {
     self.outcome = outcome

@@ -25,7 +25,11 @@ extension EvaluateCommand {
   ///   - step: that of the model; nil for a file.
   ///   - details: the lines that describe the model.
   ///   - hash: the model hash; nil for a file of the old format.
-  func report(_ measured: Measurement, in topology: Topology, step: Int?, details: String, hash: String?) throws
+  ///   - hashOfAllTensors: that of a file with added tensors.
+  func report(
+    _ measured: Measurement, in topology: Topology, step: Int?, details: String, hash: String?,
+    hashOfAllTensors: String? = nil
+  ) throws
     -> Int32
   {
     let joint = Validation(measured.result, step: step ?? 0)
@@ -34,7 +38,8 @@ extension EvaluateCommand {
     if json {
       let measurement = VerdictJSON.Measurement(
         worker: measured.worker?.description, joint: joint, alone: measured.alone)
-      let verdict = VerdictJSON(outcome: checks.outcome, reasons: reasons, measurements: [measurement], modelHash: hash)
+      var verdict = VerdictJSON(outcome: checks.outcome, reasons: reasons, measurements: [measurement], modelHash: hash)
+      verdict.hashOfAllTensors = hashOfAllTensors
       note(details)
       try StandardOutput.write(JSON.text(of: verdict))
     } else {

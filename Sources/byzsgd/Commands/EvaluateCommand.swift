@@ -83,7 +83,9 @@ struct EvaluateCommand: Command {
   private func evaluateFile() throws -> Int32 {
     let (file, parameters, topology) = try readFile()
     let result = try measure(parameters, in: topology, at: nil)
-    return try report(result, in: topology, step: nil, details: file.text(for: topology.model), hash: file.modelHash())
+    return try report(
+      result, in: topology, step: nil, details: file.text(for: topology.model), hash: file.modelHash(),
+      hashOfAllTensors: file.hashOfAllTensors())
   }
 
   /// The result on the first kind of data that gives one.
