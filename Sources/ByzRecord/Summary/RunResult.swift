@@ -153,8 +153,8 @@ package struct RunResult: Equatable {
     let reasons = nodes.compactMap { nodeOutcomes[$0]?.reason }
     return reasons.indices.filter { reasons.firstIndex(of: reasons[$0]) == $0 }.map { index in
       let same = nodes.filter { nodeOutcomes[$0]?.reason == reasons[index] }
-      return
-        "\(same.map(\.description).joined(separator: ", ")): \(reasons[index].harmless(atMost: NodeOutcome.maxReasonLength))"
+      let reason = reasons[index].harmless(atMost: NodeOutcome.maxReasonLength)
+      return "\(same.map(\.description).joined(separator: ", ")): \(reason)"
     }
   }
 }
