@@ -14,6 +14,8 @@ import Testing
     /// The last share of each honest worker that has adapted its work.
     var shares: [NodeID: Double] = [:]
     var resumedSteps: Set<Int> = []
+    var firstStepSeconds = 0.0
+    var firstContributors: [NodeID] = []
 
     init(_ fields: String...) throws {
       let text = """
@@ -33,12 +35,28 @@ import Testing
         case .reported(.updated(21..., _, let contributors, let used, _)) where event.node == .server(0):
           arrived += contributors.count { $0 == .worker(7) }
           selected += used.count { $0 == .worker(7) }
+        case .reported(.updated(1, _, let contributors, _, _)) where event.node == .server(0):
+          firstStepSeconds = event.time.seconds
+          firstContributors = contributors
         case .reported(.adapted(_, let share)): shares[event.node] = share
         case .reported(.resumed(let step, _)): resumedSteps.insert(step)
         default: break
         }
       }
     }
+  }
+
+  @Test(arguments: ["worker-7", "worker-7, server-4"]) func anAbsentSiteCostsOneGracePeriod(nodes: String) throws {
+    let run = try Run(
+      "training.steps=2", "quorum.start_grace_ms=20000", "simulation.cuts=[{nodes: [\(nodes)], to_ms: 60000}]")
+    #expect(run.firstStepSeconds.rounded() == 20)
+  }
+
+  @Test func anAbsentSiteKeepsNoSlowWorkerOutOfTheFirstStep() throws {
+    let run = try Run(
+      "training.steps=2", "quorum.start_grace_ms=20000", "simulation.worker_gradient_ms={worker-6: 5000}",
+      "simulation.cuts=[{nodes: [worker-7, server-4], to_ms: 60000}]")
+    #expect(run.firstContributors.contains(.worker(6)))
   }
 
   @Test(arguments: [130, 300, 1000], ["none", "false-arrivals", "false-arrivals:late=0"])

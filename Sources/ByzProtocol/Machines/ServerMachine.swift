@@ -40,8 +40,9 @@ public struct ServerMachine: Machine {
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
   var arrivals: ArrivalCounter
-  /// The workers that have sent anything, until they are a quorum.
+  /// The workers that have sent anything: during step 0, and later until they are a quorum.
   private var heardWorkers: Set<NodeID> = []
+  private var heardQuorumAt: Duration?
   public private(set) var ruleMemory: RuleMemory
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
   private var recursion: MomentumRecursion
@@ -144,7 +145,10 @@ public struct ServerMachine: Machine {
       if let rejection = configuration.rejection(of: message, from: sender, to: id) {
         return [.reject(from: sender, rejection)]
       }
-      if sender.role == .worker, isCutOffFromWorkers { heardWorkers.insert(sender) }
+      if sender.role == .worker, step == 0 || isCutOffFromWorkers {
+        heardWorkers.insert(sender)
+        if heardQuorumAt == nil, !isCutOffFromWorkers { heardQuorumAt = now }
+      }
       if departures.hear(message, from: sender) { noteReturn(of: sender) }
       return receive(message, from: sender)
     case (_, .saved(let checkpoint)):
@@ -301,7 +305,8 @@ extension ServerMachine {
       let quorum = momentums.quorum(of: step, after: departures)
       guard momentums.inbox.count(of: step) >= quorum else { return stopIfDeserted() ?? askIfBehind() }
       if let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) { return actions }
-      let present = momentums.inbox.senders(of: step) + momentums.absent(at: step, after: departures)
+      var present = momentums.inbox.senders(of: step) + momentums.absent(at: step, after: departures)
+      if step == 0 { present += workersThatMissedTheStart() }
       return wait.awaitOthers(than: present, by: momentums.failureDetector, at: now)
         ?? update(with: momentums.inbox.vectors(of: step))
     case .gathering(let own):
@@ -311,6 +316,18 @@ extension ServerMachine {
     case .resuming, .lingering, .diverged:
       return []
     }
+  }
+
+  /// The workers that have sent nothing within the grace period of the start, counted from when a quorum had.
+  ///
+  /// If a site never comes, workers first wait that long for its servers. Its workers must not cost that time again.
+  /// A worker that has asked for the model keeps the whole period for its gradient, so a server that withholds its
+  /// model cannot keep slower workers out of the first step. Synchronous servers must all wait equally long.
+  private mutating func workersThatMissedTheStart() -> [NodeID] {
+    let unheard = Set(workers).subtracting(heardWorkers)
+    guard !configuration.training.mode.isSynchronous, !unheard.isEmpty, let heardQuorumAt else { return [] }
+    let left = configuration.startGraceMilliseconds - Int((now - heardQuorumAt) / .milliseconds(1))
+    return wait.isPastDeadline(in: left) ? Array(unheard) : []
   }
 
   var awaited: QuorumCollector? {

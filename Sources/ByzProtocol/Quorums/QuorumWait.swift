@@ -67,6 +67,17 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
+  /// Whether a deadline within a grace period of one part has passed. Before the period begins, this divides it at the
+  /// deadline, so that a timer ends there.
+  ///
+  /// - Parameter milliseconds: the time from now until the deadline.
+  mutating func isPastDeadline(in milliseconds: Int) -> Bool {
+    if !isPartRunning, passed == 0, parts.count == 1, milliseconds > 0, milliseconds < parts[0] {
+      parts = [milliseconds, parts[0] - milliseconds]
+    }
+    return milliseconds <= 0 || passed > 0
+  }
+
   /// Waits for further vectors, once the quorum is complete.
   ///
   /// - Parameter peers: those whose vectors have arrived, or that have left.
