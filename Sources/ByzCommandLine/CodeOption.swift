@@ -48,18 +48,20 @@ package struct CodeOption: ParsableArguments {
   ///   - here: returns the nodes that run on this host. Others get their Python files from here.
   ///   - isInRun: whether the topology is in a run directory. Files beside it must not run then.
   ///   - defaults: assignments for fields that are not set.
+  ///   - check: is called before any code of the topology runs.
   /// - Throws: `UsageFailure` with all problems.
   package func prepare(
     _ path: String, overriding assignments: [String], faults: [String] = [],
     running here: (Topology) -> [NodeID] = { $0.quorums.nodeIDs }, isInRun: Bool = false,
-    assuming defaults: [String] = []
+    assuming defaults: [String] = [], checking check: (Topology, CodeConsent) throws -> Void = { _, _ in }
   ) throws -> Topology {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
-    return try consent.prepare(path, running: here) {
-      let topology = try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
-      try consent.checkNeed(in: [topology], from: path)
-      return topology
+    let topology = try checkingUsage {
+      try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
     }
+    try consent.checkNeed(in: [topology], from: path)
+    try check(topology, consent)
+    return try consent.prepare(path, running: here) { topology }
   }
 }
 

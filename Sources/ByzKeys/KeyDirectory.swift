@@ -20,12 +20,42 @@ public struct KeyDirectory: Sendable {
 
   private static let largestSize = 4096
 
+  /// The second line in the file of a site's key. It stays with the key if that is copied to a service or a cluster.
+  private static let siteMark = "only for the terms in terms.txt"
+
+  /// Whether the secret key of the node `name` may only be used for terms that its site has compared.
+  package func isMarkedForSite(_ name: String) -> Bool { (try? lines(of: name))?.last == Self.siteMark }
+
+  package func markForSite(_ name: String) throws(KeyFailure) {
+    if isMarkedForSite(name) { return }
+    let file = file(of: name)
+    let text = "\(try secretKey(of: name).text)\n\(Self.siteMark)\n"
+    let new = "\(file).new"
+    unlink(new)
+    try write(text, toNewFile: new)
+    guard rename(new, file) == 0 else { throw failure(making: file) }
+  }
+
   /// The secret key of the node `name`.
   ///
   /// - Throws: `KeyFailure` if there is no valid key, or other users can read it.
   public func secretKey(of name: String) throws(KeyFailure) -> SecretKey {
     let path = file(of: name)
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+    var lines = try lines(of: name)
+    if lines.last == Self.siteMark { lines.removeLast() }
+    guard lines.count == 1, let key = SecretKey(lines[0]) else {
+      let isOutdated = lines.count == 1 && PublicKey.isOutdated(lines[0])
+      throw KeyFailure(
+        description: isOutdated
+          ? "\(path) contains a key of an earlier version, which cannot sign: move it away, and run byzsgd keys"
+          : "\(path) contains no secret key: expected one line that begins with \(SecretKey.prefix)")
+    }
+    return key
+  }
+
+  private func lines(of name: String) throws(KeyFailure) -> [String] {
+    let path = file(of: name)
+    let descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
     guard descriptor >= 0 else {
       let hint = errno == ENOENT ? "; run byzsgd keys --node \(name), and send its public key to the others" : ""
       throw KeyFailure(description: "cannot read the secret key \(path): \(String(cString: strerror(errno)))\(hint)")
@@ -45,15 +75,8 @@ public struct KeyDirectory: Sendable {
     }
     var bytes = [UInt8](repeating: 0, count: Self.largestSize)
     let count = read(descriptor, &bytes, bytes.count)
-    let lines = String(decoding: bytes.prefix(max(count, 0)), as: UTF8.self).split(whereSeparator: \.isNewline)
-    guard lines.count == 1, let key = SecretKey(String(lines[0])) else {
-      let isOutdated = lines.count == 1 && PublicKey.isOutdated(String(lines[0]))
-      throw KeyFailure(
-        description: isOutdated
-          ? "\(path) contains a key of an earlier version, which cannot sign: move it away, and run byzsgd keys"
-          : "\(path) contains no secret key: expected one line that begins with \(SecretKey.prefix)")
-    }
-    return key
+    let text = String(decoding: bytes.prefix(max(count, 0)), as: UTF8.self)
+    return text.split(whereSeparator: \.isNewline).map(String.init)
   }
 
   /// Creates a secret key for the node `name`, and the directory if necessary.
@@ -68,14 +91,19 @@ public struct KeyDirectory: Sendable {
   package func write(_ key: SecretKey, of name: String) throws(KeyFailure) {
     guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw failure(making: path) }
     let file = file(of: name)
-    let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else {
-      guard errno == EEXIST else { throw failure(making: file) }
+    var status = stat()
+    guard lstat(file, &status) != 0 else {
       throw KeyFailure(
         description: "\(file) exists and is not overwritten: move it away to make a new key for \(name)")
     }
+    try write("\(key.text)\n", toNewFile: file)
+  }
+
+  private func write(_ contents: String, toNewFile file: String) throws(KeyFailure) {
+    let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+    guard descriptor >= 0 else { throw failure(making: file) }
     defer { close(descriptor) }
-    let text = Array("\(key.text)\n".utf8)
+    let text = Array(contents.utf8)
     guard Glibc.write(descriptor, text, text.count) == text.count, fsync(descriptor) == 0 else {
       let failure = failure(making: file)
       unlink(file)

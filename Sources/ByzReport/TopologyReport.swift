@@ -27,7 +27,8 @@ public struct TopologyReport {
     // A program must be started to learn its examples.
     let shares = topology.model.python == nil ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
-    let parts = [bounds, gaps, leaving] + sized + [waiting, sites, shares, privacy, code, warnings, digest]
+    let parts =
+      [bounds, gaps, leaving] + sized + [waiting, sites, shares, privacy, code(listing: .max), warnings, digest]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
@@ -92,17 +93,13 @@ public struct TopologyReport {
       """
   }
 
-  private var code: String? {
+  private func code(listing maxModules: Int) -> String? {
     let files = topology.code()
     guard !files.isEmpty else { return nil }
     let consent = CodeConsent(beside: path)
     var lines = files.map { "  \($0.path.shown(atMost: 1000)) (\($0.field)): \(consent.state(of: $0))" }
     lines += topology.argumentLines(of: topology.quorums.nodeIDs).map { "  \($0)" }
-    let others = Set(files.flatMap(consent.importable)).subtracting(files.map(\.name)).sorted()
-    if !others.isEmpty {
-      let more = others.count > 8 ? " and \(others.count - 8) more" : ""
-      lines.append("  and if these import them: \(others.prefix(8).map { $0.shown() }.joined(separator: ", "))\(more)")
-    }
+    lines += moduleLines(of: files.filter { consent.isBeside($0.path) }, listing: maxModules)
     return (["code that nodes execute, each its own copy; read it before you start a node:"] + lines).joined(
       separator: "\n")
   }
@@ -248,8 +245,7 @@ public struct TopologyReport {
     let entries = nodes.map { site, nodes -> (line: String, isSafe: Bool) in
       let ownServers = nodes.count { $0.role == .server }
       let ownWorkers = nodes.count { $0.role == .worker }
-      let isTolerated =
-        ownServers <= servers.byzantine && ownWorkers <= (topology.rule is Average ? 0 : workers.byzantine)
+      let isTolerated = topology.tolerates(nodes)
       let isNeeded = servers.count - ownServers < servers.quorum || workers.count - ownWorkers < workers.quorum
       let line =
         "  \((site ?? "").shown()): \(ownServers) server\(ownServers == 1 ? "" : "s") and \(ownWorkers) "
@@ -402,7 +398,7 @@ public struct TopologyReport {
   }
 
   private var warnings: String? {
-    let warnings = ([topology.programProblem].compactMap(\.self) + topology.warnings)
+    let warnings = [topology.programProblem].compactMap(\.self) + topology.warnings + topology.toleranceWarnings
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
   }
 }
@@ -414,7 +410,7 @@ extension TopologyReport {
   public var overview: String {
     let hint = topology.model.python == nil ? balanceHint(for: trainingData.counts).first : nil
     let more = "--all adds every field, guarantee and cost; read it if others wrote this file"
-    let parts = [briefTolerance, briefTraining, briefCosts, code, warnings, hint, digest, more]
+    let parts = [briefTolerance, briefTraining, briefCosts, code(listing: 8), warnings, hint, digest, more]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 

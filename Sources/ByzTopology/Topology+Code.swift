@@ -92,8 +92,7 @@ public struct CodeConsent: Sendable {
       location = .nowhere
       return
     }
-    let isRun = isInRun || CodeFile.name(of: path).hasPrefix("topology") && access("\(directory)/nodes", F_OK) == 0
-    location = isRun ? .run(directory) : .beside(path)
+    location = isInRun || TopologyFile(path: path).isInRun ? .run(directory) : .beside(path)
   }
 
   /// Adds consent to the files that options name.
@@ -147,7 +146,7 @@ public struct CodeConsent: Sendable {
     return files.first { !running.contains($0) }
   }
 
-  private func isBeside(_ path: String) -> Bool {
+  package func isBeside(_ path: String) -> Bool {
     guard case .beside(let topology) = location else { return false }
     let own = TopologyFile(path: topology).directory
     let other = parentDirectory(of: path)
@@ -177,26 +176,7 @@ public struct CodeConsent: Sendable {
     guard let contents = try? UntrustedFile(path).read(atMost: 1 << 24) else {
       return "cannot be read, or is too large"
     }
-    let digest = "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
-    return Self.mayHide(String(decoding: contents, as: UTF8.self))
-      ? "\(digest); WITH CHARACTERS THAT CAN HIDE CODE on a terminal: look at it with cat -v" : digest
-  }
-
-  /// Whether control characters let a terminal show something other than `source`.
-  private static func mayHide(_ source: String) -> Bool {
-    // A carriage return is harmless at a line's end only.
-    let lines = source.split { $0 == "\n" || $0 == "\r\n" }.map { $0.filter { !"\t\u{0C}\u{FEFF}".contains($0) } }
-    return lines.contains { $0.harmless(atMost: .max) != $0 }
-  }
-
-  package func importable(by file: CodeFile) -> [String] {
-    guard isBeside(file.path) else { return [] }
-    let directory = parentDirectory(of: file.path)
-    func names(in path: String) -> [String] { (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] }
-    func isPackage(_ name: String) -> Bool {
-      name != "__pycache__" && names(in: "\(directory)/\(name)").contains { $0.hasPrefix("__init__.") }
-    }
-    return names(in: directory).sorted().filter { $0 != file.name && (CodeFile.isModule($0) || isPackage($0)) }
+    return "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
   }
 
   private func objection(to file: CodeFile) -> String {
@@ -230,9 +210,4 @@ public struct CodeConsent: Sendable {
     PermittedCode.add(running.values)
     return topology.movingCode { running[$0] ?? $0 }
   }
-}
-
-extension CodeFile {
-  /// Whether Python can import a file of this name: as source, as bytecode, or as a library.
-  package static func isModule(_ name: String) -> Bool { [".py", ".pyc", ".so"].contains(where: name.hasSuffix) }
 }

@@ -1,7 +1,9 @@
+import ByzAggregation
 import ByzFields
 import ByzProtocol
 import ByzSystem
 import ByzText
+import ByzWorkload
 
 extension Topology {
   /// The nodes of `site`; all if it is nil.
@@ -14,6 +16,41 @@ extension Topology {
     throw Failure(
       description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known). For all nodes, "
         + "leave the option out")
+  }
+
+  /// Whether the run tolerates that all of `nodes` are Byzantine.
+  package func tolerates(_ nodes: [NodeID]) -> Bool {
+    // A plain average does not use the bound.
+    weakQuorums(in: nodes).isEmpty && !(rule is Average && nodes.contains { $0.role == .worker })
+  }
+
+  /// A warning if one of several sites has more nodes than may be Byzantine.
+  package var toleranceWarnings: [String] {
+    let sites = Dictionary(grouping: quorums.nodeIDs) { nodes[$0]?.resolvedSite }
+    let trusted = sites.filter { !tolerates($0.value) }.keys.compactMap { $0?.shown() }.sorted()
+    guard sites.count > 1, !trusted.isEmpty else { return [] }
+    return [
+      "NOT tolerated if Byzantine: \(trusted.joined(separator: ", ")); such a site alone can ruin the model, so all "
+        + "others must trust it"
+    ]
+  }
+
+  /// The data directory of the nodes that have none of their own; nil for a model without data.
+  package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }
+
+  /// The fields of `own` nodes that no compared value covers. A proposer can set them in one site's copy alone.
+  package func ownChoices(of own: [NodeID]) -> String {
+    let lines = own.map { id in
+      let node = nodes[id] ?? NodePlacement()
+      var fields = ["data \(node.dataPath ?? commonDataPath ?? "none")"]
+      if id.role == .server { fields.append("bind \(node.bind ?? node.address ?? "none")") }
+      fields.append("proxy \(node.proxy ?? "none")")
+      if let count = programOptions(of: id).processes { fields.append("processes \(count)") }
+      if id.role == .worker, model.python?.isShared == true { fields.append("process host") }
+      return "  \(id): \(fields.joined(separator: ", "))".harmless(atMost: .max)
+    }
+    return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
+      + lines.joined(separator: "\n")
   }
 
   /// The name under which nodes sign, if the topology states one, or else the topology's own name.

@@ -110,7 +110,7 @@ import Testing
     try exchangeKeys()
     var values = try Set(["alpha", "beta"].map(value))
     #expect(values.count == 1)
-    for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.pyc", "json/unnamed.py"] {
+    for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.py", "json/unnamed.py"] {
       try root.write("leak = True", to: "beta/\(file)")
       let isNew = values.insert(try value("beta")).inserted
       #expect(isNew, "\(file)")
@@ -148,6 +148,86 @@ import Testing
     #expect(!FileManager.default.fileExists(atPath: copy))
   }
 
+  @Test(arguments: [
+    "model.py", "random.py", "random.pyc", "random.so", "json/__init__.pyc", "parts/layers.py", "parts/layers.pyc",
+    "parts/__init__.abi3.so", "parts/layers/__init__.pyc", "plugin-1.dist-info/entry_points.txt",
+  ])
+  func hiddenCodeGetsNoValue(file: String) throws {
+    try exchangeKeys()
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
+    try root.write("import parts.layers", to: "beta/model.py")
+    // With this file, the directory looks like installed packages.
+    try root.write("", to: "beta/parts/pyvenv.cfg")
+    try root.write("# coding: utf-7", to: "beta/\(file)")
+    #expect(refusal { try value("beta") }.contains("cannot agree on them:\n  \(root["beta/\(file)"]): "))
+  }
+
+  @Test func aProposalCannotSupplySecretKeys() throws {
+    _ = try SiteKeys(site: "beta", topology: path("gamma"), directory: .beside(topology: path("gamma"))).create()
+    try FileManager.default.copyItem(atPath: root["gamma/keys"], toPath: root["beta/keys"])
+    #expect(refusal { try keys("beta").create() }.contains("If it came with the proposal"))
+    #expect(try text("beta") == Self.proposal)
+
+    try FileManager.default.removeItem(atPath: root["beta/keys"])
+    _ = try keys("beta").create()
+    // A second archive replaces the site's own files.
+    for name in ["topology.yaml", "keys/server-1.secret", "keys/worker-1.secret"] {
+      rename(root["gamma/\(name)"], root["beta/\(name)"])
+    }
+    #expect(refusal { try keys("beta").importKeys(from: []) }.contains("If it came with the proposal"))
+  }
+
+  @Test func aProposalCannotChooseWhereKeysAreWritten() throws {
+    try root.makeDirectory("inbox")
+    symlink(root["inbox"], root["beta/keys"])
+    #expect(refusal { try keys("beta").create() }.contains("If it came with the proposal"))
+  }
+
+  @Test func aSiteCanAdoptItsEarlierKeys() throws {
+    let directory = KeyDirectory.beside(topology: path("gamma"))
+    let key = try directory.makeSecretKey(of: "worker-2").publicKey
+    #expect(!directory.isOfSite)
+    #expect(refusal { try keys("gamma").create() }.hasSuffix("--site gamma --adopt"))
+    _ = try keys("gamma").create(isAdopting: true)
+    #expect(try PublicKeyFile(at: keys("gamma").create()).keys == [.worker(2): key])
+    #expect(directory.isOfSite)
+  }
+
+  @Test func onlyItsOwnRunContinuesWithTermsThatASiteHasNotSeenLast() throws {
+    try exchangeKeys()
+    let directory = KeyDirectory.beside(topology: path("beta"))
+    try keys("beta").save(Terms(of: TopologyFile(path: path("beta")).read(), at: path("beta")))
+    try edit("beta", "steps: 5", "steps: 6")
+    let other = try Terms(of: TopologyFile(path: path("beta")).read(), at: path("beta"))
+    try root.makeDirectory("run")
+    try other.save(in: root["run"])
+    #expect(refusal { try other.admit(to: "beta", by: directory, continuing: root["run"]) }.contains("steps: 6"))
+    try other.save(in: directory.path)
+    #expect(refusal { try other.admit(to: "beta", by: directory) }.contains("is not the file that byzsgd keys wrote"))
+    try directory.remember(for: RunDirectory(path: root["run"]), terms: other)
+    try other.admit(to: "beta", by: directory, continuing: root["run"])
+  }
+
+  @Test(arguments: ["keys", "keys/worker-1.secret"]) func aRunDirectoryCannotChooseKeys(link: String) throws {
+    try exchangeKeys()
+    let run = RunDirectory(path: root["run"])
+    try root.makeDirectory(link == "keys" ? "run" : "run/keys")
+    symlink(root["beta/\(link)"], root["run/\(link)"])
+    #expect(refusal { try KeyDirectory.find(for: run.topology, resuming: run) }.hasSuffix("directory with --keys"))
+    try KeyDirectory(path: root["alpha/keys"]).remember(for: run, terms: nil)
+    #expect(try KeyDirectory.find(for: run.topology, resuming: run).path == root["alpha/keys"])
+  }
+
+  @Test func aSiteSeesWhatTheTermsLeaveToIt() throws {
+    try exchangeKeys()
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\ndata: {path: /common}")
+    try edit("beta", "site: beta, address", "site: beta, bind: 'tcp://*:1', address")
+    try edit("beta", "site: beta}", "site: beta, data: /other, proxy: 'socks5://gamma:1'}")
+    let lines = try TopologyFile(path: path("beta")).read().ownChoices(of: [.server(1), .worker(1)])
+    #expect(lines.contains("\n  server-1: data /common, bind tcp://*:1, proxy none\n"))
+    #expect(lines.hasSuffix("\n  worker-1: data /other, proxy socks5://gamma:1"))
+  }
+
   @Test func aWrongAddressInOneCopyHasAnotherValue() throws {
     try exchangeKeys()
     try edit("beta", "alpha:7000", "gamma:7000")
@@ -167,6 +247,11 @@ import Testing
     #expect(try value("alpha") != value("beta"))
     try root.write("a secret", to: "beta/start")
     #expect(refusal { try value("beta") }.hasPrefix("initial_model: "))
+    // A worker's host need not have the file.
+    let agreed = try Terms(of: TopologyFile(path: path("alpha")).read(), at: path("alpha"))
+    unlink(root["beta/start"])
+    let completed = try Terms(of: TopologyFile(path: path("beta")).read(), at: path("beta"), completedBy: agreed)
+    #expect(completed.value == agreed.value)
   }
 
   @Test(arguments: [
@@ -181,7 +266,8 @@ import Testing
   @Test func theProposerCannotFillInTheKeysOfASite() throws {
     let files = try ["beta", "gamma"].map { try keys($0).create() }
     try edit("alpha", "id: worker-0", "id: worker-0, public_key: \"\(SecretKey().publicKey)\"")
-    #expect(refusal(try keys("alpha").create).contains("your node worker-0 has a public key whose secret key is not"))
+    #expect(
+      refusal { try keys("alpha").create() }.contains("your node worker-0 has a public key whose secret key is not"))
     try edit("beta", "id: worker-2", "id: worker-2, public_key: \"\(SecretKey().publicKey)\"")
     #expect(refusal { try keys("beta").importKeys(from: files) }.contains("have different keys for worker-2"))
   }

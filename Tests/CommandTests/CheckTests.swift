@@ -169,6 +169,7 @@ import Testing
     try #require(try Running(["init", "--output", path] + options + hosts).wait().status == 0)
     let output = try Program.run("check", path).output
     #expect(output.contains("site9: 0 servers and 15 workers; NOT tolerated"))
+    #expect(output.contains("warning: NOT tolerated if Byzantine: site9;"))
     #expect(output.contains("each of 19 sites: tolerated"))
     #expect(output.split(separator: "\n").count <= 24)
   }

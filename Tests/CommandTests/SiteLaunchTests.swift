@@ -65,6 +65,7 @@ import Testing
     let shown = try Program.run("keys", topology("beta"), "--site", "beta")
     #expect(shown.output.contains("with every other site: alpha, gamma."))
     #expect(shown.errors.contains(warning))
+    #expect(shown.output.contains("worker-2: data none, proxy none"))
     let quiet = try launch("beta", "--quiet")
     #expect(quiet.waits(for: warning))
     quiet.process.terminate()
@@ -77,6 +78,18 @@ import Testing
     early.process.interrupt()
     #expect(try early.wait().status == 130)
 
+    #expect(early.seen.contains("\n  worker-2: data none, proxy none\n"))
+    #expect(early.seen.contains("warning: NOT tolerated if Byzantine: alpha;"))
+    #expect(try !FileManager.default.contentsOfDirectory(atPath: run("beta")).contains("keys"))
+    try FileManager.default.copyItem(atPath: run("beta"), toPath: root["received"])
+    #expect(try Program.run("resume", root["received"]).errors.contains("name their directory with --keys"))
+
+    // The hostile site frees its keys from the terms.
+    unlink(root["gamma/keys/terms.txt"])
+    for name in ["gamma/keys/server-4.secret", "gamma/keys/worker-3.secret"] {
+      let key = try String(contentsOfFile: root[name], encoding: .utf8).prefix { $0 != "\n" }
+      truncate(root[name], key.utf8.count)
+    }
     let hostile = try ["server-4", "worker-3"].map {
       try Running([
         "node", $0, topology("gamma"), "--run-directory", run("gamma"), "--quiet", "--fault", "\($0)=crash:step=4",

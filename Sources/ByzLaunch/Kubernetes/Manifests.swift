@@ -59,7 +59,7 @@ package struct Manifests {
 
   /// What the pods get, and what the user has to do beside applying the manifests.
   package func notes(keysIn directory: String) -> [String] {
-    let keys = nodes.map { "--from-file=\("\(directory)/\($0).secret".shellQuoted)" }.joined(separator: " ")
+    let keys = secretFiles(of: nodes).map { "--from-file=\("\(directory)/\($0)".shellQuoted)" }.joined(separator: " ")
     let secret = "the pods read their keys from a Secret: kubectl create secret generic \(names.secret) \(keys)"
     let outside = nodes.filter { $0.role == .server && !isService($0) }.map {
       "\($0) gets a LoadBalancer, which all nodes must reach at \(topology.nodes[$0]?.address ?? "")"
@@ -274,9 +274,14 @@ extension Manifests {
     return "{requests: {cpu: \(processors), memory: \(memory)}, limits: {\(limits.joined(separator: ", "))}}"
   }
 
+  private func secretFiles(of nodes: [NodeID]) -> [String] {
+    nodes.map { "\($0).secret" } + (settings.terms == nil ? [] : [Terms.fileName])
+  }
+
   private func volumes(of node: NodeID) -> [(name: String, source: String, path: String, isReadOnly: Bool)] {
+    let items = secretFiles(of: [node]).map { "{key: \($0), path: \($0)}" }.joined(separator: ", ")
     // With an optional Secret the pod starts, and the node says what is missing.
-    let key = "items: [{key: \(node).secret, path: \(node).secret}], defaultMode: 0440, optional: true"
+    let key = "items: [\(items)], defaultMode: 0440, optional: true"
     let data = settings.dataClaim(of: node).map { "persistentVolumeClaim: {claimName: \"\($0)\", readOnly: true}" }
     return [
       ("topology", "configMap: {name: \(configMapName)}", Pod.configuration, true),

@@ -34,7 +34,10 @@ struct PodFiles {
       if path.hasSuffix(".py") { others.formUnion(try Self.modules(importedBy: path)) }
     }
     others.formUnion(try Self.files(matching: topology.launch.files ?? [], beside: sources))
+    let agreed = settings.terms?.files ?? []
+    others.formUnion(agreed.flatMap(\.paths))
     for path in others.subtracting(named).sorted() { try add(path) }
+    for files in agreed { try checkTermsStay(files, besides: named) }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
     let size = contents.values.joined().reduce(0) {
@@ -45,6 +48,24 @@ struct PodFiles {
         description:
           "\(contents.keys.sorted().joined(separator: ", ")) have \(size) bytes, and a ConfigMap that kubectl "
           + "applies at most \(Self.maxBytes); \(Self.largeAdvice)")
+    }
+  }
+
+  /// A pod has all files in one directory, where it must find the same terms as the site.
+  private func checkTermsStay(_ agreed: AgreedFiles, besides named: Set<String>) throws(Failure) {
+    let advice = "then compare the terms again"
+    if let name = agreed.names.first(where: { $0.pathNames.count > 1 }) {
+      throw Failure(
+        description: "the terms cover \(name.harmless), and a ConfigMap has no directories; all sites move that "
+          + "package away from the program, and install it if they need it; \(advice)")
+    }
+    if let name = contents.keys.filter({ LocalModules.isModule($0) && !agreed.names.contains($0) }).min() {
+      throw Failure(
+        description: "pods would have \(name) beside the program, and the terms do not; leave it out, or put all "
+          + "Python files into one directory at all sites, and \(advice)")
+    }
+    if let link = agreed.paths.first(where: { isLink($0) && !named.contains($0) }) {
+      throw Failure(description: "\(link.harmless) is a link; if the pods may have that file, copy it there")
     }
   }
 
@@ -73,7 +94,7 @@ struct PodFiles {
           + "image, and move it away from the program")
     }
     // The directory may be a partner's, and a link may lead to a secret.
-    if let link = modules.first(where: { (try? FileManager.default.destinationOfSymbolicLink(atPath: $0)) != nil }) {
+    if let link = modules.first(where: isLink) {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
     }
     return modules
@@ -149,7 +170,7 @@ extension Topology {
   }
 
   private func dataPath(inPodOf node: NodeID, _ settings: PodSettings) throws(Failure) -> String? {
-    guard let common = model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath else { return nil }
+    guard let common = commonDataPath else { return nil }
     if settings.dataClaim(of: node) != nil { return Pod.data }
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common

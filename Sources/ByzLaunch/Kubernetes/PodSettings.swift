@@ -9,6 +9,8 @@ package struct PodSettings {
   package var dataClaims: [NodeID?: String] = [:]
   /// Absolute paths of further files beside the program.
   package var files: [String] = []
+  /// The terms that the site has compared, which each pod checks again; nil in a run of one person.
+  package var terms: Terms?
   package var storageClass: String?
   /// The request and the limit of each pod, from which its threads follow; nil for a small request and a limit of 1.
   package var processors: Int?

@@ -10,37 +10,35 @@ package struct AgreedFiles {
   private let code: CodeFile
   private let directory: String
   /// Relative to `directory`, and sorted.
-  private let names: [String]
+  let names: [String]
 
   /// Executes none of the files.
+  ///
+  /// - Throws: also if a reader may see other code in a module than Python does.
   package static func all(of topology: Topology) throws -> [AgreedFiles] {
     try topology.code().map { try AgreedFiles($0, in: topology) }
   }
 
   private init(_ code: CodeFile, in topology: Topology) throws {
     let directory = parentDirectory(of: code.path)
-    // A module beside the program replaces an installed one, even if only a library imports it.
-    let neighbours = CodeConsent(beside: code.path).importable(by: code).flatMap {
-      Self.modules(at: "\(directory)/\($0)")
-    }
     let listed = try Self.listed(in: topology, beside: directory)
     // A listed module runs with its imports. The name of a module has no character of a pattern.
     let modules = (topology.launch.files ?? []).filter { $0.hasSuffix(".py") && Set($0).isDisjoint(with: "*?[") }
-    let imported = try PythonNeeds(of: [code.path] + neighbours.filter { $0.hasSuffix(".py") }, patterns: [])
     let importedByListed = try modules.isEmpty ? [] : PythonNeeds(of: [code.path], patterns: modules).files
-    let paths = (imported.files + importedByListed).map(\.path) + neighbours + listed
+    let local = LocalModules(of: code)
+    let allModules = try local.withImports(and: importedByListed.map(\.path) + listed.filter(LocalModules.isModule))
+    let hidden = local.hiddenCode(in: allModules).prefix(10)
+    guard hidden.isEmpty else {
+      let heading = "these files can hide code from a reader, so sites cannot agree on them:"
+      throw Failure(description: ([heading] + hidden).joined(separator: "\n  "))
+    }
+    let paths = allModules + listed
     self.code = code
     self.directory = directory
     names = Set(paths.map { $0.pathNames.dropFirst(directory.pathNames.count).joined(separator: "/") }).sorted()
   }
 
-  /// The module `path`, or all modules of the package `path`.
-  private static func modules(at path: String) -> [String] {
-    guard let names = try? FileManager.default.subpathsOfDirectory(atPath: "\(path)/"), !names.isEmpty else {
-      return [path]
-    }
-    return names.filter { CodeFile.isModule($0) && !$0.pathNames.contains("__pycache__") }.map { "\(path)/\($0)" }
-  }
+  var paths: [String] { names.map { "\(directory)/\($0)" } }
 
   /// The paths of `launch.files`. Sites show each other their terms, so a pattern of the proposer would reveal the
   /// names of a site's files.
@@ -67,14 +65,24 @@ package struct AgreedFiles {
 
   /// Deletes the compiled copies of these modules. Python prefers them to the sources that the sites have read, and a
   /// partner's archive can bring some with other code.
-  package func removeCompiledCopies() throws {
-    for name in names where name.hasSuffix(".py") {
-      let cache = "\(parentDirectory(of: "\(directory)/\(name)"))/__pycache__"
-      let prefix = CodeFile.name(of: name).dropLast("py".count)
-      let copies = (try? FileManager.default.contentsOfDirectory(atPath: cache)) ?? []
-      for copy in copies where copy.hasPrefix(prefix) && copy.hasSuffix(".pyc") {
-        try FileManager.default.removeItem(atPath: "\(cache)/\(copy)")
+  func removeCompiledCopies() throws(Failure) {
+    for path in paths where path.hasSuffix(".py") {
+      let cache = LocalModules.cache(of: path)
+      guard Self.removeFiles(in: cache, beginningWith: CodeFile.name(of: path).dropLast("py".count)) else {
+        throw Failure(
+          description: "cannot empty \(cache.harmless), whose files Python would run in place of the sources that you "
+            + "have read; delete that directory")
       }
     }
+  }
+
+  /// Returns false if such a file may be left. The host's other nodes may do the same at the same time.
+  private static func removeFiles(in cache: String, beginningWith prefix: Substring) -> Bool {
+    func remove(_ path: String) -> Bool { unlink(path) == 0 || errno == ENOENT }
+    // A link may lead to a directory in which the sender can still write.
+    if isLink(cache) { return remove(cache) }
+    guard access(cache, F_OK) == 0 else { return true }
+    guard let names = try? FileManager.default.contentsOfDirectory(atPath: cache) else { return false }
+    return names.filter { $0.hasPrefix(prefix) && $0.hasSuffix(".pyc") }.allSatisfy { remove("\(cache)/\($0)") }
   }
 }

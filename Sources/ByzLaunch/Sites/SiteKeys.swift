@@ -1,9 +1,20 @@
 import ByzKeys
 import ByzProtocol
+import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
 import Foundation
+
+extension KeyDirectory {
+  /// Whether `byzsgd keys --site` has made keys here, so that nodes may only run the terms that the site has compared.
+  ///
+  /// No topology has a say in this, not even by the names of its nodes.
+  package var isOfSite: Bool {
+    // The keys of earlier versions have no mark.
+    access(Terms.file(in: path), F_OK) == 0 || entries.contains { isMarkedForSite(String($0.prefix { $0 != "." })) }
+  }
+}
 
 /// One site's part in the exchange of keys. The site keeps the topology that it has read, and only adds public keys.
 package struct SiteKeys {
@@ -31,27 +42,72 @@ package struct SiteKeys {
 
   /// Creates the keys that the site's nodes lack, and adds them to the topology.
   ///
+  /// - Parameter isAdopting: whether the user vouches for the keys that are already in the directory.
   /// - Returns: the path of the file with the public keys, which is beside the topology.
-  package func create() throws -> String {
+  package func create(isAdopting: Bool = false) throws -> String {
     let topology = try TopologyDraft(file: path).topology
     let own = try topology.nodes(ofSite: site)
     try Terms.checkUseBySites(of: topology, at: path)
+    if !isAdopting { try checkOrigin(of: own) }
     try checkSecrets(of: own.filter { topology.nodes[$0]?.publicKey != nil }, in: topology)
     try KeyAssignment(file: path, directory: directory, nodes: Set(own)).write()
     let keys = try own.map { ($0, try directory.secretKey(of: "\($0)").publicKey) }
+    // Nobody else may replace a key or the terms, whoever has made the directory.
+    chmod(directory.path, 0o700)
+    for node in own { try directory.markForSite("\(node)") }
+    try updateRecord { $0.publicKeys.formUnion(keys.map(\.1.description)) }
     let file = PublicKeyFile(site: site, keys: Dictionary(uniqueKeysWithValues: keys))
     let destination = "\(path.throughLastSlash)\(site.pathNames.joined(separator: "-")).pub"
     try replaceFile(at: destination, with: Data(file.text.utf8))
     return destination
   }
 
-  /// - Throws: unless each of the site's nodes has a public key in `topology` whose secret key is here.
+  /// Saves the terms whose value the user gets to compare.
+  package func save(_ terms: Terms) throws {
+    try terms.save(in: directory.path)
+    try updateRecord { $0.terms = terms.value }
+  }
+
+  private func updateRecord(_ change: (inout OwnKeys) -> Void) throws {
+    var record = OwnKeys.saved(for: directory.path) ?? OwnKeys()
+    change(&record)
+    try record.save(for: directory.path)
+  }
+
+  /// - Throws: unless each of the site's nodes has a public key in `topology` whose secret key was made here.
   package func checkSecrets(in topology: Topology) throws {
-    try checkSecrets(of: topology.nodes(ofSite: site), in: topology)
+    let own = try topology.nodes(ofSite: site)
+    try checkOrigin(of: own)
+    try checkSecrets(of: own, in: topology)
+  }
+
+  /// The command that creates this site's keys.
+  private var command: String {
+    let isBeside =
+      RunDirectory.absolute(directory.path) == RunDirectory.absolute(KeyDirectory.beside(topology: path).path)
+    let topology = TopologyFile(path: path).isInRun ? "TOPOLOGY" : path.shellQuoted
+    return "byzsgd keys \(topology) --site \(site.shellQuoted.harmless)"
+      + (isBeside ? "" : " --keys \(directory.path.shellQuoted)")
+  }
+
+  /// A proposal can bring a directory `keys` with secret keys, signing records or terms, or a link of that name.
+  private func checkOrigin(of nodes: [NodeID]) throws {
+    let held = nodes.map(\.description).filter(directory.holdsSecretKey)
+    let foreign: String?
+    if let record = OwnKeys.saved(for: directory.path) {
+      foreign = try held.first { try !record.publicKeys.contains("\(directory.secretKey(of: $0).publicKey)") }
+        .map(directory.file)
+    } else {
+      foreign = held.isEmpty && directory.entries.isEmpty && !isLink(directory.path) ? nil : directory.path
+    }
+    guard let foreign else { return }
+    throw Failure(
+      description: "this account has no record that byzsgd keys --site made \(foreign). If it came with the proposal, "
+        + "its sender could act in your name: delete it, and warn the other sites. Only if you made it yourself, in "
+        + "another directory or with an earlier version, run \(command) --adopt")
   }
 
   private func checkSecrets(of nodes: [NodeID], in topology: Topology) throws {
-    let command = "byzsgd keys \(path.shellQuoted) --site \(site.shellQuoted.harmless)"
     for node in nodes {
       guard let key = topology.nodes[node]?.publicKey else {
         throw Failure(description: "\(path): your node \(node) has no public key yet; run \(command)")

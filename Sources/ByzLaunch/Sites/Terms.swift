@@ -12,31 +12,46 @@ import Foundation
 ///
 /// The topology's digest has only what nodes need to understand each other. A partner could keep it equal, and still
 /// give one site another program, other arguments or timeouts, or another initial model.
-package struct Terms: Equatable {
+package struct Terms {
   /// A line for each term. They have no paths of this host, so sites can compare them to find a difference.
   private let lines: [String]
+  /// The files on this host; none for saved terms.
+  package let files: [AgreedFiles]
+
+  private static let initialModelPrefix = "initial model "
+  static let fileName = "terms.txt"
 
   /// Reads the program's files and the initial model, and executes none of them.
   ///
   /// - Parameters:
   ///   - topology: with the Python files that may run here. Other files might be secret.
   ///   - path: its file, for errors.
+  ///   - saved: terms that supply the hash of the initial model if this host lacks its file. Not every node needs it.
   /// - Throws: if sites that distrust each other must not run `topology`, or a file cannot be read.
-  package init(of topology: Topology, at path: String) throws {
+  package init(of topology: Topology, at path: String, completedBy saved: Terms? = nil) throws {
     try Self.checkUseBySites(of: topology, at: path)
     guard topology.security == .curve else {
       throw Failure(
         description: "\(path): links are not protected, so anyone could act in any site's name; remove security: none "
           + "if it is there, and exchange keys with byzsgd keys --site")
     }
-    let initial = try InitialModel(of: topology).hash().map { ["initial model \($0)"] } ?? []
-    lines = try topology.termLines + AgreedFiles.all(of: topology).flatMap { try $0.lines() } + initial
+    let initial: [String]
+    if let saved, let model = topology.initialModel, access(model, F_OK) != 0 {
+      initial = saved.lines.filter { $0.hasPrefix(Self.initialModelPrefix) }
+    } else {
+      initial = try InitialModel(of: topology).hash().map { [Self.initialModelPrefix + $0] } ?? []
+    }
+    files = try AgreedFiles.all(of: topology)
+    lines = try topology.termLines + files.flatMap { try $0.lines() } + initial
   }
 
   /// The terms that were saved in `directory`; nil if there are none.
   package init?(savedIn directory: String) throws(Failure) {
+    files = []
+    // The files of a Secret of Kubernetes are links.
+    let path = URL(filePath: Self.file(in: directory)).resolvingSymlinksInPath().path
     do {
-      let data = try UntrustedFile(Self.file(in: directory)).read(atMost: RunDirectory.maxBytes)
+      let data = try UntrustedFile(path).read(atMost: RunDirectory.maxBytes)
       lines = data.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
     } catch {
       if error.isMissing { return nil }
@@ -44,7 +59,7 @@ package struct Terms: Equatable {
     }
   }
 
-  package static func file(in directory: String) -> String { "\(directory)/terms.txt" }
+  package static func file(in directory: String) -> String { "\(directory)/\(fileName)" }
 
   package func save(in directory: String) throws {
     try replaceFile(at: Self.file(in: directory), with: Data(text.utf8))
@@ -76,18 +91,36 @@ package struct Terms: Equatable {
     return removed.map { "before: \($0.harmless)" } + added.map { "now: \($0.harmless)" }
   }
 
-  /// - Throws: unless these are the terms that `byzsgd keys` has shown last for the directory `keys`.
-  package func checkShown(to site: String, by keys: KeyDirectory) throws(Failure) {
+  /// Checks the terms before a site's nodes start, and deletes the compiled copies of their modules.
+  ///
+  /// - Parameters:
+  ///   - run: the directory of a run that continues.
+  ///   - advice: what else the user has to do after a comparison, as a sentence without its full stop.
+  /// - Throws: unless `byzsgd keys` has shown these terms last for `keys`, or `run` was launched here with them.
+  package func admit(to site: String, by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil)
+    throws(Failure)
+  {
+    if run.flatMap({ OwnRun.saved(for: $0) })?.terms != value { try checkShown(to: site, by: keys, advice: advice) }
+    for each in files { try each.removeCompiledCopies() }
+  }
+
+  private func checkShown(to site: String, by keys: KeyDirectory, advice: String?) throws(Failure) {
     let steps =
       "run byzsgd keys TOPOLOGY --site \(site.shellQuoted.harmless), and compare its value with every other site"
+      + (advice.map { ". \($0)" } ?? "")
     guard let shown = try Terms(savedIn: keys.path) else {
       throw Failure(description: "\(Self.file(in: keys.path)) is missing; \(steps)")
     }
-    guard shown != self else { return }
-    throw Failure(
-      description: "the terms are not those whose value byzsgd keys has shown:\n"
-        + changes(since: shown).map { "  \($0)\n" }.joined()
-        + "If all sites want this change, make it in your own files, \(steps)")
+    guard shown.lines == lines else {
+      throw Failure(
+        description: "the terms are not those whose value byzsgd keys has shown:\n"
+          + changes(since: shown).map { "  \($0)\n" }.joined()
+          + "If all sites want this change, make it in your own files, \(steps)")
+    }
+    // An archive with a corrected proposal can replace this file together with the topology.
+    if let record = OwnKeys.saved(for: keys.path), record.terms != value {
+      throw Failure(description: "\(Self.file(in: keys.path)) is not the file that byzsgd keys wrote there; \(steps)")
+    }
   }
 
   /// Checks what sites need of a topology before they exchange keys. `path` is its file.

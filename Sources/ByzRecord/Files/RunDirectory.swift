@@ -87,16 +87,6 @@ public struct RunDirectory: Sendable {
     try replaceFile(at: self.topology, with: Data(topology.yaml.utf8))
   }
 
-  /// Links to the directory of the nodes' secret keys, where `node` looks for it.
-  package func link(toKeysIn directory: String) {
-    let link = "\(path)/keys"
-    guard URL(filePath: directory).resolvingSymlinksInPath().path != URL(filePath: link).resolvingSymlinksInPath().path
-    else { return }
-    // A resumed run may have other keys. This removes a link, but not a directory.
-    unlink(link)
-    symlink(directory, link)
-  }
-
   /// Deletes the files that say how the run ended, since it is resumed.
   ///
   /// - Parameter node: the node to resume; nil for all in this directory.

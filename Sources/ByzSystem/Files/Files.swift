@@ -12,6 +12,17 @@ package func makeDirectories(_ path: String) -> String? {
   return nil
 }
 
+package func isLink(_ path: String) -> Bool {
+  (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) != nil
+}
+
+/// The directory for what this account must remember beyond a run, such as its privacy ledgers.
+package var stateDirectory: String {
+  let environment = ProcessInfo.processInfo.environment
+  let state = environment["XDG_STATE_HOME"].flatMap { $0.isAbsolutePath ? $0 : nil }
+  return "\(state ?? "\(environment["HOME"] ?? NSHomeDirectory())/.local/state")/byzsgd"
+}
+
 package struct WriteFailure: NodeError, CustomStringConvertible {
   package var nodeStatus: Int32 { ExitStatus.temporary }
   package let path: String

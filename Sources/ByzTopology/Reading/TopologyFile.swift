@@ -31,6 +31,12 @@ public struct TopologyFile {
     return parentDirectory(of: absolute)
   }
 
+  /// Whether it seems to be in a run directory: a `topology*.yaml` with a directory `nodes` beside it.
+  package var isInRun: Bool {
+    guard let ownDirectory else { return false }
+    return CodeFile.name(of: path).hasPrefix("topology") && access("\(ownDirectory)/nodes", F_OK) == 0
+  }
+
   /// The file's name without extension, with '-' for invalid characters.
   var defaultName: String {
     let file = path.pathNames.last ?? ""

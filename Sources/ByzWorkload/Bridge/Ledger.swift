@@ -34,11 +34,7 @@ package struct Ledger: Sendable, Equatable {
   private var hasLimit: Bool { access(limitPath, F_OK) == 0 || errno != ENOENT && errno != ENOTDIR && exists }
   package var exists: Bool { access(path, F_OK) == 0 }
 
-  private static var root: String {
-    let environment = ProcessInfo.processInfo.environment
-    let state = environment["XDG_STATE_HOME"].flatMap { $0.isAbsolutePath ? $0 : nil }
-    return "\(state ?? "\(environment["HOME"] ?? NSHomeDirectory())/.local/state")/byzsgd/ledgers"
-  }
+  private static var root: String { "\(stateDirectory)/ledgers" }
 
   /// - Throws: if `name` is invalid.
   package init(named name: String) throws(Failure) {

@@ -40,10 +40,14 @@ package struct PythonNeeds: Decodable {
 
   /// The Python file `program`, and the files that it imports from its directory, also through links. None is executed.
   ///
-  /// - Parameter withPossible: whether to include all modules in its directory and below, since it may import them by
-  ///   computed names or paths.
-  package static func modules(of program: String, withPossible: Bool = false) throws -> [String] {
-    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program])
+  /// - Parameters:
+  ///   - others: further files that run in its process. They are included with their imports.
+  ///   - withPossible: whether to include all modules in its directory and below, since it may import them by computed
+  ///     names or paths.
+  package static func modules(of program: String, and others: [String] = [], withPossible: Bool = false) throws
+    -> [String]
+  {
+    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program] + others)
   }
 
   /// Those of `modules` that `python` lacks.

@@ -13,26 +13,30 @@ extension KeysCommand {
   func exchangeKeys(in path: String, directory: KeyDirectory) throws {
     let exchange = try SiteKeys(site: site, topology: path, directory: directory)
     if site != nil {
-      try say("send \(exchange.create()) to every other site; the secret keys in \(directory.path) stay here")
+      let file = try exchange.create(isAdopting: adopt)
+      try say("send \(file) to every other site; the secret keys in \(directory.path) stay here")
     }
     if !imports.isEmpty {
       let count = try exchange.importKeys(from: imports)
       try say("added \(count) public key\(count == 1 ? "" : "s") to \(path)")
     }
+    let draft = try TopologyDraft(file: path).topology
+    try say(draft.ownChoices(of: draft.nodes(ofSite: exchange.site)))
+    for warning in draft.toleranceWarnings { note("warning: \(warning)") }
     let missing = try exchange.missingSites()
-    if missing.isEmpty { return try showTerms(of: path, to: exchange.site, savingIn: directory) }
+    if missing.isEmpty { return try showTerms(of: path, for: exchange, savingIn: directory) }
     try warnIfUnsigned(path)
     try say("the keys of \(list(missing)) are missing; add them with: byzsgd keys \(path.shellQuoted) --import FILE...")
   }
 
-  private func showTerms(of path: String, to site: String, savingIn directory: KeyDirectory) throws {
+  private func showTerms(of path: String, for exchange: SiteKeys, savingIn directory: KeyDirectory) throws {
     let read = try TopologyFile(path: path).read()
     let consent = try code.consent(beside: path, assignments: [])
     try consent.checkNeed(in: [read], from: path)
     let topology = try consent.permit(read, from: path)
     let terms = try Terms(of: topology, at: path)
     let changes = try Terms(savedIn: directory.path).map(terms.changes) ?? []
-    try terms.save(in: directory.path)
+    try exchange.save(terms)
     try say("\n\(TopologyReport(topology, file: path).protection)\n")
     // On standard error, so that a search for the value does not hide them.
     for warning in topology.warnings + warningsForSites(in: topology) { note("warning: \(warning)") }
@@ -41,7 +45,7 @@ extension KeysCommand {
         (["warning: the terms have changed since they were last shown, among them:"] + changes).joined(
           separator: "\n  "))
     }
-    let others = Set(topology.nodes.values.compactMap(\.resolvedSite)).subtracting([site]).sorted()
+    let others = Set(topology.nodes.values.compactMap(\.resolvedSite)).subtracting([exchange.site]).sorted()
     try say(
       """
       terms: \(terms.value)

@@ -53,6 +53,9 @@ struct KeysCommand: Command {
     completion: .file(extensions: ["pub"]))
   var imports: [String] = []
 
+  @Flag(help: "With --site: accept keys that you made elsewhere or with an earlier version. Never for received keys.")
+  var adopt = false
+
   @OptionGroup var code: CodeOption
 
   func perform() throws -> Int32 {
@@ -62,6 +65,7 @@ struct KeysCommand: Command {
     }
     let isExchange = site != nil || !imports.isEmpty
     try require(isExchange || code.files.isEmpty, "--code is only for --site and --import")
+    try require(site != nil || !adopt, "--adopt is only for --site")
     if isExchange {
       try require(ids.isEmpty, "--node cannot be combined with --site or --import, which are for all nodes of a site")
       let path = try unwrap(topology, "keys: give the topology before --site or --import")

@@ -17,7 +17,9 @@ struct ManifestsCommand: Command {
       that you create.
 
       The nodes keep their state on PersistentVolumeClaims. --claims prints these separately, so that you can delete \
-      all else without losing the run. This command contacts no cluster, and runs no Python.
+      all else without losing the run. This command contacts no cluster, and does not execute your Python files.
+
+      With keys of byzsgd keys --site, it refuses terms other than those that you have compared, and so does each pod.
       """)
 
   @OptionGroup var options: TopologyOptions
@@ -30,6 +32,9 @@ struct ManifestsCommand: Command {
 
   @Option(help: "Only the nodes with this site or host. Default: all nodes.")
   var site: String?
+
+  @Option(help: "The directory of your secret keys. Default: keys beside the topology.", completion: .directory)
+  var keys: String?
 
   @Option(
     name: .customLong("data-claim"),
@@ -65,36 +70,50 @@ struct ManifestsCommand: Command {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     let described = try options.readDescribed()
-    let settings = try settings()
+    var settings = try settings()
     if let problem = described.signatureProblem ?? described.programProblem {
       throw UsageFailure(description: "\(path): \(problem)")
     }
     let consent = try code.consent(beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
     try consent.checkNeed(in: [described], from: path)
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
+    try require(keys?.isEmpty != true, "--keys is empty; name a directory")
+    let keyDirectory = keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: path)
+    settings.terms = try checkingUsage { try checkTerms(of: described, for: nodes, by: keyDirectory, consent) }
     // The digest, which partners compare, does not cover faults.
     let attacking = nodes.filter { site != nil && overrides.faults.isEmpty && described.faults[$0] != nil }
     try require(
       attacking.isEmpty,
       "\(path): faults: your nodes would attack: \(attacking.map(\.description).joined(separator: ", ")); remove "
         + "these faults, or confirm a test with --fault")
-    try checkingUsage(of: path) { try checkTerms(of: described, consent: consent) }
     try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
     if claims { return try finish(printing: manifests.claimsYAML) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
-    for line in manifests.notes(keysIn: "\(path.throughLastSlash)keys") { note("note: \(line)") }
+    if site != nil { for warning in topology.toleranceWarnings { note("warning: \(warning)") } }
+    for line in manifests.notes(keysIn: keyDirectory.path) { note("note: \(line)") }
     return try finish(printing: manifests.yaml)
   }
 
   /// A site that has compared terms with its partners gets manifests only for these terms.
-  private func checkTerms(of topology: Topology, consent: CodeConsent) throws {
+  ///
+  /// - Returns: nil if the keys are those of one person.
+  private func checkTerms(of topology: Topology, for nodes: [NodeID], by keys: KeyDirectory, _ consent: CodeConsent)
+    throws -> Terms?
+  {
     let path = options.topology
-    let keys = KeyDirectory.beside(topology: path)
-    guard let site, try Terms(savedIn: keys.path) != nil else { return }
-    let permitted = try consent.permit(topology, from: path)
-    try Terms(of: permitted, at: path).checkShown(to: site, by: keys)
+    guard keys.isOfSite else {
+      try require(
+        site == nil || topology.security != .curve || nodes.contains { keys.holdsSecretKey(of: "\($0)") },
+        "\(keys.path) has no secret key of your site, so its terms cannot be checked; name their directory with --keys")
+      return nil
+    }
+    let site = try unwrap(site, "\(keys.path) has the keys of one site; name it with --site")
+    let terms = try Terms(of: consent.permit(topology, from: path), at: path)
+    try terms.admit(to: site, by: keys, advice: "Then create the Secret again, since it has the terms")
+    try SiteKeys(site: site, topology: path, directory: keys).checkSecrets(in: topology)
+    return terms
   }
 
   private func settings() throws -> PodSettings {

@@ -25,6 +25,9 @@ struct NodeCommand: Command {
       The topology must have an address for every server, as those of byzsgd init do. Nodes can start in any order. \
       With --resume, any number of them can be restarted at any time.
 
+      With a key of byzsgd keys --site, the node runs only the terms that you have compared. It needs their file \
+      terms.txt beside its key.
+
       Exit status, after which a restart can help:
         75   the host lacks something, such as disk space, data or a port
         130  the node was interrupted
@@ -33,7 +36,7 @@ struct NodeCommand: Command {
         0    the node completed the run
         3    the run stopped early, because workers left
         4    the model diverged, or the privacy budget is spent
-        64   wrong usage, or an invalid topology
+        64   wrong usage, an invalid topology, or missing or changed terms
         70   the injected fault crash ended the node
       """)
 
@@ -86,14 +89,13 @@ struct NodeCommand: Command {
     try overrides.fields.checkForRealRun()
     let written = try code.prepare(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
-      running: { _ in [NodeID(id)].compactMap(\.self) })
+      running: { _ in [NodeID(id)].compactMap(\.self) }, checking: checkKeyAndTerms)
     let topology = continued(written)
     let node = try findNode(in: topology)
+    try checkAddresses(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
-    try require(keys?.isEmpty != true, "--keys is empty; name a directory")
-    let keyDirectory = keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: options.topology)
+    let keyDirectory = try keyDirectory(for: topology)
     try require(signingRecords?.isEmpty != true, "--signing-records is empty; name a directory")
-    if topology.security == .curve { try checkSecret(of: node, in: keyDirectory) }
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
     let secretKey =
       try topology.security == .curve ? keyDirectory.key(of: node, in: topology, at: options.topology) : nil
@@ -177,26 +179,20 @@ struct NodeCommand: Command {
     }
   }
 
-  /// In a pod, a missing key is no wrong usage: the next pod finds the Secret once it exists.
-  private func checkSecret(of node: NodeID, in keys: KeyDirectory) throws {
-    guard let secret = ProcessInfo.processInfo.environment[Pod.secretVariable], !keys.holdsSecretKey(of: "\(node)")
-    else { return }
-    throw Failure(
-      description: "the Secret \(secret) is missing, or has no \(node).secret; create it in this namespace with: "
-        + "kubectl create secret generic \(secret) --from-file=keys", nodeStatus: ExitStatus.temporary)
-  }
-
-  private func findNode(in topology: Topology) throws -> NodeID {
+  func findNode(in topology: Topology) throws -> NodeID {
     guard let node = NodeID(id), topology.quorums.contains(node) else {
       throw UsageFailure(
         description: "there is no node '\(id)' in \(options.topology); it has "
           + "\(topology.quorums.names(of: .server)) and \(topology.quorums.names(of: .worker))")
     }
+    return node
+  }
+
+  private func checkAddresses(in topology: Topology) throws {
     let unplaced = topology.quorums.serverIDs.filter { topology.nodes[$0]?.address == nil }
     try require(
       unplaced.isEmpty,
       "\(options.topology) has no address for \(unplaced.map(\.description).joined(separator: ", ")); "
         + "add the servers with their addresses to servers.nodes, or use the topology.yaml that launch writes")
-    return node
   }
 }

@@ -25,8 +25,9 @@ struct ResumeCommand: Command {
       After launch --site, only your site's nodes continue. To change what the sites have agreed on, each edits its \
       topology, compares the new value of byzsgd keys --site with the others, and passes --topology.
 
-      A run directory may come from somebody else, so it never decides which code runs or which keys are sent to \
-      hosts. Name your Python files with --code and, for a run over ssh, your secret keys with --keys.
+      A run directory may come from somebody else, so it never decides which code runs or which of your keys \
+      are used. Name your Python files with --code. Name your secret keys with --keys for a run over ssh, or if you \
+      have moved the run directory.
 
       Exit status: as for launch.
       """)

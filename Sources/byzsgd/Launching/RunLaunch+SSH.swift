@@ -53,8 +53,7 @@ extension RunLaunch {
     try require(
       !isTopologyOfRun, "--keys is missing: pass the directory of the nodes' secret keys, which the hosts need again")
     let keys = options.hosts.keyDirectory(for: topologyPath)
-    let link = ([keys.path] + topology.quorums.nodeIDs.map { keys.file(of: "\($0)") })
-      .first { (try? FileManager.default.destinationOfSymbolicLink(atPath: $0)) != nil }
+    let link = ([keys.path] + topology.quorums.nodeIDs.map { keys.file(of: "\($0)") }).first(where: isLink)
     try require(
       link == nil,
       "\(RunDirectory.shown(link ?? "")) is a symbolic link; if the hosts in \(topologyPath) are to get the secret "

@@ -11,10 +11,9 @@ import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
-  private var keys: KeyDirectory { options.hosts.keyDirectory(for: topologyPath) }
-
   /// Checks the keys, the terms and the run's name. No code of the topology has run before, or runs for this.
   func checkTerms(of site: String) throws -> Terms {
+    let keys = try localKeys()
     let faults = options.overrides.faults
     let draft = try TopologyDraft(file: topologyPath, overriding: options.assignments, faults: faults).topology
     try SiteKeys(site: site, topology: topologyPath, directory: keys).checkSecrets(in: draft)
@@ -32,23 +31,18 @@ extension RunLaunch {
         + "before, all sites write quorum: {signatures: false} into their topology; with true, they sign from now on")
     let topology = try consent.permit(read, from: topologyPath)
     let terms = try Terms(of: topology, at: topologyPath)
-    try checkUnchanged(terms, of: site)
-    if !isResuming { try checkNameIsNew(in: topology, for: topology.nodes(ofSite: site)) }
-    for files in try AgreedFiles.all(of: topology) { try files.removeCompiledCopies() }
-    note("terms: \(terms.value)")
+    let nodes = try topology.nodes(ofSite: site)
+    try checkingUsage(of: topologyPath) {
+      try terms.admit(
+        to: site, by: keys, continuing: previous?.directory.path,
+        advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
+    }
+    if !isResuming { try checkNameIsNew(in: topology, for: nodes, keys) }
+    announce(terms, of: topology, for: nodes)
     return terms
   }
 
-  /// A run has the terms that `byzsgd keys` has shown last, or continues with those that it had.
-  private func checkUnchanged(_ terms: Terms, of site: String) throws {
-    if let previous, try Terms(savedIn: previous.directory.path) == terms { return }
-    do { try terms.checkShown(to: site, by: keys) } catch {
-      let advice = isResuming ? ". Then resume with --topology TOPOLOGY" : ""
-      throw UsageFailure(description: "\(topologyPath): \(error)\(advice)")
-    }
-  }
-
-  private func checkNameIsNew(in topology: Topology, for nodes: [NodeID]) throws {
+  private func checkNameIsNew(in topology: Topology, for nodes: [NodeID], _ keys: KeyDirectory) throws {
     for node in nodes {
       try require(
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
@@ -57,6 +51,14 @@ extension RunLaunch {
           + "new name into their topology, as in quorum: {signatures: another-name}, and compare the terms again")
     }
   }
+}
+
+/// Prints what a site should see before its `nodes` start.
+func announce(_ terms: Terms, of topology: Topology, for nodes: [NodeID]) {
+  note("terms: \(terms.value)")
+  note("addresses: \(Terms.addressValue(of: topology))")
+  note(topology.ownChoices(of: nodes))
+  for warning in topology.toleranceWarnings { note("warning: \(warning)") }
 }
 
 extension RunDirectoryOption {

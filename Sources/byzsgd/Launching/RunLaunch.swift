@@ -189,10 +189,28 @@ struct RunLaunch {
     MemberChange(from: previous.topology, to: topology, usesHosts: shell == .ssh, isOfOneSite: site != nil)
   }
 
+  /// The secret keys of nodes that run on this host.
+  func localKeys() throws -> KeyDirectory {
+    guard options.hosts.keys != nil else {
+      return try checkingUsage { try .find(for: topologyPath, resuming: previous?.directory) }
+    }
+    let named = options.hosts.keyDirectory(for: topologyPath)
+    // The link in a run directory of an earlier version is about to be removed.
+    let isInRun = previous.map { named.path.isBeneath($0.directory.path) } ?? false
+    return isInRun ? KeyDirectory(path: URL(filePath: named.path).resolvingSymlinksInPath().path) : named
+  }
+
+  private func remember(_ keys: KeyDirectory, for directory: RunDirectory, with topology: Topology) throws {
+    // Nodes check the topology that they get, to which the program may have added, such as the names in its data.
+    let terms = try site.map { _ in try Terms(of: topology, at: topologyPath) }
+    do { try keys.remember(for: directory, terms: terms) } catch { note("warning: resume will need --keys: \(error)") }
+  }
+
   private func runHere() throws -> Int32 {
     let terms = try checkingUsage { try site.map(checkTerms) }
     var topology = try prepareTopology()
     let nodes = try topology.nodes(ofSite: site)
+    var keys = try topology.security == .curve && !isPartOfSweep ? localKeys() : nil
     var needsKeys = topology.signatureProblem != nil
     if site != nil {
       // The survey of a private run changes no terms. It warns of too much noise.
@@ -208,7 +226,7 @@ struct RunLaunch {
         "\(topologyPath): \(elsewhere): the address belongs to another host; pass --over ssh to run each node "
           + "on its host, or remove the addresses to run all nodes here")
       // Each node reads its own key. Reading all keys first reports errors early.
-      _ = try options.hosts.readKeys(of: topology, at: topologyPath)
+      _ = try options.hosts.readKeys(of: topology, at: topologyPath, in: keys)
     }
     if let problem = VectorPlacement(topology).problem(running: nodes, in: directoryPath) {
       throw UsageFailure(description: "\(topologyPath): \(problem)")
@@ -226,16 +244,17 @@ struct RunLaunch {
       let advice = site == nil ? "pass --over ssh" : "start each with byzsgd node"
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, \(advice)")
     }
-    var keys = options.hosts.keyDirectory(for: topologyPath)
+    KeyDirectory.forget(directory)
     if needsKeys {
       // The nodes get new keys, which only this run uses.
       try FileManager.default.createDirectory(atPath: directory.path, withIntermediateDirectories: true)
-      try directory.refuseLink(at: "\(directory.path)/keys")
-      keys = KeyDirectory(path: "\(directory.path)/keys")
-      topology = topology.protected(by: try keys.makeSecretKeys(of: topology.quorums.nodeIDs))
+      let own = KeyDirectory.beside(topology: directory.topology)
+      try require(!own.hasLinks, "\(own.path) has links to other files; delete that directory")
+      topology = topology.protected(by: try own.makeSecretKeys(of: topology.quorums.nodeIDs))
+      keys = own
     }
     let nodeGroup = try LocalNodes(topology, in: directory, executable: runningProgram(), keys: keys, policy: policy)
-    if topology.security == .curve { directory.link(toKeysIn: keys.path) }
+    if let keys { try remember(keys, for: directory, with: topology) }
     let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display)
     let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
     return try report(summary, of: topology, in: directory, display)

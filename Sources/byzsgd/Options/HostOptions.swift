@@ -134,8 +134,10 @@ struct HostOptions: ParsableArguments {
 
   /// The nodes' secret keys; none if links are not protected.
   ///
+  /// - Parameter directory: nil for `keyDirectory(for:)`.
   /// - Throws: `UsageFailure` that names all missing and wrong keys.
-  func readKeys(of topology: Topology, at path: String) throws -> [NodeID: SecretKey] {
+  func readKeys(of topology: Topology, at path: String, in directory: KeyDirectory? = nil) throws -> [NodeID: SecretKey]
+  {
     guard topology.security == .curve else {
       try require(
         keys == nil,
@@ -143,7 +145,11 @@ struct HostOptions: ParsableArguments {
       )
       return [:]
     }
-    let directory = keyDirectory(for: path)
+    let directory = directory ?? keyDirectory(for: path)
+    try require(
+      !directory.isOfSite,
+      "\(directory.path) has keys of byzsgd keys --site, which are only for the terms that sites have compared; start "
+        + "their nodes with byzsgd launch --site or byzsgd node")
     var found: [NodeID: SecretKey] = [:]
     var problems: [String] = []
     for node in topology.quorums.nodeIDs {

@@ -50,6 +50,14 @@ extension FuzzTarget {
     try demand(model.count == 7 && holds(model, input.suffix(28)), "\(model) differs from the end of the file")
   }
 
+  /// A proposed Python file.
+  static let source = FuzzTarget(
+    name: "source", seeds: { [Array("# coding: utf-8\r\nx = f'{y[0]:>{z}} µs\\n' + \"\"\"\n\"\"\"  # für\n".utf8)] }
+  ) { input in
+    do { try HiddenCode.check(Array(input), isStrict: true) } catch { return }
+    try demand(!input.contains(0x1B), "an escape character reaches the terminal")
+  }
+
   /// A file with a secret key, and the same text as a public one.
   static let key = FuzzTarget(name: "key", seeds: { ["\n", ""].map { Array("\(SecretKey().text)\($0)".utf8) } }) {
     input in

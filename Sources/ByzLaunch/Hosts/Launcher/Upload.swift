@@ -68,9 +68,9 @@ package struct Upload {
           + "directories, Python environments and links that lead out of it are never sent")
     }
     // Otherwise a partner's archive could pass the site's data off as a module.
-    for file in needs.files where CodeFile.isModule(file.path) {
+    for file in needs.files where LocalModules.isModule(file.path) {
       let target = URL(filePath: file.path).resolvingSymlinksInPath().lastPathComponent
-      if CodeFile.isModule(target) || target.contains(".so.") { continue }
+      if LocalModules.isModule(target) || target.contains(".so.") { continue }
       throw Failure(
         description: "\(RunDirectory.shown(file.path).harmless) is a link to \(target.harmless), which is not a "
           + "module; remove the link, or replace it by a copy if all hosts may read that file")

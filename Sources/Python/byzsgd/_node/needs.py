@@ -4,7 +4,7 @@ Runs as a script, with the standard library alone, and prints its answer as JSON
 
 python needs.py files REQUEST     the files and modules that some Python files need; PythonNeeds.swift has the fields
 python needs.py unsent REQUEST    the other files in their directories that a host's errors name
-python needs.py modules FILE      a Python file, and those that it imports from its directory
+python needs.py modules FILE...   Python files, and those that they import from the directory of the first
 python needs.py possible FILE     the same, with all other modules in that directory and below
 python needs.py missing MODULE... those modules that this Python lacks
 """
@@ -120,7 +120,8 @@ class Imports:
         paths = []
         for base in [os.path.join(package, top)] if package else self.locate(top):
             for stem in itertools.accumulate([base, *rest], os.path.join):
-                paths += [f"{stem}.py", f"{stem}/__init__.py", *glob.glob(glob.escape(stem) + ".*so")]
+                for name in stem, f"{stem}/__init__":
+                    paths += [f"{name}.py", f"{name}.pyc", *glob.glob(glob.escape(name) + ".*so")]
         return [path for path in paths if os.path.isfile(path) and self.admits(path)]
 
 
@@ -249,10 +250,10 @@ def is_sent(path: str, sent: set[str], directory: str) -> bool:
     return any(file.startswith(f"{path}/") for file in sent) and sent.issuperset(files)
 
 
-def modules_of(program: str) -> set[str]:
-    """A Python file, and those that it imports from its directory."""
+def modules_of(program: str, *others: str) -> set[str]:
+    """Python files, and those that they import from the directory of `program`."""
     imports = Imports(lambda name: [os.path.join(os.path.dirname(program), name)])
-    imports.add([program])
+    imports.add([program, *others])
     return imports.files
 
 
@@ -291,7 +292,7 @@ def answer(question: str, *arguments: str) -> object:
             return unsent(**json.loads(arguments[0]))
         if question == "missing":
             return missing(arguments)
-        modules = modules_of(arguments[0])
+        modules = modules_of(*arguments)
         if question == "possible":
             modules.update(modules_below(os.path.dirname(arguments[0])))
         return sorted(modules)

@@ -1,0 +1,82 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// A site that starts its nodes without a launcher. The program raises an error, which shows that it was started.
+@Suite(.tier(.commands)) struct NodeTermsTests {
+  private let root = TemporaryDirectory()
+  private let started = "the program has started"
+
+  init() throws {
+    try root.write("import helper\nraise ValueError('\(started)')\n", to: "site/model.py")
+    for name in ["helper.py", "unused.py"] { try root.write("pass\n", to: "site/\(name)") }
+    try root.write(
+      """
+      model: {python: model.py, tensors: {w: [2]}}
+      servers: {nodes: [{id: server-0, host: beta, address: "tcp://127.0.0.1:7000"}]}
+      workers: {nodes: [{id: worker-0, host: beta}]}
+      """, to: "site/topology.yaml")
+    let keys = try Program.run("keys", root["site/topology.yaml"], "--site", "beta", "--keys", root["keys"])
+    try #require(keys.status == 0, "\(keys.errors)")
+  }
+
+  private func node(in directory: String, keys: String, _ more: String...) throws -> Program.Result {
+    let files = [root["\(directory)/topology.yaml"], "--keys", root[keys], "--run-directory", root["run"]]
+    return try Running(["node", "worker-0", "--resume"] + files + more).wait()
+  }
+
+  private func manifests(_ more: String...) throws -> Program.Result {
+    try Running(["manifests", root["site/topology.yaml"], "--image", "byzsgd:1", "--data", root.path] + more).wait()
+  }
+
+  private func expect(_ result: Program.Result, refuses text: String, at location: SourceLocation = #_sourceLocation) {
+    #expect(result.status == 64, sourceLocation: location)
+    #expect(result.errors.contains(text), sourceLocation: location)
+    #expect(!result.errors.contains(started), sourceLocation: location)
+  }
+
+  @Test func aServiceRunsOnlyTheTerms() throws {
+    try root.makeDirectory("service")
+    link(root["keys/worker-0.secret"], root["service/worker-0.secret"])
+    try expect(node(in: "site", keys: "service"), refuses: "terms.txt is missing")
+    link(root["keys/terms.txt"], root["service/terms.txt"])
+    let compiled = try root.write("other code", to: "site/__pycache__/unused.cpython-311.pyc")
+    #expect(try node(in: "site", keys: "service").errors.contains(started))
+    #expect(!FileManager.default.fileExists(atPath: compiled))
+
+    try expect(node(in: "site", keys: "service", "--fault", "worker-0=reversed"), refuses: "worker-0 would attack")
+    try expect(node(in: "site", keys: "service", "--set", "security=none"), refuses: "links are not protected")
+    try root.write("leak = True\n", to: "site/helper.py")
+    try expect(node(in: "site", keys: "service"), refuses: "now: file \"helper.py\"")
+    try expect(node(in: "site", keys: "nowhere"), refuses: "cannot read the secret key")
+  }
+
+  @Test func manifestsNeedTheTerms() throws {
+    try expect(manifests("--site", "beta"), refuses: "name their directory with --keys")
+    try expect(manifests("--keys", root["keys"]), refuses: "name it with --site")
+    let extra = try root.write("pass\n", to: "extra.py")
+    try expect(manifests("--site", "beta", "--keys", root["keys"], "--file", extra), refuses: "would have extra.py")
+    unlink(root["keys/terms.txt"])
+    try expect(manifests("--site", "beta", "--keys", root["keys"]), refuses: "terms.txt is missing")
+  }
+
+  /// Kubernetes mounts each file as a link into a hidden directory.
+  private func mount(_ text: String, as name: String, in volume: String) throws {
+    chmod(try root.write(text, to: "\(volume)/..data/\(name)"), 0o600)
+    symlink("..data/\(name)", root["\(volume)/\(name)"])
+  }
+
+  @Test func aPodRunsOnlyTheTerms() throws {
+    let yaml = try manifests("--site", "beta", "--keys", root["keys"]).output
+    for file in yaml.matches(of: #/"([\w.]+)": \|\+\n((?:    .*\n|\n)*)/#) {
+      let text = file.2.split(separator: "\n").map { "\($0.dropFirst(4))\n" }.joined()
+      try mount(text.replacing("/etc/byzsgd", with: root["pod"]), as: String(file.1), in: "pod")
+    }
+    for item in yaml.matches(of: #/\{key: ([\w.-]+), path/#) {
+      try mount(String(contentsOfFile: root["keys/\(item.1)"], encoding: .utf8), as: String(item.1), in: "secret")
+    }
+    #expect(try node(in: "pod", keys: "secret").errors.contains(started))
+    try mount("leak = True\n", as: "helper.py", in: "pod")
+    try expect(node(in: "pod", keys: "secret"), refuses: "now: file \"helper.py\"")
+  }
+}
