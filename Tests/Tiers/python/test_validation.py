@@ -112,17 +112,27 @@ def test_examples_without_a_finite_loss_are_counted():
     assert validation(loss=np.nan, losses=[1, np.inf, np.nan])["sample"] == {"examples": 3, "overflows": 2}
 
 
-def test_servers_measure_the_accuracy_of_a_single_logit():
+@pytest.mark.parametrize("smoothing", [0, 0.2])
+def test_servers_measure_the_accuracy_of_a_single_logit(smoothing):
     def data(_):
         return INPUTS, np.clip(TARGETS, 0, 1)
 
     def loss(output, target):
-        return functional.binary_cross_entropy_with_logits(output[:, 0], target)
+        return functional.binary_cross_entropy_with_logits(output[:, 0], target * (1 - smoothing) + smoothing / 2)
 
     with Node(lambda: byzsgd.train(lambda: nn.Linear(3, 1, bias=False), loss, data, data)) as node:
         node.start()
         assert node.evaluate([1, 1, 1])["recall_of_class_1"] == 1
         assert node.evaluate([-1, 1, 1])["accuracy"] == 0.5
+
+
+def test_a_model_of_fractions_has_no_accuracy():
+    def data(_):
+        return INPUTS, torch.linspace(0, 0.1, len(INPUTS))[:, None]
+
+    with Node(lambda: byzsgd.train(lambda: nn.Linear(3, 1, bias=False), nn.BCEWithLogitsLoss(), data, data)) as node:
+        node.start()
+        assert node.evaluate([-1, -1, -1]).get("accuracy") is None
 
 
 # Whether the first example has the last label is unknown.

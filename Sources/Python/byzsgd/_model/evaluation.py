@@ -83,7 +83,9 @@ class Comparison(TorchFunctionMode):
         if self.labelled(output, target):
             return None
         # Beside other losses, one for yes or no is usually an auxiliary task.
-        calls = [call for call in self.calls if call.function in CLASSES or len(self.calls) == 1]
+        calls = [
+            before_smoothing(call, target) for call in self.calls if call.function in CLASSES or len(self.calls) == 1
+        ]
         found = [each for each in map(classified_by, calls) if each]
         if found:
             return found[0] if len(found) == 1 else None
@@ -97,7 +99,7 @@ class Comparison(TorchFunctionMode):
         """The answers of a model with several labels, of shape (examples, labels); None for any other model."""
         if not self.calls or any(call.function not in THRESHOLDS for call in self.calls):
             return None
-        call = self.calls[0]
+        call = before_smoothing(self.calls[0], target)
         if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor) and output.shape == target.shape:
             # The program's loss may have replaced the unknown targets, selected the known ones, or split the labels.
             if call.output.shape == output.shape:
@@ -108,9 +110,26 @@ class Comparison(TorchFunctionMode):
         return labelled_by(call) if len(self.calls) == 1 else None
 
 
-def answers_of(call: LossCall) -> Classified:
-    """No and yes as the classes 0 and 1. A target is unknown if it is negative or NaN, or if its weight is 0."""
-    known = call.target >= 0
+def is_yes_or_no(target: torch.Tensor) -> torch.Tensor:
+    return (target == 0) | (target == 1)
+
+
+def before_smoothing(call: LossCall, target: Any) -> LossCall:
+    """Restores the answers in `target` that the program's loss has smoothed, for example to 0.1 and 0.9."""
+    if call.function not in THRESHOLDS or not isinstance(target, torch.Tensor) or target.numel() != call.target.numel():
+        return call
+    is_answer = is_yes_or_no(target).reshape(call.target.shape)
+    return call._replace(target=torch.where(is_answer, call.target.float().round().to(call.target), call.target))
+
+
+def answers_of(call: LossCall) -> Classified | None:
+    """No and yes as the classes 0 and 1; None if most targets are fractions, which the model estimates as numbers.
+
+    Any other target than 0 and 1 is unknown, and so is one whose weight is 0.
+    """
+    known = is_yes_or_no(call.target)
+    if ((call.target > 0) & ~known).sum() > known.sum():
+        return None
     if call.options.get("weight") is not None:
         known = known & (call.options["weight"] != 0)
     return Classified((call.output > THRESHOLDS[call.function]).long(), (call.target > 0.5).long(), known, classes=2)
