@@ -93,7 +93,20 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
     let risen = classifier(0.9, 0.8, loss: 2)
     #expect(try warning(test: classifier(1, 0, loss: 9), good, good, constant) == nil)
     #expect(try warning(test: good, constant, classifier(0, 1), good)?.contains("it answers one class") == true)
+    #expect(try warning(test: good, constant) == nil)
     #expect(try warning(test: good, risen, risen, good)?.contains("from 0.7 to 2 on most sites'") == true)
+  }
+
+  @Test(arguments: [1, 2, 3]) func lossesCountOnlyFromAnHonestMajority(reporting: Int) throws {
+    let yaml = "{model: {analytic: quadratic, dimension: 1}, servers: {count: 1}, workers: {count: 4, byzantine: 1}}"
+    let fixture = try TemporaryRunDirectory(Topology(yaml: yaml, file: "t.yaml"))
+    for worker in 0..<reporting {
+      try fixture.write(
+        (0...9).map { .estimated(step: $0, loss: $0 < 2 ? 0.1 : 100, servers: [.server(0)], source: .median) },
+        of: .worker(worker))
+    }
+    let hasExploded = try fixture.history().explodedLoss != nil
+    #expect(hasExploded == (reporting == 3))
   }
 
   @Test func classesHaveTheirNames() throws {

@@ -48,7 +48,7 @@ struct UselessModel {
       return
     }
     data = run.site == nil ? "most sites' validation data" : "this site's validation data"
-    measurements = run.honestWorkers.compactMap { worker -> Measurement? in
+    let validations = run.honestWorkers.compactMap { worker -> Measurement? in
       guard let last = run.directory.lastValidation(of: worker.id, in: run.topology),
         last.step != run.topology.initialValidationStep
       else { return nil }
@@ -56,6 +56,7 @@ struct UselessModel {
         initialLoss: run.directory.initialValidationLoss(of: worker.id, in: run.topology),
         loss: last.loss ?? .infinity, accuracy: last.accuracy, metrics: last.metrics)
     }
+    measurements = run.withHonestMajority(validations)
   }
 
   /// The signs with their likely causes; nil if there is no sign.
@@ -103,6 +104,13 @@ extension RunSummary {
 }
 
 extension RunHistory {
+  /// `values`, each from another worker; none if Byzantine workers could have supplied half of them. In a private run,
+  /// for example, only they report a loss. A site trusts its own workers.
+  fileprivate func withHonestMajority<Value>(_ values: [Value]) -> [Value] {
+    let injected = topology.faults.keys.count { $0.role == .worker }
+    return site != nil || values.count > 2 * (topology.quorums.workers.byzantine - injected) ? values : []
+  }
+
   /// A clause if a curve of the loss ended at many times its first value; otherwise nil. This needs no test data, and
   /// no summary.
   ///
@@ -114,7 +122,8 @@ extension RunHistory {
     let recent = workers.compactMap { median(of: $0.losses.sorted.suffix(5).map(\.value.value)) }
     let evaluated = topology.hasLocalLayers ? [] : evaluations(\.loss).map(\.value)
     let pairs = [
-      (median(of: workers.compactMap(\.initialLoss)), median(of: recent)), (evaluated.first, evaluated.last),
+      (median(of: withHonestMajority(workers.compactMap(\.initialLoss))), median(of: withHonestMajority(recent))),
+      (evaluated.first, evaluated.last),
     ]
     // The noise of a loss that begins near 0 is many times that loss.
     for case (let first?, let last?) in pairs where last - first > 10 * max(abs(first), 0.1) {
