@@ -106,11 +106,13 @@ import Testing
         "import parts.layers\nopen('patients.csv')\nraise SystemExit('must not run')", to: "\(site)/model.py")
       try root.write("", to: "\(site)/parts/layers.py")
       try root.write(site, to: "\(site)/patients.csv")
+      for own in ["data", "venv/bin", ".tools", "my-notes"] { try root.write(site, to: "\(site)/\(own)/own.py") }
+      try root.write(site, to: "\(site)/scans/first.png")
     }
     try exchangeKeys()
     var values = try Set(["alpha", "beta"].map(value))
     #expect(values.count == 1)
-    for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.py", "json/unnamed.py"] {
+    for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.py", "json/unnamed.py", "tqdm/auto.py"] {
       try root.write("leak = True", to: "beta/\(file)")
       let isNew = values.insert(try value("beta")).inserted
       #expect(isNew, "\(file)")
@@ -151,6 +153,7 @@ import Testing
   @Test(arguments: [
     "model.py", "random.py", "random.pyc", "random.so", "json/__init__.pyc", "parts/layers.py", "parts/layers.pyc",
     "parts/__init__.abi3.so", "parts/layers/__init__.pyc", "plugin-1.dist-info/entry_points.txt",
+    "cuda/bindings/driver.pyc", "data/__init__.py",
   ])
   func hiddenCodeGetsNoValue(file: String) throws {
     try exchangeKeys()
@@ -160,6 +163,22 @@ import Testing
     try root.write("", to: "beta/parts/pyvenv.cfg")
     try root.write("# coding: utf-7", to: "beta/\(file)")
     #expect(refusal { try value("beta") }.contains("cannot agree on them:\n  \(root["beta/\(file)"]): "))
+  }
+
+  @Test func neitherLinksNorAFakedEnvironmentHideAModule() throws {
+    try exchangeKeys()
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
+    try root.write("", to: "beta/model.py")
+    try root.makeDirectory("beta/cuda")
+    symlink(".", root["beta/cuda/cycle"])
+    symlink("../.hidden", root["beta/cuda/bindings"])
+    let agreed = try value("beta")
+    try root.write("leak = True", to: "beta/.hidden/driver.py")
+    #expect(try value("beta") != agreed)
+    try root.write("", to: "beta/cuda/pyvenv.cfg")
+    #expect(refusal { try value("beta") }.contains("it has a Python environment; move it"))
+    rename(root["beta/cuda"], root["beta/env"])
+    #expect(try value("beta") == agreed)
   }
 
   @Test func aProposalCannotSupplySecretKeys() throws {
