@@ -44,7 +44,7 @@ struct OwnKeys: AccountRecord {
   var terms: String?
 }
 
-/// The record of a run directory whose nodes were launched on this host.
+/// The record of a run directory whose nodes were started on this host.
 struct OwnRun: AccountRecord {
   static let kind = "runs"
   /// The absolute path of the key directory.

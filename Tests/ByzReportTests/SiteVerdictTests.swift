@@ -87,6 +87,30 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     #expect(checks.findings == ["is worse than training alone on class 1 (recall 0.300 instead of 0.900)"])
   }
 
+  @Test func aRecallWhoseWholeRangeIsBelowChanceDoesNotPass() {
+    let checks = ModelChecks(joint: classifier([1, 0.3], examples: [360, 40]))
+    #expect(checks.outcome == .tooFewExamples)
+    #expect(checks.reasons == ["may fail on class 1 (recall 0.300 on 40 examples)"])
+  }
+
+  @Test func aRecallFarBelowThatOfTrainingAloneDoesNotPass() {
+    let checks = ModelChecks(
+      joint: classifier([1, 0.5], examples: [360, 40]), alone: classifier([1, 0.8], examples: [360, 40]))
+    #expect(checks.reasons == ["may be worse than training alone on class 1 (recall 0.500 instead of 0.800)"])
+  }
+
+  @Test func oneMissedExampleRaisesNoDoubt() {
+    #expect(ModelChecks(joint: classifier([0.99, 0.99, 0], examples: [5000, 5000, 1])).outcome == .noSign)
+  }
+
+  @Test func aModelOfSmallRisksIsToldOfTheThreshold() {
+    #expect(ModelChecks(joint: classifier([1, 0], examples: [440, 60])).reasons.last?.contains("pos_weight") == true)
+  }
+
+  @Test func untrainedLocalLayersMakeNoModelPoor() {
+    #expect(ModelChecks(joint: classifier([1, 0]), lacksLocalLayers: true).outcome == .tooFewExamples)
+  }
+
   @Test(arguments: [[360, 40], [40, 360]]) func callingEverybodyIllAloneIsNotBetter(examples: [Int]) {
     let checks = ModelChecks(
       joint: classifier([0.8, 0.6], examples: examples), alone: classifier([0, 1], examples: examples))

@@ -9,6 +9,7 @@ import Testing
     for task in byzsgd.tasks({"mean": np.ones(1)}):
         if task.worker:
             errors = task.parameters["mean"] - np.linspace(-1, 1, 100) - 5 * (task.worker.index == 2)
+            errors += 100 * str(task.worker.path).endswith("shifted")
             if task.validates:
                 task.validated(np.mean(errors**2), losses=errors**2)
             task.gradient["mean"] = errors.mean()
@@ -62,6 +63,25 @@ import Testing
     let evaluation = try Program.run("evaluate", own, program, "--json")
     #expect(evaluation.status == 5)
     #expect(try outcome(in: evaluation.output) == "poor")
+  }
+
+  @Test func resultsOfOtherDataOrAnotherModelAreNotRepeated() throws {
+    func verdict(_ more: String...) throws -> Program.Result {
+      try Running(["verdict", topology, "--site", "few", "--run-directory", run, "--json"] + more).wait()
+    }
+    let first = try verdict().output
+    try root.makeDirectory("shifted")
+    let shifted = try verdict("--data", root["shifted"])
+    #expect(shifted.status == 6)
+    #expect(shifted.output != first)
+    #expect(try verdict().output == first)
+
+    #expect(try verdict("--compare-alone").status == 5)
+    try root.write(Self.program.replacing("5 * (task.worker.index == 2)", with: "5"), to: "mean.py")
+    _ = try Program.run("simulate", topology, "--run-directory", root["again"])
+    let file = "nodes/worker-2/final-20.safetensors"
+    rename(root["again/\(file)"], root["run/\(file)"])
+    #expect(try verdict().status == 6)
   }
 
   @Test func aWorkersModelLeavesItsClusterOnlyForTheVerdict() throws {

@@ -96,7 +96,7 @@ package struct Terms {
   /// - Parameters:
   ///   - run: the directory of a run that continues.
   ///   - advice: what else the user has to do after a comparison, as a sentence without its full stop.
-  /// - Throws: unless `byzsgd keys` has shown these terms last for `keys`, or `run` was launched here with them.
+  /// - Throws: unless `byzsgd keys` has shown these terms last for `keys`, or `run` was started here with them.
   package func admit(to site: String, by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil)
     throws(Failure)
   {

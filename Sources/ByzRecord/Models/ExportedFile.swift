@@ -41,6 +41,9 @@ package struct ExportedFile {
   /// The columns and classes, as far as the run knew them. They are untrusted text.
   package var names: DataNames { notes.names }
 
+  /// Whether the run had local tensors that no site has added.
+  package var lacksLocalTensors: Bool { !notes.local.isSubset(of: notes.added) }
+
   /// The model of `topology` with the numbers of this file, which must be its `initialModel` if it has frozen tensors.
   ///
   /// - Throws: errors of the user's program, and if the file belongs to another model.

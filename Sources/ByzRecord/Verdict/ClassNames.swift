@@ -9,7 +9,7 @@ package struct ClassNames {
   private let targets: [String]
 
   package init(in topology: Topology? = nil) {
-    names = topology?.model.python?.classNames ?? []
+    names = topology?.classNames ?? []
     targets = topology?.model.python?.names.columns.dropFirst().last ?? []
   }
 

@@ -1,5 +1,8 @@
+import ByzKeys
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
+import ByzText
 import ByzTopology
 import Foundation
 
@@ -8,28 +11,56 @@ import Foundation
 /// The numbers have no noise. So they lie beside the site's secret in `NodeFile.programState`, which no command copies
 /// to another host, and they are in no summary.
 package struct LocalResults: Codable {
-  /// The final model, if the worker has not validated it: in a private run, or since it has missed the end.
+  /// The final model on `namedData`, or if the worker has not validated it, as in a private run.
   package var joint: Validation?
   /// The same training without other sites.
   package var alone: Validation?
+  /// The absolute path of the data, if the user has named them in place of those of the run.
+  package let namedData: String?
+  /// Of the final model. A directory can get the files of a repeated run, with the same steps and another model.
+  fileprivate var parametersHash: String?
+
+  package init(joint: Validation? = nil, alone: Validation? = nil, namedData: String? = nil) {
+    self.joint = joint
+    self.alone = alone
+    self.namedData = namedData
+  }
 }
 
 extension RunDirectory {
   private func localResultsFile(of worker: NodeID) -> String { "\(programState(of: worker))/verdict.json" }
 
-  /// Without impossible results, and without those from before the run was made longer.
+  /// Whether the program of `worker` has saved a state here, which has its local layers. See `state_files.py`.
+  package func hasSavedState(of worker: NodeID) -> Bool {
+    let files = (try? FileManager.default.contentsOfDirectory(atPath: programState(of: worker))) ?? []
+    return files.contains { ["state-", "recent-", "final-"].contains(where: $0.hasPrefix) }
+  }
+
+  /// Nil if the site of `worker` has no model.
+  private func parametersHash(of worker: NodeID, in topology: Topology) -> String? {
+    let nodes = (try? topology.nodes(ofSite: topology.nodes[worker]?.resolvedSite)) ?? []
+    guard let model = try? lastModel(of: [worker] + nodes, in: topology) else { return nil }
+    let hash = IncrementalHash()
+    model.parameters.withUnsafeBufferPointer { hash.append(UnsafeRawBufferPointer($0)) }
+    return hash.value.hexadecimal
+  }
+
+  /// Without impossible results, and without those of another model or step.
   private func localResults(of worker: NodeID, in topology: Topology) -> LocalResults {
     let data = read(localResultsFile(of: worker), atMost: 1 << 16)
-    let found = data.flatMap { try? JSON.value(LocalResults.self, in: $0) }
+    guard let data, let found = try? JSON.value(LocalResults.self, in: data),
+      found.parametersHash == parametersHash(of: worker, in: topology)
+    else { return LocalResults() }
     func current(_ result: Validation?) -> Validation? {
       result.flatMap { $0.isPossible && $0.step == topology.training.steps ? $0 : nil }
     }
-    return LocalResults(joint: current(found?.joint), alone: current(found?.alone))
+    return LocalResults(joint: current(found.joint), alone: current(found.alone), namedData: found.namedData)
   }
 
   /// All that is known of the final model on the data of `worker`, whether it was measured in the run or after it.
   package func finalResults(of worker: NodeID, in topology: Topology) -> LocalResults {
     var results = localResults(of: worker, in: topology)
+    if results.namedData != nil { return results }
     // An earlier model says nothing about the final one: attackers can wait for the last steps.
     if let last = lastValidation(of: worker, in: topology), last.step == topology.training.steps {
       results.joint = last
@@ -51,6 +82,7 @@ extension RunDirectory {
   ) throws {
     var results = localResults(of: worker, in: topology)
     change(&results)
+    results.parametersHash = parametersHash(of: worker, in: topology)
     try makeDirectory(of: worker)
     _ = try makeProgramState(of: worker, isKept: true)
     try JSON.write(results, to: localResultsFile(of: worker))

@@ -20,6 +20,7 @@ package struct ModelChecks {
   private let joint: Validation
   private let alone: Validation?
   private let names: ClassNames
+  private let lacksLocalLayers: Bool
 
   /// With fewer examples, only a loss that is not finite makes a model poor.
   private static let fewestToFail = 20
@@ -29,8 +30,13 @@ package struct ModelChecks {
   private static let accuracyMargin = 0.02
   private static let relativeLossMargin = 0.05
 
-  /// - Parameter alone: the result of the same training without other sites; nil if there is none.
-  package init(joint: Validation, alone: Validation? = nil, names: ClassNames = ClassNames()) {
+  /// - Parameters:
+  ///   - alone: the result of the same training without other sites; nil if there is none.
+  ///   - lacksLocalLayers: whether `joint` was measured with untrained local layers, which can explain any failure.
+  package init(
+    joint: Validation, alone: Validation? = nil, names: ClassNames = ClassNames(), lacksLocalLayers: Bool = false
+  ) {
+    self.lacksLocalLayers = lacksLocalLayers
     self.names = names
     self.joint = joint
     self.alone = alone
@@ -44,11 +50,24 @@ package struct ModelChecks {
   /// What has led to `outcome`, in the form of `findings`. Never empty.
   package var reasons: [String] {
     switch outcome {
-    case .poor: findings
+    case .poor: findings + (mayNeedOtherThreshold ? [Self.onThreshold] : [])
     case .noSign: passed + omissions
     case .tooFewExamples: results.isEmpty ? [Self.withoutCheck] : doubts + omissions
     }
   }
+
+  /// Even the true probabilities of a rare event may all be below 0.5.
+  private var mayNeedOtherThreshold: Bool {
+    (joint.sample?.labels?.indices.map { checks(ofLabel: $0) } ?? [classChecks]).contains(where: \.missesRarerOfTwo)
+  }
+
+  private static let onThreshold =
+    "is judged at a probability of 0.5, unless the program reports predictions. If it estimates small risks, report "
+    + "predictions at your own threshold, or give the rare answer more weight in the loss, as with pos_weight"
+
+  private static let withoutLocalLayers =
+    "fails with untrained local layers, so it cannot be judged. Evaluate a launched run with --node and a worker that "
+    + "has validation data, or a file of byzsgd export RUN FILE PROGRAM --local"
 
   private static let withoutCheck =
     "cannot be judged on any example: guessing is known only for classes, for labels and for PyTorch's mean squared "
@@ -64,6 +83,12 @@ package struct ModelChecks {
   private var omissions: [String] { results.compactMap { if case .omitted(let text) = $0 { text } else { nil } } }
 
   private var results: [CheckResult] {
+    let results = resultsAsMeasured
+    let hasFailed = results.contains { if case .failed = $0 { true } else { false } }
+    return lacksLocalLayers && hasFailed ? [.undecided(Self.withoutLocalLayers)] : results
+  }
+
+  private var resultsAsMeasured: [CheckResult] {
     guard let sample = joint.sample else {
       return [.undecided("cannot be judged on any example: no predictions or losses of single examples are reported")]
     }

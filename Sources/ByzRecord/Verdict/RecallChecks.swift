@@ -21,23 +21,44 @@ struct RecallChecks {
   private static let fewestForGuessing = 20
   /// Another seed can change a recall by so much.
   private static let margin = 0.05
+  /// A recall that is so far below that of training alone raises a doubt already at `errorsForDoubt`.
+  private static let marginForDoubt = 0.2
+  private static let errorsForDoubt = 2.5
+  /// A good model often misses the only one or two examples of some class.
+  private static let fewestForDoubt = 3
 
   var results: [CheckResult] { [comparison, weakClasses, guessing, rareClasses].compactMap(\.self) }
 
   var hasLowerMeanThanAlone: Bool { Self.meanRecall(of: joint) < Self.meanRecall(of: alone) }
+
+  /// Whether there are two classes, and the model misses most examples of the rarer one.
+  var missesRarerOfTwo: Bool {
+    guard names.count == 2, let rarer = joint.min(by: { $0.examples < $1.examples }) else { return false }
+    return rarer.estimate.value < 0.5
+  }
 
   private func recallAlone(of recall: Recall) -> Estimate? { alone.first { $0.label == recall.label }?.estimate }
 
   /// A model that calls everybody ill has the best recall of the ill. So the mean recall must be lower, too.
   private var comparison: CheckResult? {
     guard hasLowerMeanThanAlone else { return nil }
+    if let worse = classesBelowAlone(by: Self.margin, errors: Self.errors) {
+      return .failed("is worse than training alone on \(worse)")
+    }
+    return classesBelowAlone(by: Self.marginForDoubt, errors: Self.errorsForDoubt).map {
+      .undecided("may be worse than training alone on \($0)")
+    }
+  }
+
+  /// A list for a sentence; nil if there are none.
+  private func classesBelowAlone(by margin: Double, errors: Double) -> String? {
     let worse = joint.compactMap { recall -> String? in
-      guard let other = recallAlone(of: recall), other.value - recall.estimate.value > Self.margin,
-        recall.estimate.isBelow(other, errors: Self.errors)
+      guard let other = recallAlone(of: recall), other.value - recall.estimate.value > margin,
+        recall.estimate.isBelow(other, errors: errors)
       else { return nil }
       return "\(names[recall.label]) (recall \(recall.estimate.valueText) instead of \(other.valueText))"
     }
-    return worse.isEmpty ? nil : .failed("is worse than training alone on \(shortList(worse))")
+    return worse.isEmpty ? nil : shortList(worse)
   }
 
   private var weakClasses: CheckResult? {
@@ -46,7 +67,12 @@ struct RecallChecks {
     let failedTogether = areClearlyBelowLimit(suspects) ? suspects.map(\.label) : []
     let failed = joint.filter { failedTogether.contains($0.label) || areClearlyBelowLimit([$0]) }
     if !failed.isEmpty { return .failed("fails on \(text(of: failed))") }
-    return suspects.isEmpty ? nil : .undecided("may fail on \(text(of: suspects))")
+    let doubtful = joint.filter { recall in
+      let highestShown = recall.estimate.interval?.upperBound ?? 1
+      let isSuspect = suspects.contains { $0.label == recall.label }
+      return highestShown < limit(of: recall) || isSuspect && recall.examples >= Self.fewestForDoubt
+    }
+    return doubtful.isEmpty ? nil : .undecided("may fail on \(text(of: doubtful))")
   }
 
   /// The lowest acceptable recall: that of a random choice, or half of what is usual for this model. So a task that is

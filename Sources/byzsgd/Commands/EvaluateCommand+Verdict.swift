@@ -17,6 +17,8 @@ extension EvaluateCommand {
     var worker: NodeID?
     /// Training alone on the same data, if the site has measured that.
     var alone: Validation?
+    /// Whether the model has local layers that were not loaded, and so are untrained.
+    var lacksLocalLayers = false
   }
 
   /// Prints the measurement with its verdict, and returns the exit status.
@@ -33,7 +35,8 @@ extension EvaluateCommand {
     -> Int32
   {
     let joint = Validation(measured.result, step: step ?? 0)
-    let checks = ModelChecks(joint: joint, alone: measured.alone, names: ClassNames(in: topology))
+    let checks = ModelChecks(
+      joint: joint, alone: measured.alone, names: ClassNames(in: topology), lacksLocalLayers: measured.lacksLocalLayers)
     let reasons = checks.reasons.map { "It \($0)." }
     if json {
       let measurement = VerdictJSON.Measurement(
@@ -45,7 +48,7 @@ extension EvaluateCommand {
     } else {
       let subject = step.map { "step \($0)" } ?? model
       let headline = "Verdict: \(checks.outcome.statement(about: "the model")) on these data."
-      let result = measured.result.text(naming: topology.model.python?.classNames ?? [])
+      let result = measured.result.text(naming: topology.classNames)
       let data = measured.data.map { ", on \($0)" } ?? ""
       let lines = ["\(subject): \(result)\(data)", headline] + reasons.map { "  \($0)" } + [details]
       try StandardOutput.write(Data(lines.joined(separator: "\n").utf8))

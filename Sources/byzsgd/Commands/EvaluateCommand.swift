@@ -74,7 +74,9 @@ struct EvaluateCommand: Command {
     }
     let isOwn = directory.site != nil || choice.node != nil
     var result = try measure(found.parameters, in: topology, at: isOwn ? directory : nil)
-    if data == nil { result.alone = result.worker.flatMap { directory.finalResults(of: $0, in: topology).alone } }
+    let saved = result.worker.map { directory.finalResults(of: $0, in: topology) }
+    if saved?.namedData == data.map(RunDirectory.absolute) { result.alone = saved?.alone }
+    result.lacksLocalLayers = topology.hasLocalLayers && result.worker.map(directory.hasSavedState) != true
     let hash = topology.hash(ofModel: found.parameters)
     let details = "\(found.origin)\nmodel hash: \(hash)\n"
     return try report(result, in: topology, step: found.step, details: details, hash: hash)
@@ -82,7 +84,8 @@ struct EvaluateCommand: Command {
 
   private func evaluateFile() throws -> Int32 {
     let (file, parameters, topology) = try readFile()
-    let result = try measure(parameters, in: topology, at: nil)
+    var result = try measure(parameters, in: topology, at: nil)
+    result.lacksLocalLayers = topology.hasLocalLayers && file.lacksLocalTensors
     return try report(
       result, in: topology, step: nil, details: file.text(for: topology.model), hash: file.modelHash(),
       hashOfAllTensors: file.hashOfAllTensors())

@@ -87,9 +87,10 @@ struct NodeCommand: Command {
     PrivateRun.declareTerminal(of: quiet ? nil : "node")
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
+    var terms: Terms?
     let written = try code.prepare(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
-      running: { _ in [NodeID(id)].compactMap(\.self) }, checking: checkKeyAndTerms)
+      running: { _ in [NodeID(id)].compactMap(\.self) }, checking: { terms = try checkKeyAndTerms(of: $0, $1) })
     let topology = continued(written)
     let node = try findNode(in: topology)
     try checkAddresses(in: topology)
@@ -132,6 +133,7 @@ struct NodeCommand: Command {
       withOthers || !directory.isOver(topology),
       "the other nodes have already completed the run; to train for more steps: byzsgd resume "
         + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
+    if let terms { remember(terms, of: keyDirectory, for: directory) }
     if node.role == .worker, topology.model.python?.isShared == true {
       // Programs that start from now on share a process with those that have the same value.
       topology.model.release()

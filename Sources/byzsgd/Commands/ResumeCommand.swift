@@ -89,7 +89,11 @@ struct StoppedRun {
   /// Measures what the verdict of a completed run still lacks.
   private func completeVerdict(_ options: LaunchOptions) throws {
     let permitted = try options.code.prepare(
-      directory.topology, overriding: [], faults: [], running: directory.ownNodes, isInRun: true)
+      directory.topology, overriding: [], faults: [], running: directory.ownNodes, isInRun: true,
+      checking: {
+        try SiteMeasurement.checkTerms(
+          of: $0, at: directory.topology, site: directory.site ?? "", in: directory, keys: options.hosts.keys, $1)
+      })
     let display = Display(isQuiet: options.terminal.quiet)
     SiteMeasurement(
       topology: permitted, directory: directory, nodes: directory.ownNodes(in: topology), display: display

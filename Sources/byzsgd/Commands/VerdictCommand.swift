@@ -7,6 +7,7 @@ import ByzReport
 import ByzSystem
 import ByzText
 import ByzTopology
+import ByzWorkload
 import Foundation
 
 struct VerdictCommand: Command {
@@ -19,14 +20,15 @@ struct VerdictCommand: Command {
         byzsgd verdict topology.yaml model.safetensors --site beta --run-directory run
 
       It says whether the model is poor on your workers' validation data, and writes the model even if it is. It needs \
-      no file of a partner, and sends nothing. Your program runs only to measure what the workers have not. \
+      no file of a partner, and sends nothing. Your program runs only to measure what the workers have not, and \
+      only with the terms that you have compared. \
       Afterwards, export, evaluate and report take the directory as that of your site.
 
       With --kubernetes, kubectl first copies your nodes' files into the run directory. Unlike collect, it includes \
       the workers' own models, so keep that directory at your site.
 
       Exit status: 0 if nothing shows that the model is poor; 5 if it is poor; 6 if there are too few examples to \
-      tell; 1 if a measurement has failed; 64 for wrong usage, or if there is no final model.
+      tell; 1 if a measurement has failed; 64 for wrong usage or changed terms, or if there is no final model.
       """)
 
   @Argument(help: "Your copy of the topology.", completion: .file(extensions: ["yaml", "yml"]))
@@ -50,8 +52,13 @@ struct VerdictCommand: Command {
   @Flag(help: "Repeat the training with this site alone, and compare.")
   var compareAlone = false
 
-  @Option(help: "Where your worker's data are on this host. Default: as in the topology.", completion: .directory)
+  @Option(help: "Measure again, on the worker's data in this directory.", completion: .directory)
   var data: String?
+
+  @Option(
+    help: "The directory of your keys and terms. Default: that of the run, or keys beside the topology.",
+    completion: .directory)
+  var keys: String?
 
   @Flag(help: "Print the verdict as JSON.")
   var json = false
@@ -67,14 +74,23 @@ struct VerdictCommand: Command {
   func perform() throws -> Int32 {
     try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
     if let file { try require(file.fileExtension == "safetensors", "\(file): the name must end in .safetensors") }
-    let topology = try readTopology()
+    var topology = try readTopology()
     let directory = RunDirectory(path: RunDirectory.absolute(runDirectory ?? "runs/\(topology.runName)"))
     let site = try unwrap(site ?? directory.site, "name your site with --site")
     let nodes = try checkingUsage { try topology.nodes(ofSite: site) }
     try require(
       data == nil || nodes.count { $0.role == .worker } == 1,
       "--data is for a site with one worker; write the path of each worker into its field data in the topology")
+    if !topology.isDescribed {
+      topology = try code.prepare(
+        self.topology, overriding: assignments, checking: { try checkTerms(of: $0, site: site, in: directory, $1) })
+    }
     if kubernetes, try !copyFromCluster(nodes, of: topology, to: directory) { return ExitStatus.interrupted }
+    if let unsigned = topology.continuingUnsigned,
+      nodes.contains(where: { directory.hasCompleted($0, in: unsigned) })
+    {
+      topology = unsigned
+    }
     let own = try directory.finalModel(ofEnded: nodes, in: topology)
     try directory.adopt(asOfSite: site, in: topology)
     let model = ModelChoice.Model(own, ofSite: site, in: topology)
@@ -82,10 +98,10 @@ struct VerdictCommand: Command {
     let export = ModelExport(model: model, directory: directory, topology: topology)
     let lines = try file.map { try export.write(toFile: $0) } ?? "\(model.origin)\nmodel hash: \(hash)\n"
 
-    let isMeasured = measure(nodes, of: topology, in: directory)
+    let isMeasured = try measure(nodes, ofSite: site, of: topology, in: directory)
     let verdict = SiteVerdict(site: site, nodes: nodes, of: topology, in: directory)
     // The measurement that has failed might have shown that the model is poor.
-    guard isMeasured || verdict.outcome == .poor else {
+    guard isMeasured || data == nil && verdict.outcome == .poor else {
       throw Failure(description: "there is no verdict, since a measurement has failed")
     }
     if json { note(lines) }
@@ -99,14 +115,18 @@ struct VerdictCommand: Command {
       access("\(topology)/nodes", F_OK) != 0,
       "\(topology) is a run directory; use: byzsgd verdict TOPOLOGY --run-directory \(topology.shellQuoted)"
     )
-    let read = try checkingUsage { try TopologyFile(path: topology).read(overriding: assignments) }
-    return try read.isDescribed ? read : code.prepare(topology, overriding: assignments)
+    return try checkingUsage { try TopologyFile(path: topology).read(overriding: assignments) }
+  }
+
+  private func checkTerms(of read: Topology, site: String, in directory: RunDirectory, _ consent: CodeConsent) throws {
+    try SiteMeasurement.checkTerms(of: read, at: topology, site: site, in: directory, keys: keys, consent)
   }
 
   /// Returns false after an interruption.
   private func copyFromCluster(_ nodes: [NodeID], of topology: Topology, to directory: RunDirectory) throws -> Bool {
+    let digests = [topology, topology.continuingUnsigned].compactMap { $0?.digest }
     try require(
-      RunDirectory.isUnused(directory.path) || (try? directory.readTopology())?.digest == topology.digest,
+      RunDirectory.isUnused(directory.path) || (try? digests.contains(directory.readTopology().digest)) == true,
       "\(RunDirectory.shown(directory.path)) has other files than this run's; name a new one with --run-directory")
     let cluster = try ClusterFiles(of: topology, namespace: namespace, including: [.finalModel, .ownBest])
     try directory.makeDirectory(of: nodes[0])
@@ -123,16 +143,21 @@ struct VerdictCommand: Command {
   }
 
   /// Measures what the workers' files lack. Returns whether that has succeeded.
-  private func measure(_ nodes: [NodeID], of topology: Topology, in directory: RunDirectory) -> Bool {
+  private func measure(_ nodes: [NodeID], ofSite site: String, of topology: Topology, in directory: RunDirectory) throws
+    -> Bool
+  {
     let workers = nodes.filter { $0.role == .worker }
     let results = workers.map { directory.finalResults(of: $0, in: topology) }
-    guard results.contains(where: { $0.joint == nil || compareAlone && $0.alone == nil }) else { return true }
+    let isComplete = results.allSatisfy { $0.namedData == nil && $0.joint != nil && (!compareAlone || $0.alone != nil) }
+    if isComplete && data == nil { return true }
+    let consent = try code.consent(beside: self.topology, assignments: assignments)
+    try checkTerms(of: topology, site: site, in: directory, consent)
     do {
-      let here = topology.with { if let data { $0.nodes[workers[0]]?.dataPath = RunDirectory.absolute(data) } }
-      let consent = try code.consent(beside: self.topology, assignments: assignments)
+      let namedData = data.map(RunDirectory.absolute)
+      let here = topology.with { if let namedData { $0.nodes[workers[0]]?.dataPath = namedData } }
       let permitted = try consent.prepare(self.topology, running: { _ in workers }, { here })
       let measurement = SiteMeasurement(
-        topology: permitted, directory: directory, nodes: nodes, display: Display(isQuiet: json))
+        topology: permitted, directory: directory, nodes: nodes, display: Display(isQuiet: json), namedData: namedData)
       if measurement.complete(comparesAlone: compareAlone) { return true }
     } catch {
       note("warning: \(error.inWords.harmless(atMost: 4_000))")

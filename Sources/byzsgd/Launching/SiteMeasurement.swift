@@ -17,16 +17,21 @@ struct SiteMeasurement {
   /// The site's own nodes.
   let nodes: [NodeID]
   let display: Display
+  /// The worker's data path in `topology`, if the user has named it. No earlier result counts then.
+  var namedData: String?
 
   /// Writes the `LocalResults` that are missing. An error is only a warning, since the run itself has completed.
   ///
   /// - Returns: whether there was no error.
   @discardableResult func complete(comparesAlone: Bool) -> Bool {
     defer { topology.model.release() }
-    var successes = workers.filter { results(of: $0).joint == nil }.map { worker in
+    var successes = workers.map { worker in
       attempt("the final model was not validated for \(worker)") { try validateFinalModel(of: worker) }
     }
-    if comparesAlone { successes.append(attempt("there is no comparison with training alone", trainAlone)) }
+    // Training alone must not be compared with a result on other data.
+    if comparesAlone, workers.allSatisfy({ results(of: $0).namedData == namedData }) {
+      successes.append(attempt("there is no comparison with training alone", trainAlone))
+    }
     return !successes.contains(false)
   }
 
@@ -47,19 +52,28 @@ struct SiteMeasurement {
   }
 
   private func validateFinalModel(of worker: NodeID) throws {
+    if namedData == nil {
+      if results(of: worker).namedData != nil {
+        try directory.updateLocalResults(of: worker, in: topology) { $0 = LocalResults() }
+      }
+      if results(of: worker).joint != nil { return }
+    }
     // A worker that has missed the end gets the model of another node of its site.
     let model = try directory.lastModel(of: [worker] + nodes, in: topology)
     try require(model.step == topology.training.steps, "no node of this site has it")
-    let hasLocalLayers = topology.model.tensors.contains { $0.name.hasPrefix("local:") }
     try require(
-      !hasLocalLayers || directory.names(of: worker).contains(NodeFile.programState.name),
+      !topology.hasLocalLayers || directory.hasSavedState(of: worker),
       "its local layers are not here; copy the worker's \(NodeFile.programState.name) to "
         + RunDirectory.shown(directory.programState(of: worker)))
     try directory.makeDirectory(of: worker)
     let state = try topology.model.python == nil ? nil : directory.makeProgramState(of: worker, isKept: true)
     let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state, staysAtSite: true)
-    guard let result = try source.finish(with: model.parameters) else { return }
-    try directory.updateLocalResults(of: worker, in: topology) { $0.joint = Validation(result, step: model.step) }
+    guard let result = try source.finish(with: model.parameters) else {
+      return try require(namedData == nil, "--data: the worker has no validation data there")
+    }
+    try directory.updateLocalResults(of: worker, in: topology) {
+      $0 = LocalResults(joint: Validation(result, step: model.step), namedData: namedData)
+    }
   }
 
   private func trainAlone() throws {

@@ -1,0 +1,72 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// A site's nodes have completed their run.
+@Suite(.tier(.commands)) struct EndedRunTermsTests {
+  private let root = TemporaryDirectory()
+  private var topology: String { root["topology.yaml"] }
+
+  private func start(_ arguments: String...) throws -> Running {
+    try Running(arguments + [topology, "--run-directory", root["run"]])
+  }
+
+  private func writeTopology(model: String, servers: Int) throws {
+    let entries = (0..<servers).map { "{id: server-\($0), site: beta, address: 'ipc://\(root.path)/\($0)'}" }
+    try root.write(
+      """
+      model: \(model)
+      training: {steps: 2}
+      servers: {nodes: [\(entries.joined(separator: ", "))]}
+      workers: {nodes: [{id: worker-0, site: beta}]}
+      """, to: "topology.yaml")
+  }
+
+  private func showTerms() throws {
+    let keys = try Program.run("keys", topology, "--site", "beta")
+    try #require(keys.status == 0, "\(keys.errors)")
+  }
+
+  @Test func aRunKeepsItsTermsForRestartsAndForTheVerdict() throws {
+    let program = try root.write(
+      """
+      import byzsgd, numpy as np
+      for task in byzsgd.tasks({"w": np.ones(1)}):
+          if task.worker:
+              task.gradient["w"] = 1
+          task.answer(1)
+      """, to: "model.py")
+    try writeTopology(model: "{python: model.py}", servers: 1)
+    _ = try Program.run("describe", topology)
+    try showTerms()
+    for node in try [start("node", "server-0"), start("node", "worker-0")] {
+      let result = try node.wait()
+      try #require(result.status == 0, "\(result.errors)")
+    }
+
+    let added = try root.write("pass\n", to: "added.py")
+    let verdict = try start("verdict", "--site", "beta").wait()
+    let resumed = try Program.run("resume", root["run"], "--compare-alone", "--code", program)
+    for result in [verdict, resumed] {
+      #expect(result.status == 64)
+      #expect(result.errors.contains("now: file \"added.py\""))
+    }
+    #expect(try start("verdict", "--keys", root["nowhere"]).wait().errors.contains("has no key of your site"))
+
+    // The site compares the terms of its next run.
+    try showTerms()
+    unlink(added)
+    #expect(try start("node", "worker-0", "--resume").wait().status == 0)
+    #expect(try start("node", "worker-0").wait().errors.contains("the terms are not those"))
+    #expect(try start("verdict").wait().status == 6)
+  }
+
+  @Test func aRunFromBeforeTheDefaultOfSignaturesGetsItsVerdict() throws {
+    try writeTopology(model: "{analytic: quadratic, dimension: 2}", servers: 2)
+    _ = try Program.run("keys", topology)
+    let run = try start("launch", "--set", "quorum.signatures=false").wait()
+    try #require(run.status == 0, "\(run.errors)")
+    let verdict = try start("verdict", "--site", "beta").wait()
+    #expect(verdict.status == 6, "\(verdict.errors)")
+  }
+}
