@@ -63,7 +63,8 @@ extension Node {
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)
       if topology.training.keepsEvaluation(of: step) {
-        logger.info("step \(step): \(evaluation.text(naming: topology.classNames))")
+        let result = evaluation.text(naming: topology.classNames)
+        logger.info("step \(step): \(evaluation.isEmpty ? "no test data, or no finite loss on them" : result)")
       }
       evaluations?.startNext()
     case .evaluatedInitialModel(let evaluation):

@@ -170,7 +170,7 @@ extension RunSummary.Node {
 }
 
 extension Validation {
-  func text(naming classes: [String]) -> String {
+  package func text(naming classes: [String]) -> String {
     // Of equally low recalls, this shows the one that a verdict shows.
     let lowest = lowestRecall.map { ClassRecall.name(of: $0.label) }
     let shown = metrics.filter { lowest == nil || $0.key == lowest || !ClassRecall.isName($0.key) }

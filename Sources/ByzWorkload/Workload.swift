@@ -405,6 +405,9 @@ extension Evaluation: CustomStringConvertible {
     Self.texts(accuracy: accuracy, loss: loss, metrics: metrics, naming: classes).joined(separator: ", ")
   }
 
+  /// Whether nothing was measured, as without test data, or nothing but a loss that is not a number.
+  package var isEmpty: Bool { loss.isNaN && accuracy == nil && metrics.isEmpty }
+
   /// Each result with its name, rounded for people. Of the recalls, only the lowest one is included.
   package static func texts(
     accuracy: Double?, loss: Double?, metrics: [String: Double] = [:], naming classes: [String] = []

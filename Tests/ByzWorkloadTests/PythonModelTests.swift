@@ -316,7 +316,7 @@ import Testing
       program: try model("import byzsgd, numpy as np\nbyzsgd.tasks({'w': np.zeros(3)}).__next__()").program,
       dataPath: directory.path, description: expected.description)
     let error = #expect(throws: PythonError.self) { try other.initialParameters(seed: 1) }
-    #expect(error?.problem == "its tensor w [3] must be w [2], as in the topology")
+    #expect(error?.problem.hasPrefix("its tensor w [3] must be w [2], as in the topology; if you have") == true)
   }
 }
 

@@ -63,7 +63,7 @@ extension ExportedFile {
       let lacking = all.subtracting(notes.added).sorted().map(\.text)
       if lacking.isEmpty { continue }
       lines.append(
-        "the file lacks the \(role) tensors \(DataNames.shown(lacking)), which stay as a program makes them; "
+        "the file lacks the \(role) tensors \(DataNames.shown(lacking)), so whatever loads it must supply them; "
           + "byzsgd export RUN FILE PROGRAM\(option) adds them")
     }
     if let hash = try model.flatMap(oldHash) {

@@ -45,7 +45,8 @@ extension RunDirectory {
     }
     problems.append(
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "
-        + "collect leaves it out, but byzsgd verdict takes it from there, also with --kubernetes. "
+        + "collect leaves it out, so use byzsgd verdict on that host, or with --kubernetes. "
+        + "If the run is still going on, restart a stopped worker with byzsgd node --resume. "
         + "If it has missed the end, ask the other sites for their servers' directories, and export the result of "
         + "byzsgd collect")
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))

@@ -83,7 +83,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
       try retrying(hasSucceeded: succeeded.contains(request.task == .finish ? .gradient : request.task)) {
         let running = try start(seed: seed)
         if let difference = description.difference(from: running.description) {
-          throw PythonError(program: path, problem: difference)
+          let advice = "if you have changed the model for a new run, update its topology with byzsgd describe"
+          throw PythonError(program: path, problem: "\(difference); \(advice)")
         }
         if request.descent != nil, !running.process.descends {
           throw PythonError(program: path, problem: "its parameters have other types than before its restart")

@@ -131,7 +131,7 @@ struct EvaluateCommand: Command {
     run.targetedPoison = topology.targetedPoison
     let evaluator = try checkingUsage { try topology.model(of: node).evaluator(in: run) }
     let result = try evaluator.evaluate(parameters)
-    return result.loss.isNaN && result.accuracy == nil && result.metrics.isEmpty ? nil : result
+    return result.isEmpty ? nil : result
   }
 
   private func validate(

@@ -76,11 +76,20 @@ struct TryCommand: Command {
     // The user has not chosen the single server and worker.
     let aboutNodes = topology.quorums.warnings(under: topology.rule, in: topology.training.mode, topology.settings)
     let warnings = summary.warnings.filter { !aboutNodes.contains($0) }
+    // With the program, the file also gets the frozen layers.
+    let export = [RunDirectory.shown(directory.path), "model.safetensors", program].map(\.shellQuoted)
     let lines =
-      ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(summary.metricTexts.joined(separator: ", "))"]
+      ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
       + summary.fallbackLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
-      + ["To save the model: byzsgd export \(RunDirectory.shown(directory.path)) model.safetensors"]
+      + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
+  }
+
+  /// Those on the test data, or else those on the validation data.
+  private static func results(in summary: RunSummary) -> String {
+    if !summary.metricTexts.isEmpty { return summary.metricTexts.joined(separator: ", ") }
+    guard let validation = summary.workers.first?.validation else { return "no result on test or validation data" }
+    return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
   }
 
   /// Which options can help after an error of the program; nil if none can.

@@ -137,7 +137,8 @@ class Alignment:
         if not self.is_private and (sorted(own) != sorted(common) or len(positions) < len(own)):
             raise ProgramError(
                 f"{self._origin} has other columns than the run: {difference(own, common)}. Give all sites the same "
-                "ones; after pandas.get_dummies, use table.reindex(columns=ALL_COLUMNS, fill_value=0)"
+                "ones: rename a column that is spelled differently. Only if pandas.get_dummies has found other "
+                "categories, use table.reindex(columns=ALL_COLUMNS, fill_value=0)"
             )
         result = np.zeros((len(table), len(common)), table.dtype)
         for position, name in enumerate(common):
