@@ -1,5 +1,3 @@
-import ByzKeys
-import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -18,7 +16,7 @@ package struct LocalResults: Codable {
   /// The absolute path of the data, if the user has named them in place of those of the run.
   package let namedData: String?
   /// Of the final model. A directory can get the files of a repeated run, with the same steps and another model.
-  fileprivate var parametersHash: String?
+  fileprivate var modelHash: String?
 
   package init(joint: Validation? = nil, alone: Validation? = nil, namedData: String? = nil) {
     self.joint = joint
@@ -37,19 +35,17 @@ extension RunDirectory {
   }
 
   /// Nil if the site of `worker` has no model.
-  private func parametersHash(of worker: NodeID, in topology: Topology) -> String? {
+  private func modelHash(of worker: NodeID, in topology: Topology) -> String? {
     let nodes = (try? topology.nodes(ofSite: topology.nodes[worker]?.resolvedSite)) ?? []
     guard let model = try? lastModel(of: [worker] + nodes, in: topology) else { return nil }
-    let hash = IncrementalHash()
-    model.parameters.withUnsafeBufferPointer { hash.append(UnsafeRawBufferPointer($0)) }
-    return hash.value.hexadecimal
+    return topology.hash(ofModel: model.parameters)
   }
 
   /// Without impossible results, and without those of another model or step.
   private func localResults(of worker: NodeID, in topology: Topology) -> LocalResults {
     let data = read(localResultsFile(of: worker), atMost: 1 << 16)
     guard let data, let found = try? JSON.value(LocalResults.self, in: data),
-      found.parametersHash == parametersHash(of: worker, in: topology)
+      found.modelHash == modelHash(of: worker, in: topology)
     else { return LocalResults() }
     func current(_ result: Validation?) -> Validation? {
       result.flatMap { $0.isPossible && $0.step == topology.training.steps ? $0 : nil }
@@ -82,7 +78,7 @@ extension RunDirectory {
   ) throws {
     var results = localResults(of: worker, in: topology)
     change(&results)
-    results.parametersHash = parametersHash(of: worker, in: topology)
+    results.modelHash = modelHash(of: worker, in: topology)
     try makeDirectory(of: worker)
     _ = try makeProgramState(of: worker, isKept: true)
     try JSON.write(results, to: localResultsFile(of: worker))
