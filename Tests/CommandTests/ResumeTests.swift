@@ -132,7 +132,8 @@ import Testing
     #expect(
       result.errors == "byzsgd: \(directory.path) is no run directory: there is no topology.yaml in it. "
         + "Name the directory that the run was written to. If its nodes were started by hand, first run byzsgd "
-        + "collect TOPOLOGY DIRECTORY\n")
+        + "collect TOPOLOGY DIRECTORY, or for the nodes of one site byzsgd verdict TOPOLOGY --site SITE "
+        + "--run-directory DIRECTORY\n")
   }
 
   @Test func wrongUsage() throws {
