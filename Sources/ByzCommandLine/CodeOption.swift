@@ -12,10 +12,14 @@ package struct CodeOption: ParsableArguments {
   @Option(
     name: .customLong("code"),
     help: ArgumentHelp(
-      "Allow this Python file to run, in place of the file of the same name in the topology. Needed if it is "
-        + "not beside the topology, or if that is in a run directory. Repeatable.", valueName: "file.py"),
+      "Allow this Python file to run, in place of the file of the same name in the topology, or the Flower app in this "
+        + "directory. Needed if it is not beside the topology, or if that is in a run directory. Repeatable.",
+      valueName: "file.py"),
     completion: .file(extensions: ["py"]))
   package var files: [String] = []
+
+  /// `files`, with the program of each Flower app in place of its directory.
+  package var programs: [String] { files.map(FlowerApp.program(named:)) }
 
   package init() {}
 
@@ -29,14 +33,16 @@ package struct CodeOption: ParsableArguments {
     beside path: String, optionsOf topology: String? = nil, assignments: [String], faults: [String] = [],
     isInRun: Bool = false
   ) throws -> CodeConsent {
-    for file in files {
+    for file in programs {
       var isDirectory: ObjCBool = false
-      try require(file.hasSuffix(".py"), "--code \(file): must be a Python file, whose name ends in .py")
+      try require(
+        file.hasSuffix(".py") || FlowerApp.isProgram(file),
+        "--code \(file): must be a Python file, whose name ends in .py, or the directory of a Flower app")
       try require(
         FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory) && !isDirectory.boolValue,
         "--code \(file): no such file")
     }
-    return CodeConsent(beside: path, isInRun: isInRun, files: files.map(RunDirectory.absolute))
+    return CodeConsent(beside: path, isInRun: isInRun, files: programs.map(RunDirectory.absolute))
       .adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
   }
 
@@ -102,9 +108,14 @@ extension CodeConsent {
     } catch {
       throw UsageFailure(description: error.inWords, nodeStatus: ExitStatus.ofNode(after: error))
     }
-    let whole = try checkingUsage { try running.described(by: described) }
     // Nodes that start on their own would each find the names of their own data, and so have different digests.
     let servesAll = served.count == topology.quorums.nodeIDs.count
+    let whole = try checkingUsage {
+      let known = running.computing(with: described)
+      let needsRehearsal = servesAll && !(running.isDescribed && running.statesSteps)
+      return try (needsRehearsal ? known.rehearsed(warning: note) : known).described(by: described)
+    }
+    if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
     let named = try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
     if let own = named.model.python?.names, InitialModel(of: named).names()?.isComparable(with: own) == false {
       note(

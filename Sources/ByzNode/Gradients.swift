@@ -20,10 +20,12 @@ final class Gradients {
   /// Whether the node waits for the work on the final model, or for a program that outlives its training.
   private(set) var isProgramRunning = false
 
-  /// - Parameter state: the directory in which a user's program keeps its state.
+  /// - Parameters:
+  ///   - state: the directory in which a user's program keeps its state.
+  ///   - output: where a Flower app leaves its results.
   init(
     of worker: NodeID, in topology: Topology, keepingIn state: String?, privateStart: PrivateRun.Start,
-    best: BestModelWriter, mailbox: Mailbox,
+    output: WorkloadRun.Output?, best: BestModelWriter, mailbox: Mailbox,
     failed: @escaping @Sendable (any Error) -> Void
   ) {
     self.best = best
@@ -33,7 +35,8 @@ final class Gradients {
     thread = WorkThread(
       name: "gradients",
       prepare: {
-        let source = try GradientPlan.source(of: worker, in: topology, keepingIn: state, privateStart: privateStart)
+        let source = try GradientPlan.source(
+          of: worker, in: topology, keepingIn: state, privateStart: privateStart, output: output)
         mailbox.post(.ready)
         return source
       }, failed: failed)

@@ -11,14 +11,16 @@ extension GradientPlan {
   ///   - common: examples that workers of this process share.
   ///   - staysAtSite: whether the results serve only the site's verdict. They have no noise, and must not be sent.
   ///   - privateStart: whether a private worker has spent on this run before.
+  ///   - output: where a Flower app leaves its results; nil to discard them.
   package static func source(
     of worker: NodeID, in topology: Topology, keepingIn state: String? = nil, sharing common: CommonExamples? = nil,
-    staysAtSite: Bool = false, privateStart: PrivateRun.Start = .new
+    staysAtSite: Bool = false, privateStart: PrivateRun.Start = .new, output: WorkloadRun.Output? = nil
   ) throws -> any GradientSource {
     let applied = topology.with { if staysAtSite { $0.training.privacy = nil } }
     var run = WorkloadRun(of: worker, in: applied, keepingIn: state, sharing: common)
     run.privacy?.start = privateStart
     run.staysAtSite = staysAtSite
+    run.output = output
     // Under a limit, the worker has trained on all of its examples, whatever the partition is.
     if staysAtSite && Ledger.isCurrentLimited { run.usesAllExamples = true }
     let source = try topology.model(of: worker).gradientSource(of: worker.index, in: run)

@@ -61,6 +61,7 @@ public final class Node {
   var busyMark: BusyMark
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
+  private let output: WorkloadRun.Output?
   private let privateStart: PrivateRun.Start
 
   // What the operator sees.
@@ -113,6 +114,7 @@ public final class Node {
     privateStart = resumption.privateStart(after: record.earlierProcesses)
     let hasProgram = id.role == .worker && topology.model.python != nil
     programState = try hasProgram ? directory.makeProgramState(of: id, isKept: resumption != .none) : nil
+    output = try directory.makeOutput(of: id, in: topology)
     if resumption == .none, let previous = directory.archiveCheckpoints(of: id) {
       let advice = "to use them, move them back and pass --resume"
       logger.notice("starts without its earlier checkpoints, which are now in \(previous); \(advice)")
@@ -219,8 +221,8 @@ public final class Node {
     case .worker:
       let best = BestModelWriter(BestModels(of: id, in: topology, directory: directory), logger: logger)
       gradients = Gradients(
-        of: id, in: topology, keepingIn: programState, privateStart: privateStart, best: best, mailbox: mailbox,
-        failed: failed)
+        of: id, in: topology, keepingIn: programState, privateStart: privateStart, output: output, best: best,
+        mailbox: mailbox, failed: failed)
     case .server:
       evaluations = Evaluations(
         in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox, failed: failed)

@@ -24,10 +24,21 @@ extension RunSummary {
     lines += warnings.map { "warning: \($0)" }
     if !lost.isEmpty { lines.append("lost: \(lost.joined(separator: ", "))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
+    lines += outputLines(in: directory)
     lines.append("run directory: \(RunDirectory.shown(directory.path))")
     // Untrusted text may come from another organisation's run.
     return lines.flatMap { $0.split(separator: "\n", omittingEmptySubsequences: false) }
       .map { String($0).harmless(atMost: 4_000) }.joined(separator: "\n")
+  }
+
+  /// Where a Flower app has written its files; empty if no honest worker has such files here.
+  package func outputLines(in directory: RunDirectory) -> [String] {
+    let paths = workers.filter(\.honest).compactMap { NodeID($0.id) }.map(directory.output)
+      .filter { (try? FileManager.default.contentsOfDirectory(atPath: $0))?.isEmpty == false }
+    guard let first = paths.first else { return [] }
+    return [
+      "the app's files: \(RunDirectory.shown(first))" + (paths.count > 1 ? ", and likewise for other workers" : "")
+    ]
   }
 
   /// What honest workers have skipped or reset, a sentence each.

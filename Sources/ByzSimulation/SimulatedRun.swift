@@ -113,7 +113,9 @@ public final class SimulatedRun {
 
   /// A worker that cannot start its program or load its data ends at its first gradient.
   private func makeSource(of worker: NodeID) throws -> any GradientSource {
-    do { return try GradientPlan.source(of: worker, in: topology, sharing: common) } catch {
+    // All workers would print the same lines to one terminal.
+    let output = try directory.makeOutput(of: worker, in: topology, hasOwnLog: topology.quorums.workers.count > 1)
+    do { return try GradientPlan.source(of: worker, in: topology, sharing: common, output: output) } catch {
       try tolerate(error, of: worker)
       return FailedSource(error: error)
     }

@@ -45,7 +45,7 @@ struct SweepRow {
     }
   }
 
-  var summary: RunSummary? { if case .ended(let summary) = state { summary } else { nil } }
+  var summary: RunSummary? { if case .ended(let summary) = state { summary.withResultsOfWorkers } else { nil } }
 
   /// The summary with valid results; nil for a failed run.
   var usableSummary: RunSummary? { summary?.outcome == .failed ? nil : summary }
@@ -77,5 +77,18 @@ struct SweptRun {
     self.kind = kind
     let text = "program \(program)\n\(kind.rawValue)\n\(sources.digests(for: topology))\(topology.yaml)"
     id = String(sha256(of: text).hexadecimal.prefix(16))
+  }
+}
+
+extension RunSummary {
+  /// If servers measure nothing, as with a Flower app, runs are compared by the honest workers' mean validation.
+  fileprivate var withResultsOfWorkers: RunSummary {
+    guard accuracy == nil, loss == nil, outcome == .completed else { return self }
+    let results = workers.filter(\.honest).compactMap(\.validation).filter { $0.step == steps }
+    var summary = self
+    summary.accuracy = mean(of: results.compactMap(\.accuracy))
+    // A loss that is not finite must not make the mean look better.
+    if results.allSatisfy({ $0.loss != nil }) { summary.loss = mean(of: results.compactMap(\.loss)) }
+    return summary
   }
 }

@@ -1,24 +1,44 @@
+import ByzFields
+import ByzSystem
 import ByzText
 import ByzWorkload
 
-/// The length of a run that equals a script alone.
+/// The length of a run that equals a script alone, or a Flower app.
 package enum ScriptLength {
   /// The script's optimizer steps with the first worker's data, and the `training.steps` that cover them.
   case known(optimizerSteps: Int, steps: Int)
-  case unknown(reason: String)
+  case rounds(Int)
+  /// The text says that the length is unknown, and why.
+  case unknown(String)
 
-  /// Runs the script of `topology` up to its first step. Nil if the model has no training loop of its own.
-  package init?(in topology: Topology) {
+  /// Runs the script of `topology` up to its first step, or rehearses its app. Nil if the model has no training loop of
+  /// its own.
+  ///
+  /// - Throws: if the app does what no run can do.
+  package init?(in topology: Topology) throws {
     let worker = topology.quorums.workerIDs[0]
     guard topology.model.loop.mayEndEarly, let model = topology.model(of: worker).python else { return nil }
+    let localSteps = topology.training.localSteps
+    let wanted =
+      model.isFlowerApp ? "the app's number of rounds" : "the value of training.steps that equals the script alone"
+    func unknown(_ reason: String) -> Self { .unknown("\(wanted) is unknown: \(reason)") }
     do {
-      let localSteps = topology.training.localSteps
       self =
         try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology)).map {
-          .known(optimizerSteps: $0, steps: ($0 + localSteps - 1) / localSteps)
-        } ?? .unknown(reason: "the script does not say how many epochs it has, or its data have no length")
+          model.isFlowerApp ? .rounds($0) : .known(optimizerSteps: $0, steps: ($0 + localSteps - 1) / localSteps)
+        } ?? unknown("the script does not say how many epochs it has, or its data have no length")
     } catch {
-      self = .unknown(reason: "its first step failed here: \("\(error)".harmless)")
+      if model.isFlowerApp, ExitStatus.ofNode(after: error) == ExitStatus.unrecoverable { throw error }
+      let attempt = model.isFlowerApp ? "a rehearsal of its ServerApp" : "its first step"
+      self = unknown("\(attempt) failed here: \("\(error)".harmless)")
+    }
+  }
+
+  /// The value for `training.steps`; nil if it is unknown.
+  package var steps: Int? {
+    switch self {
+    case .known(_, let steps), .rounds(let steps): steps
+    case .unknown: nil
     }
   }
 
@@ -27,7 +47,34 @@ package enum ScriptLength {
     case .known(let optimizerSteps, let steps):
       "training.steps: \(steps) equals the script alone, which takes \(optimizerSteps) steps of its optimizer with the "
         + "data of the first worker; training.steps is that number divided by local_steps"
-    case .unknown(let reason): "the value of training.steps that equals the script alone is unknown: \(reason)"
+    case .rounds(let rounds): "training.steps: \(rounds) equals the app's number of rounds"
+    case .unknown(let text): text
+    }
+  }
+}
+
+extension Topology {
+  /// The same described run, after a rehearsal if it has a Flower app. Unless it states its steps, it gets the app's
+  /// number of rounds.
+  ///
+  /// - Parameter warn: gets the reason if the rehearsal has failed, although the run may work.
+  /// - Throws: if the app does what no run can do, or would end before the run.
+  package func rehearsed(warning warn: (String) -> Void) throws -> Topology {
+    guard isFlowerApp, let length = try ScriptLength(in: self) else { return self }
+    guard let rounds = length.steps else {
+      guard statesSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
+      warn("warning: \(length.sentence)")
+      return self
+    }
+    if statesSteps, training.steps > rounds {
+      throw TopologyError(problems: [
+        "training.steps is \(training.steps), but the app ends after \(rounds) rounds; raise its number of rounds in "
+          + "model.run_config"
+      ])
+    }
+    return with {
+      if !statesSteps { $0.training.steps = rounds }
+      $0.statesSteps = true
     }
   }
 }

@@ -22,13 +22,16 @@ public struct CodeFile: Hashable, Sendable {
 }
 
 extension Topology {
+  /// The field that names the user's program.
+  package var programField: String { "model.\(model.python?.programKey ?? "python")" }
+
   /// The Python files that `nodes` execute, each once.
   ///
   /// - Parameter nodes: nil for all.
   public func code(of nodes: [NodeID]? = nil) -> [CodeFile] {
     let nodes = nodes ?? quorums.nodeIDs
     if nodes.isEmpty { return [] }
-    var files = model.sources.map { CodeFile(field: "model.python", path: $0) }
+    var files = model.sources.map { CodeFile(field: programField, path: $0) }
     func add(_ specification: Specification, _ field: String) {
       guard let function = CustomFunction(specification), function.isInFile else { return }
       files.append(CodeFile(field: field, path: function.location))
@@ -113,9 +116,10 @@ public struct CodeConsent: Sendable {
     let functions =
       [field("training", "aggregation").aggregationRule(in: directory)?.specification.rule].compactMap(\.self)
       + FaultValues(field("faults"), directory: directory).specifications.values.flatMap(\.parts)
+    let app = field("model", "flower").path(in: directory).map(FlowerApp.program(in:))
     var consent = self
     consent.optionFiles +=
-      [field("model", "python").path(in: directory)].compactMap(\.self)
+      [field("model", "python").path(in: directory), app].compactMap(\.self)
       + functions.compactMap { CustomFunction($0) }.filter(\.isInFile).map(\.location)
     // `rules.py` in an option means the user's own file, not one in the run directory.
     if case .run(let run) = location { consent.optionFiles.removeAll { $0.isBeneath(run) } }
@@ -151,6 +155,7 @@ public struct CodeConsent: Sendable {
     let own = TopologyFile(path: topology).directory
     let other = parentDirectory(of: path)
     let directory = Self.resolved(own) ?? own
+    if FlowerApp.isProgram(path) { return Self.isApp(path, in: directory, or: Self.resolved(topology)) }
     guard (Self.resolved(other) ?? other) == directory else { return false }
     // Missing files are reported when they are opened.
     guard let file = Self.resolved(path) else { return true }
@@ -158,6 +163,21 @@ public struct CodeConsent: Sendable {
     var status = stat()
     return file.hasSuffix(".py") && stat(file, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
       && [directory, Self.resolved(topology).map(parentDirectory)].contains(parentDirectory(of: file))
+  }
+
+  /// Whether the Flower app with the program `path` has `directory`, or one in it. A program in `directory` could
+  /// import the same modules.
+  ///
+  /// - Parameters:
+  ///   - directory: that of the topology, without links.
+  ///   - topology: its path without links, which may be in another directory, as in a pod.
+  private static func isApp(_ path: String, in directory: String, or topology: String?) -> Bool {
+    let app = resolved(parentDirectory(of: path)) ?? parentDirectory(of: path)
+    guard [app, parentDirectory(of: app)].contains(directory) else { return false }
+    if app != directory, TopologyFile(path: "\(app)/topology.yaml").isInRun { return false }
+    // Missing files are reported when they are opened.
+    guard let file = resolved(path) else { return true }
+    return FlowerApp.isProgram(file) && [app, topology.map(parentDirectory)].contains(parentDirectory(of: file))
   }
 
   /// `path` without links; nil if it does not exist.
@@ -180,14 +200,15 @@ public struct CodeConsent: Sendable {
   }
 
   private func objection(to file: CodeFile) -> String {
-    let path = file.path.shown(atMost: 1000)
+    let named = FlowerApp.shown(file.path)
+    let path = named.shown(atMost: 1000)
     let sentence =
       switch location {
       case .beside: "\(path) is not beside the topology: read it"
       case .run: "code in a run directory may come from an attacker: read \(path)"
       case .nowhere: "the topology has no directory of its own: read \(path)"
       }
-    return "\(file.field): \(sentence), then add --code \(file.path.shellQuoted)"
+    return "\(file.field): \(sentence), then add --code \(named.shellQuoted)"
   }
 
   /// `topology` with the Python files that may run. From now on, this process can execute them (`PermittedCode`).

@@ -12,10 +12,18 @@ extension Topology {
     let own = node.flatMap { nodes[$0]?.program } ?? ProgramOptions()
     let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
     // A script for torchrun needs a process group even if it is the only rank.
-    return ProgramOptions(
-      arguments: model.options.arguments + own.arguments + model.lastArguments,
+    var options = ProgramOptions(
+      arguments: model.options.allArguments + own.allArguments + model.lastArguments,
       processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
+    if model.isFlowerApp {
+      let data = node.flatMap { nodes[$0]?.dataPath } ?? model.dataPath
+      options.site = FlowerSite(workers: quorums.workers.indexLimit, data: data)
+    }
+    return options
   }
+
+  /// Whether the model is that of a Flower app.
+  package var isFlowerApp: Bool { model.python?.isFlowerApp == true }
 
   /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
   package func model(of node: NodeID?) -> any Workload {
@@ -46,6 +54,9 @@ extension Topology {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"
     }
     guard model.loop.mayEndEarly, !statesSteps else { return nil }
+    if isFlowerApp {
+      return "training.steps: missing; write the app's number of rounds, which byzsgd describe TOPOLOGY prints"
+    }
     return "training.steps: missing; a program that calls byzsgd.join runs as long as the topology says. byzsgd try "
       + "PROGRAM and byzsgd describe TOPOLOGY print the value that equals the script alone"
   }
@@ -57,7 +68,7 @@ extension Topology {
   /// - Parameter nodes: empty for a process that belongs to no node.
   package func argumentLines(of nodes: [NodeID]) -> [String] {
     let common = programOptions(of: nil).arguments
-    let own = nodes.filter { self.nodes[$0]?.program.arguments.isEmpty == false }
+    let own = nodes.filter { self.nodes[$0]?.program.allArguments.isEmpty == false }
     func text(_ arguments: [String]) -> String {
       arguments.map { $0.shellQuoted.harmless(atMost: .max) }.joined(separator: " ")
     }

@@ -51,8 +51,8 @@ extension Topology {
   private func check(_ loop: TrainingLoop) throws {
     let poisoning = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
       fault.parts.filter { $0.poison != nil && loop.drawsOwnBatches }.map {
-        "faults.\(node): \($0.name) needs a program that calls byzsgd.train: byzsgd.join leaves the examples to the "
-          + "program"
+        "faults.\(node): \($0.name) needs a program that calls byzsgd.train: "
+          + (isFlowerApp ? "only the Flower app knows its examples" : "byzsgd.join leaves the examples to the program")
       }
     }
     let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"

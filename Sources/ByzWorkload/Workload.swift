@@ -169,6 +169,20 @@ public struct WorkloadRun: Sendable {
   package var privacy: PrivateRun?
   /// Whether gradients serve only the site's verdict, and are sent nowhere. A ledger's limit does not apply then.
   package var staysAtSite = false
+  /// Where a worker's Flower app leaves its results; nil to discard them.
+  package var output: Output?
+
+  package struct Output: Sendable {
+    /// The absolute path of the directory for the app's files.
+    let directory: String
+    /// The absolute path of the file for what it prints; nil for standard error.
+    let log: String?
+
+    package init(directory: String, log: String? = nil) {
+      self.directory = directory
+      self.log = log
+    }
+  }
 
   /// A directory for a worker's state, such as an optimizer's, with which a restarted program continues.
   public struct StateDirectory: Sendable {
@@ -203,8 +217,10 @@ public struct WorkloadRun: Sendable {
 
 /// A kind of workload that a topology can name.
 package protocol WorkloadKind: Workload {
-  /// Its keys in the section `model`. The first key identifies the kind.
+  /// Its keys in the section `model`.
   static var keys: [String] { get }
+  /// The first of `keys`, of which a topology has one to name this kind.
+  static var identifyingKeys: [String] { get }
   /// An object with the JSON Schema of each key.
   static var schema: JSONValue { get }
   /// Whether the topology can have a section `data`, and nodes their own data directories.
@@ -218,6 +234,11 @@ package protocol WorkloadKind: Workload {
   func check(_ model: Section<String>, workers: Int)
 }
 
+extension WorkloadKind {
+  /// By default, only the first key.
+  package static var identifyingKeys: [String] { [keys[0]] }
+}
+
 package enum Workloads {
   /// The first kind is the default.
   private static let kinds: [any WorkloadKind.Type] = [NeuralNetwork.self, AnalyticProblem.self, PythonModel.self]
@@ -227,18 +248,20 @@ package enum Workloads {
     _ model: Field, data: Field, directory: String
   ) -> (workload: any WorkloadKind, model: Section<String>)? {
     let section = Section<String>(model, known: kinds.flatMap { $0.keys })
-    let named = kinds.filter { section[$0.keys[0]].value != nil }
+    let named = kinds.flatMap { kind in kind.identifyingKeys.map { (key: $0, kind: kind) } }
+      .filter { section[$0.key].value != nil }
     if named.count > 1 {
-      let fields = named.map { section[$0.keys[0]] }
+      let fields = named.map { section[$0.key] }
       // The later field is more likely the wrong one, and an option comes last.
       let culprit = fields.first { $0.origin.isOption } ?? fields[fields.count - 1]
-      culprit.report("give either \(named.map { $0.keys[0] }.listed(or: "or")), not both")
+      culprit.report("give either \(named.map { $0.key }.listed(or: "or")), not both")
       return nil
     }
-    let kind = named.first ?? kinds[0]
+    let kind = named.first?.kind ?? kinds[0]
     for other in kinds where other != kind {
-      for key in other.keys.dropFirst() where section[key].value != nil {
-        section[key].report("applies only to a model with '\(other.keys[0])'")
+      for key in other.keys where section[key].value != nil {
+        let owner = FlowerSettings.modelKeys.contains(key) ? "flower" : other.keys[0]
+        section[key].report("applies only to a model with '\(owner)'")
       }
     }
     if !kind.hasData && data.value != nil { reportUnusedData(data) }

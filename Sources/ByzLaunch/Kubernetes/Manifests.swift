@@ -284,7 +284,7 @@ extension Manifests {
     let key = "items: [\(items)], defaultMode: 0440, optional: true"
     let data = settings.dataClaim(of: node).map { "persistentVolumeClaim: {claimName: \"\($0)\", readOnly: true}" }
     return [
-      ("topology", "configMap: {name: \(configMapName)}", Pod.configuration, true),
+      ("topology", "configMap: {name: \(configMapName)\(files.volumeFields)}", Pod.configuration, true),
       ("key", "secret: {secretName: \(names.secret), \(key)}", Pod.keys, true),
       ("state", "persistentVolumeClaim: {claimName: \(names.name(of: node))}", Pod.state, false),
       ("tmp", "emptyDir: {}", "/tmp", false), ("shm", "emptyDir: {medium: Memory}", "/dev/shm", false),

@@ -8,7 +8,7 @@ import Foundation
 
 /// The files of a ConfigMap: the topology as pods see it, the user's Python files, and `launch.files`.
 struct PodFiles {
-  /// By name.
+  /// By their paths in a pod's directory of the topology.
   private(set) var contents: [String: Data] = [:]
   /// Sentences on what the pods get without the user's having named it.
   private(set) var notes: [String] = []
@@ -28,15 +28,19 @@ struct PodFiles {
     }
     let sources = topology.code(of: nodes).map { RunDirectory.absolute($0.path) }
     let named = Set(sources + settings.files.map { RunDirectory.absolute($0) })
+    let programs = named.filter { $0.hasSuffix(".py") || sources.contains($0) }
     var others: Set<String> = []
-    for path in named.sorted() {
-      try add(path)
-      if path.hasSuffix(".py") { others.formUnion(try Self.modules(importedBy: path)) }
-    }
+    for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
+    for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
     others.formUnion(try Self.files(matching: topology.launch.files ?? [], beside: sources))
     let agreed = settings.terms?.files ?? []
     others.formUnion(agreed.flatMap(\.paths))
-    for path in others.subtracting(named).sorted() { try add(path) }
+    let directories = programs.map { parentDirectory(of: $0).pathNames }
+    for path in others.subtracting(named).sorted() {
+      let names = path.pathNames
+      let depth = directories.filter(names.starts(with:)).map(\.count).min() ?? names.count - 1
+      try add(path, as: names.dropFirst(depth).joined(separator: "/"))
+    }
     for files in agreed { try checkTermsStay(files, besides: named) }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
@@ -51,27 +55,32 @@ struct PodFiles {
     }
   }
 
-  /// A pod has all files in one directory, where it must find the same terms as the site.
+  /// A pod has all programs in one directory, where it must find the same terms as the site.
   private func checkTermsStay(_ agreed: AgreedFiles, besides named: Set<String>) throws(Failure) {
-    let advice = "then compare the terms again"
-    if let name = agreed.names.first(where: { $0.pathNames.count > 1 }) {
-      throw Failure(
-        description: "the terms cover \(name.harmless), and a ConfigMap has no directories; all sites move that "
-          + "package away from the program, and install it if they need it; \(advice)")
-    }
     if let name = contents.keys.filter({ LocalModules.isModule($0) && !agreed.names.contains($0) }).min() {
       throw Failure(
         description: "pods would have \(name) beside the program, and the terms do not; leave it out, or put all "
-          + "Python files into one directory at all sites, and \(advice)")
+          + "Python files into one directory at all sites, and then compare the terms again")
     }
-    if let link = agreed.paths.first(where: { isLink($0) && !named.contains($0) }) {
+    let links = agreed.paths.filter { !named.contains($0) }.compactMap { Self.link(to: $0, below: agreed.directory) }
+    if let link = links.first {
       throw Failure(description: "\(link.harmless) is a link; if the pods may have that file, copy it there")
     }
   }
 
-  private mutating func add(_ path: String) throws(Failure) {
-    let name = CodeFile.name(of: path)
-    guard contents[name] == nil, name.wholeMatch(of: /[\w-][\w.-]*/.asciiOnlyWordCharacters()) != nil else {
+  /// The key of a file in the ConfigMap, which has no directories.
+  private static func key(of name: String) -> String { name.replacing("/", with: "..") }
+
+  /// The fields of a pod's volume that put the files into their directories; empty if there are none.
+  var volumeFields: String {
+    guard contents.keys.contains(where: { $0.contains("/") }) else { return "" }
+    let items = contents.keys.sorted().map { "{key: \"\(Self.key(of: $0))\", path: \"\($0)\"}" }
+    return ", items: [\(items.joined(separator: ", "))]"
+  }
+
+  private mutating func add(_ path: String, as name: String) throws(Failure) {
+    let isValid = name.pathNames.allSatisfy { $0.wholeMatch(of: /[\w-][\w.-]*/.asciiOnlyWordCharacters()) != nil }
+    guard isValid, contents[name] == nil, !name.contains(".."), !name.contains("./") else {
       throw Failure(description: "\(path): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
     }
     guard !name.hasSuffix(".secret") else { throw Failure(description: "\(path): keys belong in the Secret") }
@@ -88,16 +97,21 @@ struct PodFiles {
     do { modules = try PythonNeeds.modules(of: path).filter { $0 != path && $0.hasSuffix(".py") } } catch {
       throw Failure(description: "cannot find the modules that \(path) imports: \(error)")
     }
-    if let package = modules.map(parentDirectory).first(where: { $0 != parentDirectory(of: path) }) {
-      throw Failure(
-        description: "\(path) imports the directory \(package), and a ConfigMap has none; install that package in the "
-          + "image, and move it away from the program")
+    let directory = parentDirectory(of: path)
+    if let outside = modules.first(where: { !$0.isBeneath(directory) }) {
+      throw Failure(description: "\(path) imports \(outside), which is not in its directory; move that file there")
     }
     // The directory may be a partner's, and a link may lead to a secret.
-    if let link = modules.first(where: isLink) {
+    if let link = modules.lazy.compactMap({ link(to: $0, below: directory) }).first {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
     }
     return modules
+  }
+
+  /// The file at `path`, or a directory between `directory` and it, if that is a link.
+  private static func link(to path: String, below directory: String) -> String? {
+    sequence(first: path, next: parentDirectory).prefix(path.pathNames.count - directory.pathNames.count)
+      .first(where: isLink)
   }
 
   /// The files that `launch --over ssh` would send; none without `patterns`.
@@ -108,14 +122,7 @@ struct PodFiles {
       throw Failure(description: "cannot find the files of launch.files: \(error)")
     }
     try Upload.checkSending(needs)
-    let paths = needs.files.map(\.path)
-    let directories = sources.map(parentDirectory)
-    if let path = paths.first(where: { !directories.contains(parentDirectory(of: $0)) }) {
-      throw Failure(
-        description: "launch.files: \(path.harmless) is in a subdirectory, and a ConfigMap has none; move it beside "
-          + "the program, or \(largeAdvice)")
-    }
-    return paths
+    return needs.files.map(\.path)
   }
 
   /// Changes with any file.
@@ -128,7 +135,8 @@ struct PodFiles {
   var yaml: String {
     var texts = ["data:"]
     var others = ["binaryData:"]
-    for (name, data) in contents.sorted(by: { $0.key < $1.key }) {
+    for (path, data) in contents.sorted(by: { $0.key < $1.key }) {
+      let name = Self.key(of: path)
       let isPlain = data.allSatisfy { $0 == 10 || 32..<127 ~= $0 } && data.last == 10 && data.first ?? 0 > 32
       guard isPlain else {
         others.append("  \"\(name)\": \"\(data.base64EncodedString())\"")
@@ -174,6 +182,8 @@ extension Topology {
     if settings.dataClaim(of: node) != nil { return Pod.data }
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
+    // Many apps download their data.
+    if isFlowerApp, model.sources.map(parentDirectory) == [path] { return Pod.configuration }
     if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }

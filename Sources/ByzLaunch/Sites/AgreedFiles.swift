@@ -8,7 +8,7 @@ import Foundation
 /// and `launch.files`. Other files that a program opens may be a site's own data.
 package struct AgreedFiles {
   private let code: CodeFile
-  private let directory: String
+  let directory: String
   /// Relative to `directory`, and sorted.
   let names: [String]
 

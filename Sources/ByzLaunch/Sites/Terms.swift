@@ -141,6 +141,7 @@ package struct Terms {
     if topology.launch.files?.isEmpty == false, Ledger.isCurrentLimited {
       return "launch.files: this site's ledger has a limit, and the hash of a file can reveal data in it; leave it out"
     }
-    return topology.isDescribed ? nil : "model.python: \(TopologyReport.howToDescribe(path))"
+    return topology.isDescribed
+      ? topology.programProblem : "\(topology.programField): \(TopologyReport.howToDescribe(path))"
   }
 }

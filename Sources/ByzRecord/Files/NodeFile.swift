@@ -54,6 +54,8 @@ package struct NodeFile: Sendable {
   }
   /// The directory of the user's program on a worker, with the site's secret, its local layers and its optimizer.
   package static let programState = NodeFile(name: "program-state", isPrivate: true) { _ in 0 }
+  /// The directory in which a worker's Flower app runs, with the files that it has written.
+  package static let output = NodeFile(name: "output", isPrivate: true) { _ in 0 }
   /// The directory of the node's `RestartRecord`, in a run without signatures.
   package static let generations = NodeFile(name: "generations", isPrivate: true) { _ in 0 }
   package static let summary = NodeFile(name: "summary.json") { _ in 1 << 20 }
@@ -71,8 +73,8 @@ package struct NodeFile: Sendable {
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
-    metrics, recent, log, validation, checkpoint, best, finalModel, ownBest, programState, generations, evidence,
-    summary, list, lock, busy, exitStatus,
+    metrics, recent, log, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
+    evidence, summary, list, lock, busy, exitStatus,
   ]
 }
 

@@ -1,4 +1,6 @@
 import ByzProtocol
+import ByzTopology
+import ByzWorkload
 import Foundation
 
 extension RunDirectory {
@@ -7,7 +9,23 @@ extension RunDirectory {
   ///
   /// - Parameter isKept: whether the contents of an earlier process stay.
   package func makeProgramState(of worker: NodeID, isKept: Bool) throws -> String {
-    let state = Self.absolute(programState(of: worker))
+    try Self.makePrivateDirectory(at: programState(of: worker), isKept: isKept)
+  }
+
+  /// Makes the directory in which the Flower app of `worker` runs, in the same way; nil for other models.
+  ///
+  /// - Parameter hasOwnLog: whether what the app prints must be directed to the worker's log.
+  package func makeOutput(of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false) throws -> WorkloadRun
+    .Output?
+  {
+    guard topology.isFlowerApp, worker.role == .worker else { return nil }
+    return WorkloadRun.Output(
+      directory: try Self.makePrivateDirectory(at: output(of: worker), isKept: true),
+      log: hasOwnLog ? Self.absolute(log(of: worker)) : nil)
+  }
+
+  private static func makePrivateDirectory(at path: String, isKept: Bool) throws -> String {
+    let state = absolute(path)
     var status = stat()
     if lstat(state, &status) == 0 {
       if status.st_mode & S_IFMT != S_IFDIR {

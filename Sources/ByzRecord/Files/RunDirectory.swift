@@ -32,6 +32,7 @@ public struct RunDirectory: Sendable {
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func exitFile(of node: NodeID) -> String { path(of: .exitStatus, node) }
   package func busyFile(of node: NodeID) -> String { path(of: .busy, node) }
+  package func output(of node: NodeID) -> String { path(of: .output, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
   public func checkpoint(of node: NodeID, step: Int) -> String { path(of: .checkpoint, node, step: step) }

@@ -12,7 +12,8 @@ public struct AttackPlan {
   /// The topology, as the user has named it.
   public struct Source {
     let path: String
-    let assignments: [String]
+    /// Arguments of `--set`.
+    public var assignments: [String]
     let code: [String]
     let consent: CodeConsent
 

@@ -8,6 +8,7 @@ enum NodeKey: String, CaseIterable {
   case id, host, address, bind, proxy
   case publicKey = "public_key"
   case data, bus, site, work, arguments, processes
+  case nodeConfig = "node_config"
 }
 
 typealias ListedNode = (id: NodeID, placement: NodePlacement, section: Section<NodeKey>)
@@ -134,7 +135,7 @@ extension NodePlacement {
       section[.bus].report("only servers have a bus; leave it out")
     }
     let work = section[.work]
-    for field in [work, section[.processes]] where role == .server && field.value != nil {
+    for field in [work, section[.processes], section[.nodeConfig]] where role == .server && field.value != nil {
       field.report("only workers compute gradients; leave it out")
     }
     self.init(
@@ -145,6 +146,7 @@ extension NodePlacement {
       workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
     proxy = section[.proxy].proxy()
     program = ProgramOptions(arguments: section[.arguments], processes: section[.processes])
+    program.settings = [FlowerSettings(FlowerSettings.nodeKey, in: section[.nodeConfig])].compactMap(\.self)
   }
 }
 

@@ -29,6 +29,17 @@ struct TrainingValues {
         + "\(parameters.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
   }
 
+  /// Reports the fields that would have to change what an app does in a round.
+  func checkForFlowerApp() {
+    if parameters.localSteps > 1 {
+      section["local_steps"].report("a step is one round of the Flower app; set its local epochs in model.run_config")
+    }
+    if parameters.privacy != nil {
+      section["privacy"].report("a Flower app draws its own batches; let it use LocalDpMod or Opacus instead")
+    }
+    if parameters.balance != .none { section["balance"].report("a Flower app draws its own batches; leave it out") }
+  }
+
   /// `parameters` with the defaults that depend on the model.
   func parameters(for model: any Workload) -> TrainingParameters {
     var parameters = parameters

@@ -34,7 +34,7 @@ extension Topology {
         ["training.local_learning_rate"], if: training.localSteps == 1 && !model.hasOwnOptimizer,
         "runs with one local step use training.learning_rate; leave it out"),
       idle(
-        ["training.gather_every"], if: servers.count == 1 && !isSynchronous,
+        ["training.gather_every"], if: servers.count == 1 && !isSynchronous && !isFlowerApp,
         "a single server does not gather; leave it out"),
       idle(
         ["quorum.retained_steps"], if: retainedSteps > settings.retainedSteps,

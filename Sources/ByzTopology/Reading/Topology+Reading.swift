@@ -63,6 +63,7 @@ extension Topology {
 
   /// Reads a topology from its tree. `path` resolves relative paths.
   init(_ tree: Tree, file path: String, isRecord: Bool = false) throws(TopologyError) {
+    let tree = tree.withDefaultsOfFlowerApp
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
@@ -95,11 +96,15 @@ extension Topology {
     if !type(of: model.workload).hasData {
       for node in listing where node.placement.dataPath != nil { Workloads.reportUnusedData(node.section[.data]) }
     }
-    if model.workload.python == nil {
-      for field in listing.flatMap({ [$0.section[.arguments], $0.section[.processes]] }) where field.value != nil {
-        field.report("applies only to a model with 'python'")
+    let isApp = model.workload.python?.isFlowerApp == true
+    let unused: [NodeKey] =
+      isApp ? [.processes] : [.nodeConfig] + (model.workload.python == nil ? [.arguments, .processes] : [])
+    for key in unused {
+      for field in listing.map({ $0.section[key] }) where field.value != nil {
+        field.report("applies only to a model with '\(key == .nodeConfig ? "flower" : "python")'")
       }
     }
+    if isApp { training.checkForFlowerApp() }
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
@@ -120,6 +125,20 @@ extension Topology {
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = balanceProblem { training.section["balance"].report(problem) }
     try problems.throwIfAny()
+  }
+}
+
+extension Tree {
+  /// A Flower app has few rounds, and each is long. So none should be lost, or pass without a record or a gather.
+  fileprivate var withDefaultsOfFlowerApp: Tree {
+    guard holds(["model", "flower"]) else { return self }
+    var tree = self
+    for path in [["training", "evaluate_every"], ["training", "gather_every"], ["checkpoint", "every"]] {
+      if holds(path[...]) { continue }
+      // A section that is no mapping is reported when it is read.
+      try? tree.set(path[...], to: Tree(content: .scalar("1", isPlain: true), origin: origin))
+    }
+    return tree
   }
 }
 

@@ -1,5 +1,6 @@
 import ByzFields
 import ByzText
+import ByzWorkload
 import Foundation
 
 extension Topology {
@@ -56,6 +57,12 @@ public struct TopologyFile {
       throw TopologyError(problems: [
         "\(path) is a Python program, not a topology: train it alone with byzsgd try \(path), or name it in a topology "
           + "with model: {python: ...}"
+      ])
+    }
+    if case let app = FlowerApp.program(named: path), FlowerApp.isProgram(app), access(app, F_OK) == 0 {
+      throw TopologyError(problems: [
+        "\(path) is not a topology: train a Flower app alone with byzsgd try \(path), or name it in a topology with "
+          + "model: {flower: ...}"
       ])
     }
     var status = stat()

@@ -179,6 +179,8 @@ extension NodePlacement {
         ),
         "arguments": ProgramOptions.argumentsSchema.described(
           "Command-line arguments of the node's Python program, after `model.arguments`."),
+        "node_config": FlowerSettings.schema.described(
+          "Workers of a Flower app only: values for its `context.node_config`, which replace those of the model."),
         "processes": .integer(in: ProgramOptions.processCounts).described(
           "Workers only: replaces `model.processes`, for example with the number of the site's GPUs."),
         "bus": .anyText.described(

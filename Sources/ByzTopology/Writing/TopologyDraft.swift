@@ -128,7 +128,7 @@ extension TopologyDraft {
   private func inserted(_ described: PythonModel) throws(TopologyError) -> String {
     let lines = ScalarLines(text)
     guard let model = try Node.root(of: text, in: path)?.field("model")?.value,
-      let insertion = lines.insertion(of: described.descriptionFields, behind: "python", in: model)
+      let insertion = lines.insertion(of: described.descriptionFields, behind: described.programKey, in: model)
     else { throw descriptionRefusal }
     return lines.inserting([insertion])
   }

@@ -1,6 +1,7 @@
 import ByzAggregation
 import ByzFields
 import ByzText
+import ByzWorkload
 
 /// The text of a new topology on several hosts, without faults and keys: for MNIST, or for the user's model.
 ///
@@ -22,7 +23,7 @@ public struct TopologyTemplate: Sendable {
   public var byzantineWorkers: Int
   /// The port of server-0; the following servers have the following ports.
   public var port = 7000
-  /// The path of the user's program, relative to the file; nil for a small network on MNIST.
+  /// The path of the user's program or of an app's `pyproject.toml`, relative to the file; nil for MNIST.
   public var program: String?
   /// The data directory, relative to the file.
   public var dataPath = "Datasets/mnist"
@@ -89,13 +90,37 @@ extension TopologyTemplate {
       return "--port \(port): the \(servers) servers listen at ports from there on, which must be from 1 to 65535"
     }
     if let problem = RunName.problem(of: name) { return "--name \(problem)" }
-    if let program, !program.hasSuffix(".py") || program.unicodeScalars.contains("\0") {
-      return "--model must be a Python program, whose name ends in .py, not '\(program.shown())'"
+    if let program, !program.hasSuffix(".py") && appDirectory == nil || program.unicodeScalars.contains("\0") {
+      return
+        "--model must be a Python program, whose name ends in .py, not '\(program.shown())'; or else the directory "
+        + "of a Flower app, with its pyproject.toml"
     }
     if dataPath.isEmpty || dataPath.unicodeScalars.contains("\0") {
       return "--data must be a path, not '\(dataPath.shown())'"
     }
     return nil
+  }
+
+  /// Nil unless the program is a Flower app.
+  public var appDirectory: String? { program.flatMap { FlowerApp.isProgram($0) ? FlowerApp.shown($0) : nil } }
+
+  private var trainingLines: String {
+    let ofApp = """
+        # One step for each round of the app. Before organisations compare their terms, write that number here.
+        # steps: 10
+        aggregation: guarded-mda
+      """
+    let ofOthers = """
+        mode: asynchronous
+        steps: 500
+        batch: 32
+        learning_rate: {initial: 0.5, decay_steps: 300}
+        gradient_clip: 2
+        weight_decay: 1.0e-4
+        aggregation: guarded-mda
+        evaluate_every: 50
+      """
+    return appDirectory == nil ? ofOthers : ofApp
   }
 
   /// The index of each worker's host. Hosts take turns until they have their number.
@@ -123,8 +148,10 @@ extension TopologyTemplate {
       usesServices
       ? (0..<workers).map { "    - {id: worker-\($0)}" }
       : workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
-    let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
-    let (model, dataset) = program.map { ("python: \($0.yamlScalar)", "") } ?? ("architecture: mlp", "dataset: mnist, ")
+    let subject = (appDirectory ?? program).map { "the model of \($0.shown())" } ?? "a small network on MNIST"
+    let own = appDirectory.map { "flower: \($0.yamlScalar)" } ?? program.map { "python: \($0.yamlScalar)" }
+    let model = own ?? "architecture: mlp"
+    let dataset = own == nil ? "dataset: mnist, " : ""
     return """
       # \(servers) servers and \(workers) workers train \(subject). Documentation/reference/topology.md explains every \
       field, and
@@ -136,14 +163,7 @@ extension TopologyTemplate {
       PATH.
       data: {\(dataset)path: \(dataPath.yamlScalar)}
       training:
-        mode: asynchronous
-        steps: 500
-        batch: 32
-        learning_rate: {initial: 0.5, decay_steps: 300}
-        gradient_clip: 2
-        weight_decay: 1.0e-4
-        aggregation: guarded-mda
-        evaluate_every: 50
+      \(trainingLines)
       # If you start nodes by hand, each further run with the same keys needs a new name:
       # quorum: {signatures: second-run}
       servers:

@@ -9,6 +9,9 @@ package struct ProgramOptions: Hashable, Sendable {
   package var processes: Int?
   /// The absolute path of an exported file, from which the program takes its frozen and local tensors.
   package var initialModel: String?
+  /// For a Flower app: the fields that become further arguments, and where it runs.
+  package var settings: [FlowerSettings] = []
+  package var site: FlowerSite?
 
   package static let processCounts = 1...1024
 
@@ -24,9 +27,13 @@ package struct ProgramOptions: Hashable, Sendable {
     self.processes = processes.value.map { _ in processes.integer(in: Self.processCounts, defaultValue: 1) }
   }
 
+  /// The arguments with those for `settings`.
+  package var allArguments: [String] { settings.flatMap(\.arguments) + arguments }
+
   /// The fields that are stated, as `key: value`.
   package var yaml: [String] {
     (arguments.isEmpty ? [] : ["arguments: \(arguments.yamlList)"]) + (processes.map { ["processes: \($0)"] } ?? [])
+      + settings.map(\.yaml)
   }
 
   package static let argumentsSchema = JSONValue.items(.either(.anyText, .number(in: .finite)))

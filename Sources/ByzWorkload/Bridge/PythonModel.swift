@@ -1,10 +1,11 @@
 import ByzFields
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzText
 import Synchronization
 
-/// A model and its data, defined by a user's Python program.
+/// A model and its data, defined by a user's Python program or Flower app.
 ///
 /// A topology that describes what the program trains can be read and compared without running it. `CodeConsent` decides
 /// whether the program may run.
@@ -26,6 +27,12 @@ public struct PythonModel: Hashable, Sendable {
   /// Gets a message when a program of this process died and is restarted. If nil, the message goes to standard error.
   package static let restartListener = Mutex<(@Sendable (String) -> Void)?>(nil)
 
+  /// Whether the program is a Flower app.
+  package var isFlowerApp: Bool { FlowerApp.isProgram(program.path) }
+
+  /// The key of the section `model` that names the program.
+  package var programKey: String { isFlowerApp ? "flower" : "python" }
+
   /// The same model with its program at `path`.
   public func running(_ path: String) -> PythonModel {
     var model = self
@@ -33,8 +40,17 @@ public struct PythonModel: Hashable, Sendable {
     return model
   }
 
-  /// The same model, which does not share its process with this one.
-  func withNewProcess() -> PythonModel { running(program.path) }
+  /// The same model, which shares neither its process nor the files that it writes with this one.
+  func withNewProcess() -> PythonModel { placed(in: nil).running(program.path) }
+
+  /// The same model, whose Flower app has the threads and the output of `run`; with nil, it has no output.
+  private func placed(in run: WorkloadRun?) -> PythonModel {
+    var options = program.options
+    options.site?.output = run?.output?.directory
+    options.site?.log = run?.output?.log
+    if let run { options.site?.threads = run.threads }
+    return started(with: options)
+  }
 
   /// Workers share a process unless they have a state in it. Only `byzsgd.train` keeps an optimizer for each worker.
   private func forOneOfSeveralWorkers(seed: UInt64) throws -> PythonModel {
@@ -89,6 +105,7 @@ public struct PythonModel: Hashable, Sendable {
 
   /// The number of optimizer steps that a script takes alone, with the data of `worker`; nil if it does not say, as
   /// for a stream without a length. The script computes one gradient for this, in a process of its own.
+  /// A Flower app goes through all its rounds without training, and says how many they are.
   ///
   /// - Throws: an error in the program, such as missing data.
   package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> Int? {
@@ -97,8 +114,9 @@ public struct PythonModel: Hashable, Sendable {
     let probe = WorkloadRun(
       seed: run.seed, workers: run.workers, batch: run.batch, dataPath: run.dataPath, localSteps: 2, steps: 500_000,
       threads: run.threads)
-    let model = withNewProcess()
-    defer { model.release() }
+    // An app goes on to serve afterwards, which saves a start.
+    let model = isFlowerApp ? self : withNewProcess()
+    defer { if !isFlowerApp { model.release() } }
     let answer = try PythonWorker(worker, of: model, in: probe).firstAnswer(at: model.initialParameters(seed: run.seed))
     return answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
   }
@@ -172,7 +190,7 @@ extension PythonModel: Workload {
   /// The source of the gradients that the program computes.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     // The workers of a simulation share this model.
-    let model = try run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed)
+    let model = try (run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed)).placed(in: run)
     let worker = try PythonWorker(worker, of: model, in: run)
     // Starts the program now, and not with the first gradient.
     _ = try model.program.describe(seed: run.seed)
@@ -208,7 +226,7 @@ extension PythonModel: Workload {
   public var yaml: [String] {
     let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
     let start = (isShared ? ["process: host"] : []) + options.yaml + last
-    let fields = ["python: \(program.path.yamlScalar)"] + start + descriptionFields
+    let fields = ["\(programKey): \(FlowerApp.shown(program.path).yamlScalar)"] + start + descriptionFields
     return [
       "model: {\(fields.joined(separator: ", "))}",
       "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
@@ -217,10 +235,12 @@ extension PythonModel: Workload {
 }
 
 extension PythonModel: WorkloadKind {
-  package static let keys = [
-    "python", "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments",
-    "last_arguments", "columns", "classes",
-  ]
+  package static let identifyingKeys = ["python", "flower"]
+  package static let keys =
+    identifyingKeys + FlowerSettings.modelKeys + [
+      "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments",
+      "columns", "classes",
+    ]
   package static let hasData = true
 
   package static var schema: JSONValue {
@@ -232,6 +252,18 @@ extension PythonModel: WorkloadKind {
           + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology or named "
           + "with `--code`."
       ),
+      "flower": .anyText.described(
+        "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
+          + "be in it, or be named with `--code`. A round is a step, and by default each step is evaluated, saved and "
+          + "ends with a gather. Without `training.steps`, the run has the app's number of rounds."),
+      "run_config": FlowerSettings.schema.described(
+        "For a Flower app: numbers, texts and booleans by name, which replace those of `[tool.flwr.app.config]`."),
+      "node_config": FlowerSettings.schema.described(
+        "For a Flower app: the `context.node_config` of all workers. By default, `partition-id` is the worker's index, "
+          + "and `num-partitions` the number of workers."),
+      "roles": FlowerSettings.schema.described(
+        "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
+          + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
       "process": .choice(of: ["worker", "host"]).described(
         "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
         defaultValue: "worker"),
@@ -261,11 +293,16 @@ extension PythonModel: WorkloadKind {
     if section["dataset"].value != nil {
       section["dataset"].report("a Python program loads its own data set; leave it out")
     }
-    let dataPath = section["path"].path(in: directory) ?? directory
-    guard let path = model["python"].path(in: directory) else { return nil }
-    if !path.hasSuffix(".py") {
-      model["python"].report("must be a Python program, whose name ends in .py, not '\(path.shown())'")
+    guard let path = programPath(in: model, directory: directory) else { return nil }
+    let isApp = FlowerApp.isProgram(path)
+    let dataPath = section["path"].path(in: directory) ?? (isApp ? parentDirectory(of: path) : directory)
+    let partition = DataPartition.read(section["partition"])
+    if isApp, partition != .equal { section["partition"].report("a Flower app divides its data itself; leave it out") }
+    for key in isApp ? ["process", "processes"] : FlowerSettings.modelKeys where model[key].value != nil {
+      model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
     }
+    var options = ProgramOptions(arguments: model["arguments"], processes: model["processes"])
+    options.settings = FlowerSettings.modelKeys.compactMap { FlowerSettings($0, in: model[$0]) }
     var description: PythonDescription?
     if model["tensors"].value == nil {
       for key in ["loss", "optimizer", "loop", "statistics", "columns", "classes"] where model[key].value != nil {
@@ -283,11 +320,17 @@ extension PythonModel: WorkloadKind {
       if let problem = description?.problem { model["tensors"].report(problem) }
     }
     return PythonModel(
-      program: PythonProgram(path), dataPath: dataPath, description: description,
-      partition: DataPartition.read(section["partition"]),
+      program: PythonProgram(path), dataPath: dataPath, description: description, partition: partition,
       isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false,
-      options: ProgramOptions(arguments: model["arguments"], processes: model["processes"]),
-      lastArguments: model["last_arguments"].programArguments())
+      options: options, lastArguments: model["last_arguments"].programArguments())
+  }
+
+  private static func programPath(in model: Section<String>, directory: String) -> String? {
+    if let app = model["flower"].path(in: directory) { return FlowerApp.program(in: app) }
+    guard let path = model["python"].path(in: directory) else { return nil }
+    if path.hasSuffix(".py") { return path }
+    return model["python"].fail(
+      "must be a Python program, whose name ends in .py, not '\(path.shown())'; a Flower app goes into model.flower")
   }
 
   private static func shapes(in field: Field) -> [ParameterShape] {

@@ -23,6 +23,7 @@ final class PythonProcess {
     let version = 1
     let seed: UInt64
     var initialModel: String?
+    var app: FlowerSite?
   }
 
   private struct ErrorReply: Decodable {
@@ -53,7 +54,8 @@ final class PythonProcess {
   ) {
     try PermittedCode.check(path)
     let process = try PythonProcess(path, options)
-    let answer: Introduction = try process.ask(Greeting(seed: seed, initialModel: options.initialModel))
+    let greeting = Greeting(seed: seed, initialModel: options.initialModel, app: options.site)
+    let answer: Introduction = try process.ask(greeting)
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
     process.descends = answer.descends
     process.protects = answer.protects
@@ -82,10 +84,10 @@ final class PythonProcess {
     socket = ends[0]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)",
-      Self.withoutOwnLibraries + Self.setting(processes: options.processes) + [
-        Self.interpreter, try Self.package(), path,
-      ] + options.arguments, input: ends[1],
-      output: memory, errorOutput: STDERR_FILENO)
+      Self.withoutOwnLibraries + Self.setting(processes: options.processes)
+        + Self.setting(threads: options.site?.threads)
+        + [Self.interpreter, try Self.package(), path] + options.arguments, input: ends[1], output: memory,
+      errorOutput: STDERR_FILENO)
   }
 
   var isRunning: Bool {
@@ -135,6 +137,12 @@ final class PythonProcess {
   private static func setting(processes: Int?) -> [String] {
     let name = "BYZSGD_PROCESSES"
     return processes.map { ["env", "\(name)=\($0)"] } ?? (getenv(name) == nil ? [] : ["env", "--unset=\(name)"])
+  }
+
+  /// A command that limits the threads of numerical libraries, unless the user has done so.
+  private static func setting(threads: Int?) -> [String] {
+    guard let threads, getenv("OMP_NUM_THREADS") == nil else { return [] }
+    return ["env", "OMP_NUM_THREADS=\(threads)"]
   }
 
   static func package() throws -> String {

@@ -1,5 +1,7 @@
 """Runs a program for a node: `python DIRECTORY/byzsgd PROGRAM ARGUMENT...`.
 
+PROGRAM may also be the `pyproject.toml` of a Flower app.
+
 With `--functions` in place of PROGRAM, calls functions in any file. Documentation/internals/program-protocol.md has the
 protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
 
@@ -17,7 +19,7 @@ import os
 import sys
 import traceback
 import types
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from importlib.machinery import ModuleSpec
 from typing import Any, NoReturn
 
@@ -30,8 +32,8 @@ def missing(error: ModuleNotFoundError) -> str:
 def install(module: str) -> str:
     """How to install a module."""
     module = module.partition(".")[0]
-    if module == "opacus":
-        return f"{sys.executable} -m pip install opacus"
+    if module in ("opacus", "flwr"):
+        return f"{sys.executable} -m pip install {module}"
     packaged = {"numpy": "python3-numpy", "torch": "python3-torch"}.get(module)
     if not packaged:
         # It may be the user's own module, and an attacker can publish a package with its name.
@@ -65,12 +67,9 @@ def hidden_from_collector() -> Iterator[None]:
 
 
 class SeedTorch:
-    """Seeds PyTorch when the program imports it, since `byzsgd.join` gets a model that the program has made.
+    """Calls `seed` with PyTorch when the program imports it. Other programs need no PyTorch."""
 
-    Other programs need no PyTorch.
-    """
-
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: Callable[[Any], object]) -> None:
         self.seed = seed
         self.is_searching = False
 
@@ -89,7 +88,7 @@ class SeedTorch:
             def execute_and_seed(module: Any) -> None:
                 with hidden_from_collector():
                     execute(module)
-                module.manual_seed(self.seed)
+                self.seed(module)
 
             spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
         return spec
@@ -103,6 +102,20 @@ def run(path: str) -> None:
     module.__file__ = path
     sys.modules["__main__"] = module
     exec(source, module.__dict__)
+
+
+def serve_program(bridge: Any, path: str) -> None:
+    """Runs a program that connects to its node by itself."""
+    try:
+        run(path)
+    except SystemExit as end:
+        if end.code or not bridge.joined:
+            raise
+    if not bridge.joined:
+        raise _errors.ProgramError(
+            "it did not call byzsgd.train, byzsgd.join or byzsgd.tasks, and has no trainer with a JoinCallback"
+        )
+    bridge.joined.leave()
 
 
 def print_ledgers(directories: list[str]) -> NoReturn:
@@ -131,7 +144,7 @@ def explain(error: BaseException) -> str:
     ]
     lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
     print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
-    if program == "--functions":
+    if not program.endswith(".py"):
         own = [frame for frame in frames if frame.filename.startswith("/") and "-packages/" not in frame.filename]
         location = f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
     else:
@@ -201,20 +214,19 @@ if __name__ == "__main__":
             from byzsgd._node import functions
 
             functions.serve(bridge)
-        sys.meta_path.insert(0, SeedTorch(secret.seed_generators(bridge.seed)))
+        secret.seed_generators(bridge.seed)
+        sys.meta_path.insert(0, SeedTorch(lambda torch: bridge.seed_torch(torch)))
         process.choose_gpu(os.environ)
         process.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.
         os.environ.setdefault("TQDM_DISABLE", "1")
-        try:
-            run(program)
-        except SystemExit as end:
-            if end.code or not bridge.joined:
-                raise
-        if not bridge.joined:
-            fail("it did not call byzsgd.train, byzsgd.join or byzsgd.tasks, and has no trainer with a JoinCallback")
-        bridge.joined.leave()
+        if bridge.app:
+            from byzsgd._flower.program import serve
+
+            serve(bridge, program, sys.argv[1:])
+        else:
+            serve_program(bridge, program)
     except _bridge.NodeGone:
         pass
     except BaseException as error:
-        fail(explain(error), is_final=isinstance(error, _errors.BudgetError))
+        fail(explain(error), is_final=isinstance(error, _errors.FinalError))

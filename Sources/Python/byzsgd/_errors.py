@@ -29,8 +29,16 @@ class NoExamples(ProgramError):
     """A data set is empty."""
 
 
-class BudgetError(ProgramError):
-    """The privacy budget permits no further gradients, so a restart of the node cannot help."""
+class FinalError(ProgramError):
+    """A restart of the node cannot help."""
+
+
+class BudgetError(FinalError):
+    """The privacy budget permits no further gradients."""
+
+
+class UnsupportedError(FinalError):
+    """A Flower app does what a run cannot do."""
 
 
 def warn(message: str, prints: bool = True) -> None:

@@ -85,10 +85,15 @@ def are_positions(names: Iterable[Any]) -> bool:
     return all(name is None or str(name).isdecimal() for name in names)
 
 
-def may_hide_statistics(arrays: Mapping[Any, NDArray[Any]]) -> bool:
-    """Whether arrays without names include what may be variances: no negative number, after an array of equal shape."""
-    values = list(arrays.values())
-    return are_positions(arrays) and any(
-        means.shape == variances.shape and variances.any() and variances.min() >= 0
-        for means, variances in zip(values, values[1:])
-    )
+def possible_statistics(arrays: Mapping[Any, NDArray[Any]]) -> list[Any]:
+    """The positions of arrays without names that may be variances, each after that of its means.
+
+    Variances have no negative number, and follow an array of equal shape.
+    """
+    names = list(arrays) if are_positions(arrays) else []
+    return [
+        name
+        for means, variances in zip(names, names[1:])
+        if arrays[means].shape == arrays[variances].shape and arrays[variances].any() and arrays[variances].min() >= 0
+        for name in (means, variances)
+    ]

@@ -28,6 +28,7 @@ SUPPORTED = {
     "torch": Support((1, 13), (2, 16), "seed its generator with more than 32 bits, or to notice that a tensor changed"),
     "lightning": Support((2, 4), (2, 6), "replace a trainer's loader, or to set its counters"),
     "keras": Support((3, 8), (3, 16), "set the first epoch from a callback, or to list nested layers"),
+    "flwr": Support((1, 21), (1, 42), "make messages outside of its own runtime, or to save a context's state"),
 }
 
 

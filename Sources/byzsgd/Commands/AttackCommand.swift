@@ -115,8 +115,8 @@ struct AttackCommand: Command {
     let consent = rules.reduce(try code.consent(beside: topology, assignments: fields.assignments)) {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
-    let source = AttackPlan.Source(
-      path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
+    var source = AttackPlan.Source(
+      path: topology, assignments: fields.assignments + arguments.assignments, code: code.programs, consent: consent)
     let all = try defences.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
     let first = all[0]
@@ -127,7 +127,8 @@ struct AttackCommand: Command {
     for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
     try requireFiles(of: all, from: topology)
     let model = try first.model.described(seed: first.seed)
-    let honest = try survey(first.described(by: model))
+    let honest = try survey(first.computing(with: model).rehearsed(warning: note).described(by: model))
+    if honest.statesSteps, !first.statesSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
     model.release()
     let plan = try AttackPlan(
       source, described: honest, defences: defences,

@@ -15,7 +15,8 @@ struct DescribeCommand: Command {
 
       If the data on this host have named columns or classes, it records these names, too, so that each site can \
       compare its own. With differential privacy, it instead warns of sites whose noise is too large. For a script \
-      that calls byzsgd.join, it prints the value of training.steps that trains as long as the script does by itself.
+      that calls byzsgd.join, it prints the value of training.steps that trains as long as the script does by itself, \
+      and for a Flower app its number of rounds.
       """)
 
   @Argument(help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]))
@@ -38,7 +39,8 @@ struct DescribeCommand: Command {
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
     let described = whole.model.python ?? model
     let text = try checkingUsage { try draft.inserting(described) }
-    let trained = described.trainedText + (ScriptLength(in: whole).map { "\n\($0.sentence)" } ?? "")
+    let length = try checkingUsage { try ScriptLength(in: whole) }
+    let trained = described.trainedText + (length.map { "\n\($0.sentence)" } ?? "")
     if text == draft.text {
       return try finish(printing: "nothing to do: \(topology) already describes its program: \(trained)\n")
     }

@@ -36,15 +36,17 @@ extension EvaluateCommand {
   private func topology(at path: String, seed: UInt64) throws -> Topology {
     // No node runs, so a proposal needs no keys.
     let settings = ["seed=\(seed)", "security=none"]
+    let program = FlowerApp.program(named: RunDirectory.absolute(path))
+    let isApp = FlowerApp.isProgram(program)
     let alone = """
-      model: {python: \(RunDirectory.absolute(path).yamlScalar)}
+      model: {\(isApp ? "flower" : "python"): \(program.yamlScalar)}
       servers: {count: 1}
       workers: {count: 1}
       """
-    let text = try path.hasSuffix(".py") ? alone : TopologyFile(path: path).text()
+    let text = try path.hasSuffix(".py") || isApp ? alone : TopologyFile(path: path).text()
     var topology = try Topology(yaml: text, file: path, overriding: settings, isRecord: true)
     topology.initialModel = RunDirectory.absolute(model)
-    let consent = try code.consent(beside: path, assignments: [])
+    let consent = try code.consent(beside: isApp ? program : path, assignments: [])
     try consent.checkNeed(in: [topology], from: path)
     // Of all code that the topology names, only the program runs.
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)

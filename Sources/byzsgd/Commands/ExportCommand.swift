@@ -60,6 +60,9 @@ struct ExportCommand: Command {
   func perform() throws -> Int32 {
     try checkDestination()
     let (directory, topology) = try run.read()
+    try require(
+      program == nil || !topology.isFlowerApp,
+      "a Flower app has nothing to add to its arrays; use: byzsgd export \(run.run.shellQuoted) NAME.safetensors")
     if directory.hasLaunchRecord && !directory.isFetched {
       note(
         "note: the hosts may have a newer model than this directory; launch fetches it while it runs, and so does: "

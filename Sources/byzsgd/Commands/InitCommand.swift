@@ -1,7 +1,9 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzText
+import ByzRecord
 import ByzTopology
+import ByzWorkload
 import Foundation
 
 struct InitCommand: Command {
@@ -44,12 +46,14 @@ struct InitCommand: Command {
 
   @Option(
     help: ArgumentHelp(
-      "Train the model of this Python program instead. The path is relative to the output file.",
-      valueName: "file.py"), completion: .file(extensions: ["py"]))
+      "Train the model of this Python program, or of the Flower app in this directory. The path is relative to the "
+        + "output file.", valueName: "path"), completion: .file(extensions: ["py"]))
   var model: String?
 
   @Option(
-    help: ArgumentHelp("The data directory, relative to the output file. Default: Datasets/mnist.", valueName: "path"))
+    help: ArgumentHelp(
+      "The data directory, relative to the output file. Default: Datasets/mnist, or the directory of a Flower app.",
+      valueName: "path"))
   var data: String?
 
   @Option(help: "The name of the run. Default: mnist, or the name of the program.")
@@ -69,17 +73,22 @@ struct InitCommand: Command {
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
     template.port = port
-    template.program = model
+    template.program = model.map { path in
+      let app = FlowerApp.program(in: path)
+      return FileManager.default.fileExists(atPath: besideOutput(app)) ? app : path
+    }
     template.workersOfHosts = counts
     template.usesServices = kubernetes
-    let own = URL(filePath: template.dataPath, relativeTo: URL(filePath: output)).path
+    let own = besideOutput(template.dataPath)
     let installed = FileManager.default.fileExists(atPath: own) ? nil : try installedExample(template.dataPath)
-    template.dataPath = data ?? installed ?? template.dataPath
-    let named = model.map { URL(filePath: $0).deletingPathExtension().lastPathComponent }
+    template.dataPath = data ?? template.appDirectory ?? installed ?? template.dataPath
+    let named = template.program.map { runName(ofProgram: RunDirectory.absolute(besideOutput($0))) }
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
     try write(checkingUsage { try template.yaml(file: output) })
     return try finish(printing: report(template))
   }
+
+  private func besideOutput(_ path: String) -> String { URL(filePath: path, relativeTo: URL(filePath: output)).path }
 
   private func workersOfHosts() throws -> [String: Int] {
     try workersOf.reduce(into: [:]) { counts, text in

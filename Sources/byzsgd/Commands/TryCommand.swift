@@ -18,14 +18,17 @@ struct TryCommand: Command {
 
         byzsgd try model.py --set training.steps=200
 
-      Unless you set the steps, a script that calls byzsgd.join runs as long as it does by itself.
+      Unless you set the steps, a script that calls byzsgd.join runs as long as it does by itself. The \
+      directory of a Flower app can take the place of the program:
+
+        byzsgd try my-app -- --run-config 'num-server-rounds=2'
 
       Exit status: 1 if the run failed, or if its loss ended far above the initial one.
       """)
 
   @Argument(
-    help: "A Python program that calls byzsgd.train or byzsgd.join.", completion: .file(extensions: ["py"]),
-    transform: pathOrExample)
+    help: "A Python program that calls byzsgd.train or byzsgd.join, or the directory of a Flower app.",
+    completion: .file(extensions: ["py"]), transform: pathOrExample)
   var program: String
 
   @Option(
@@ -77,11 +80,12 @@ struct TryCommand: Command {
     let aboutNodes = topology.quorums.warnings(under: topology.rule, in: topology.training.mode, topology.settings)
     let warnings = summary.warnings.filter { !aboutNodes.contains($0) }
     // With the program, the file also gets the frozen layers.
-    let export = [RunDirectory.shown(directory.path), "model.safetensors", program].map(\.shellQuoted)
+    let export = ([RunDirectory.shown(directory.path), "model.safetensors"] + (topology.isFlowerApp ? [] : [program]))
+      .map(\.shellQuoted)
     let lines =
       ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
       + summary.fallbackLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
-      + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
+      + summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
 
@@ -100,17 +104,20 @@ struct TryCommand: Command {
 
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
   private func prepare() throws -> (Topology, ScriptLength?) {
-    let path = RunDirectory.absolute(program)
+    let path = FlowerApp.program(named: RunDirectory.absolute(program))
     let programDirectory = URL(filePath: path).deletingLastPathComponent().path
-    let name = URL(filePath: path).deletingPathExtension().lastPathComponent
+    let name = runName(ofProgram: path)
     // The common data directory is that of the server.
     let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar
-    let workers = data == testData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
+    let isApp = FlowerApp.isProgram(path)
+    try require(!isApp || testData == nil, "--test-data: a Flower app finds all its files in the directory of --data")
+    let serverData = isApp ? data : testData
+    let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
     let text = """
       name: \(RunName.isGood(name) ? name : "try")
-      model: {python: \(path.yamlScalar)}
-      data: {path: \((testData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
-      training: {evaluate_every: 100}
+      model: {\(isApp ? "flower" : "python"): \(path.yamlScalar)}
+      data: {path: \((serverData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
+      training: {evaluate_every: \(isApp ? 1 : 100)}
       servers: {count: 1, byzantine: 0}
       workers: {\(workers), byzantine: 0}
       """
@@ -118,11 +125,17 @@ struct TryCommand: Command {
       try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
     }
     var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
-      given.with { $0.statesSteps = true }
+      given.with { if !isApp { $0.statesSteps = true } }
     }
-    let length = ScriptLength(in: topology)
-    if !given.statesSteps, case .known(_, let steps) = length { topology.training.steps = steps }
+    // An app has been rehearsed by now.
+    let length = try isApp ? nil : ScriptLength(in: topology)
+    if !given.statesSteps, let steps = length?.steps { topology.training.steps = steps }
     try requireSimulable(topology.training.steps, of: "training.steps")
     return (topology, length)
   }
+}
+
+/// The name of the program at the absolute `path` without its extension, or that of an app's directory.
+func runName(ofProgram path: String) -> String {
+  URL(filePath: FlowerApp.shown(path)).deletingPathExtension().lastPathComponent
 }

@@ -57,8 +57,11 @@ extension ModelChoice.Model {
   func program(at path: String?, of node: NodeID? = nil, in topology: Topology) throws -> PythonModel {
     let path = try unwrap(path, "name the Python program of this model")
     let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
+    let program = FlowerApp.program(named: RunDirectory.absolute(path))
+    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "its Python program"
+    try require(FlowerApp.isProgram(program) == own.isFlowerApp, "\(path): this run needs \(wanted)")
     announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
-    let running = own.running(permitted: RunDirectory.absolute(path))
+    let running = own.running(permitted: program)
     try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }
     return running
   }

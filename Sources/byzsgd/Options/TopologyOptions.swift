@@ -34,7 +34,9 @@ struct TopologyOptions: ParsableArguments {
   /// - Throws: `UsageFailure` if the topology does not describe its Python model, which its digest includes.
   func readDescribed() throws -> Topology {
     let topology = try read()
-    try require(topology.isDescribed, "\(self.topology): model.python: \(TopologyReport.howToDescribe(self.topology))")
+    try require(
+      topology.isDescribed, "\(self.topology): \(topology.programField): \(TopologyReport.howToDescribe(self.topology))"
+    )
     return topology
   }
 }

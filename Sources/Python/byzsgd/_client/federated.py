@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 import byzsgd
 
-from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, may_hide_statistics
+from .._roles import COUNTER, STATISTIC, TRAINED, UNNAMED, assigned, possible_statistics
 from .rules import plain_average_warning
 from .vectors import listed
 
@@ -71,7 +71,7 @@ class Rounds:
         if list(last) == list(self._assigned):
             return
         last = {name: self._read(value) for name, value in last.items()}
-        if self.roles is None and may_hide_statistics(last):
+        if self.roles is None and possible_statistics(last):
             raise ValueError(UNNAMED)
         roles = assigned({name: array.dtype.kind in "biu" for name, array in last.items()}, self.roles)
         if TRAINED not in roles.values():

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._roles import COUNTER, FROZEN, LOCAL, ROLES, STATISTIC, TRAINED, assigned, may_hide_statistics
+from .._roles import COUNTER, FROZEN, LOCAL, ROLES, STATISTIC, TRAINED, assigned, possible_statistics
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -61,7 +61,7 @@ class Vectors:
     @property
     def may_hide_statistics(self) -> bool:
         """Whether most vectors are lists of layers that seem to include variances."""
-        return 2 * sum(map(may_hide_statistics, self.rows)) > len(self.rows)
+        return 2 * sum(bool(possible_statistics(row)) for row in self.rows) > len(self.rows)
 
     def layers(self, vector: Any, name: str) -> Layers:
         """The layers of a further vector, which must have the shapes of the others."""

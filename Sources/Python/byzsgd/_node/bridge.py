@@ -16,7 +16,7 @@ from typing import Any
 
 from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import BudgetError, ProgramError, warnings
+from .._errors import FinalError, ProgramError, warnings
 from .arrays import Vector, map_memory
 from .initial import InitialModel
 from .messages import (
@@ -99,6 +99,10 @@ class Bridge:
         self.seed: int = greeting["seed"]
         # The path of the file with the frozen and local tensors.
         self.initial_model: str | None = greeting.get("initial_model")
+        # Where a Flower app runs; empty for other programs.
+        self.app: dict[str, Any] = greeting.get("app", {})
+        # Gets PyTorch when the program imports it, since `byzsgd.join` gets a model that the program has made.
+        self.seed_torch: Callable[[Any], object] = lambda torch: torch.manual_seed(self.seed)
         threading.Thread(target=self._watch, args=[self.node], daemon=True).start()
 
     def _watch(self, node: Connection) -> None:
@@ -132,7 +136,7 @@ class Bridge:
         try:
             yield
         except (Exception, SystemExit) as error:
-            self.fail(self.explain(error), is_final=isinstance(error, BudgetError), continues=True)
+            self.fail(self.explain(error), is_final=isinstance(error, FinalError), continues=True)
 
     def answer_with_warnings(self, answer: dict[str, Any]) -> None:
         """Completes a request, and adds the warnings that it has caused. The node reports each text once."""

@@ -28,12 +28,41 @@ import json
 import re
 import time
 from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 MAX_FILES = 20000
 # PythonNeeds.swift waits for a minute.
 MAX_SEARCH_SECONDS = 45
 # What venv and conda make. A user's modules may lie beside these.
 DIRECTORIES_OF_ENVIRONMENT = ("bin", "envs", "include", "lib", "lib64", "pkgs", "share")
+
+
+def read_toml(text: str) -> dict[str, Any]:
+    """Raises a ValueError if the text is invalid."""
+    if sys.version_info >= (3, 11):
+        import tomllib
+    else:
+        # Flower depends on it.
+        import tomli as tomllib
+    return tomllib.loads(text)
+
+
+def component_modules(project: str) -> dict[str, str]:
+    """The modules of the `serverapp` and the `clientapp` that the text of a Flower app's `pyproject.toml` names.
+
+    Raises a ValueError if it names none.
+    """
+    table: Any = read_toml(project)
+    for key in "tool", "flwr", "app", "components":
+        table = table.get(key) if isinstance(table, dict) else None
+    modules = {}
+    for component in "serverapp", "clientapp":
+        reference = table.get(component) if isinstance(table, dict) else None
+        match = re.fullmatch(r"(\w+(?:\.\w+)*):[\w.]+", reference) if isinstance(reference, str) else None
+        if not match:
+            raise ValueError(f'a Flower app needs {component} = "MODULE:OBJECT" in [tool.flwr.app.components]')
+        modules[component] = match[1]
+    return modules
 
 
 class Source:
@@ -68,6 +97,13 @@ class Source:
             yield node
 
 
+def imports_of_app(path: str) -> Iterator[tuple[str, int, str]]:
+    """As `Source.imports`, for the `pyproject.toml` of a Flower app."""
+    with open(path, encoding="utf-8") as file:
+        modules = component_modules(file.read()).values()
+    return ((name, 0, "at once") for name in ("flwr", *modules))
+
+
 class Imports:
     """Files, with all that the Python files among them import.
 
@@ -100,14 +136,14 @@ class Imports:
 
     def read(self, path: str) -> Iterator[str]:
         """Parses a file, notes its other modules, and yields the files that it imports."""
-        if not (path.endswith(".py") and os.path.isfile(path) and self.follows(path)):
+        if not (path.endswith((".py", "/pyproject.toml")) and os.path.isfile(path) and self.follows(path)):
             return
         try:
-            source = Source(path)
-        except (OSError, SyntaxError, ValueError, RecursionError):
+            imports = Source(path).imports() if path.endswith(".py") else imports_of_app(path)
+        except (ImportError, OSError, SyntaxError, ValueError, RecursionError):
             # A node reports that, if it uses the file.
             return
-        for name, dots, need in source.imports():
+        for name, dots, need in imports:
             package = os.path.normpath(os.path.join(path, *[".."] * dots)) if dots else None
             found = self.files_of(name, package)
             if not found and not dots:

@@ -1,0 +1,106 @@
+import ByzFields
+import ByzSystem
+import ByzText
+import Foundation
+
+/// A Flower app as a program. Users name its directory, and all other code knows it by its `pyproject.toml`: that file
+/// decides what runs, and has the app's modules beside it, as a Python program has.
+package enum FlowerApp {
+  private static let fileName = "pyproject.toml"
+
+  /// What users should know before a run, as a sentence.
+  package static let differences =
+    "all workers train in every round and count the same, so the app's fraction_train and num-examples have no effect"
+
+  /// Whether the program at `path` is an app.
+  package static func isProgram(_ path: String) -> Bool { path.pathNames.last == fileName }
+
+  /// The program of the app in `directory`.
+  package static func program(in directory: String) -> String {
+    isProgram(directory) ? directory : directory + (directory.hasSuffix("/") ? "" : "/") + fileName
+  }
+
+  /// The program that a user means by `path`, which is a file or the directory of an app.
+  package static func program(named path: String) -> String {
+    access("\(path)/.", F_OK) == 0 ? program(in: path) : path
+  }
+
+  /// The path by which users know the program at `path`: for an app, its directory.
+  package static func shown(_ path: String) -> String {
+    guard isProgram(path) else { return path }
+    guard let slash = path.lastIndex(of: "/") else { return "." }
+    return slash == path.startIndex ? "/" : String(path[..<slash])
+  }
+}
+
+/// Where a process of a Flower app runs. The app needs this before it has described itself.
+package struct FlowerSite: Encodable, Hashable, Sendable {
+  /// The number of workers in the run.
+  let workers: Int
+  /// The absolute path of the directory in which the app finds what it reads by relative paths.
+  let data: String
+  /// The directory for what the app writes by relative paths; nil to discard that, and all that it prints.
+  var output: String?
+  /// The file for what the app prints; nil for standard error.
+  var log: String?
+  /// The number of threads for its libraries, which read that when they are loaded.
+  var threads = 1
+
+  package init(workers: Int, data: String) {
+    self.workers = workers
+    self.data = data
+  }
+}
+
+/// The values of a field such as `run_config`. They reach the app as arguments, in the syntax of `flwr run`, so they
+/// are shown and compared wherever arguments are.
+package struct FlowerSettings: Hashable, Sendable {
+  /// The fields of the section `model`, and that of a node.
+  package static let modelKeys = ["run_config", "node_config", "roles"], nodeKey = "node_config"
+
+  private struct Setting: Hashable {
+    let key: String
+    /// Spelled so that YAML and TOML both read it.
+    let value: String
+  }
+
+  private let field: String
+  private var settings: [Setting] = []
+
+  /// Reads the field called `name`, and reports its errors. Nil if it has no values.
+  package init?(_ name: String, in field: Field) {
+    self.field = name
+    add(field, prefix: "")
+    if settings.isEmpty { return nil }
+  }
+
+  private mutating func add(_ field: Field, prefix: String) {
+    for entry in field.entries(wanted: "values by name, such as {learning-rate: 0.1}") {
+      let key = prefix + entry.key
+      let member = field.member(entry)
+      if key.isEmpty || key.hasPrefix("-") || !key.utf8.allSatisfy({ 33...126 ~= $0 && $0 != UInt8(ascii: "=") }) {
+        member.report("a name must have printable ASCII characters without spaces and '=', and not begin with '-'")
+      } else if entry.value.entries != nil {
+        add(member, prefix: "\(key).")
+      } else if member.value != nil, let text = member.text() {
+        settings.removeAll { $0.key == key }
+        settings.append(Setting(key: key, value: entry.value.plainText.flatMap(Self.literal) ?? Self.quoted(text)))
+      }
+    }
+  }
+
+  private static func literal(_ text: String) -> String? {
+    if ["true", "false"].contains(text.lowercased()) { return text.lowercased() }
+    return Int(text).map(\.description) ?? Field.decimal(text).flatMap { $0.isFinite ? $0.description : nil }
+  }
+
+  private static func quoted(_ text: String) -> String { text.yamlScalar == text ? "\"\(text)\"" : text.yamlScalar }
+
+  var arguments: [String] {
+    ["--\(field.replacing("_", with: "-"))", settings.map { "\($0.key)=\($0.value)" }.joined(separator: " ")]
+  }
+
+  var yaml: String { "\(field): {\(settings.map { "\($0.key.yamlScalar): \($0.value)" }.joined(separator: ", "))}" }
+
+  package static let schema: JSONValue = ["type": ["object", "null"]]
+}

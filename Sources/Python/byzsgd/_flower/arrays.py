@@ -1,0 +1,125 @@
+"""The arrays of an app's messages as parts of a node's vector."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from typing import Any
+
+import numpy as np
+from flwr.app import Array, ArrayRecord
+from numpy.typing import NDArray
+
+from .._data.names import Names
+from .._errors import ProgramError, UnsupportedError, some
+from .._node.arrays import Vector
+from .._node.messages import Description
+from .._roles import COUNTER, STATISTIC, TRAINED, assigned, possible_statistics
+
+Arrays = dict[str, NDArray[Any]]
+
+
+def arrays_in(record: ArrayRecord) -> Arrays:
+    try:
+        return {name: array.numpy() for name, array in record.items()}
+    except TypeError as error:
+        raise UnsupportedError(f"the app's messages must have plain arrays of numbers: {error}") from None
+
+
+def record_of(arrays: Arrays) -> ArrayRecord:
+    return ArrayRecord({name: Array(np.asarray(array)) for name, array in arrays.items()})
+
+
+class Layout:
+    """The names, shapes, types and roles of an app's arrays, which its first message decides.
+
+    Args:
+        initial: The arrays of that message.
+        patterns: The roles that the topology names, by patterns of names. The last one that matches counts.
+    """
+
+    def __init__(self, initial: Arrays, patterns: Mapping[str, str]) -> None:
+        for name, array in initial.items():
+            if array.dtype.kind not in "biuf" or not np.isfinite(array).all():
+                raise UnsupportedError(f"the initial array {name!r} must have finite real numbers: keep it out of them")
+            if array.dtype.kind != "f" and (array.astype(np.float32) != array).any():
+                raise UnsupportedError(f"the array {name!r} has integers that do not fit the 32-bit floats of a run")
+        self._shapes = {name: array.shape for name, array in initial.items()}
+        self._types = {name: array.dtype for name, array in initial.items()}
+        # A vector has no empty parts.
+        roles = {name: role for name, role in roles_of(initial, patterns).items() if initial[name].size}
+        self.trained = [name for name, role in roles.items() if role == TRAINED]
+        self._measured = [name for name, role in roles.items() if role != TRAINED]
+        if not any(initial[name].dtype.kind == "f" for name in self.trained):
+            raise UnsupportedError(
+                "the ServerApp must begin with a model of floating-point arrays that can be averaged, which trees and "
+                "an empty ArrayRecord are not"
+            )
+
+    def description(self, initial: Arrays) -> Description:
+        return Description(
+            {name: initial[name] for name in self.trained},
+            {name: initial[name] for name in self._measured},
+            "own loop",
+            Names(),
+            has_own_optimizer=True,
+            has_own_loop=True,
+            may_test=False,
+        )
+
+    def check(self, arrays: Arrays, sender: str) -> None:
+        """Refuses arrays with other names or shapes. `sender` is the part of the app that has made them."""
+        if others := sorted(set(arrays) ^ set(self._shapes)):
+            difference = f"has added or left out the arrays {some(others)}"
+        elif changed := next((name for name in arrays if arrays[name].shape != self._shapes[name]), None):
+            shapes = f"from {list(self._shapes[changed])} to {list(arrays[changed].shape)}"
+            difference = f"has changed the shape of the array {changed!r} {shapes}"
+        else:
+            return
+        raise UnsupportedError(f"the {sender} {difference}, but all rounds need the arrays of the initial model")
+
+    def read(self, vector: Vector) -> Arrays:
+        """Copies the arrays out of a vector, in the app's order and types."""
+        arrays = {}
+        for name, dtype in self._types.items():
+            values = vector.tensors.get(name, np.zeros(self._shapes[name]))
+            arrays[name] = np.array(values if dtype.kind == "f" else np.rint(values), dtype)
+        return arrays
+
+    def write_change(self, common: Arrays, own: Arrays, result: Vector) -> None:
+        """Writes what a worker sends after it has trained from `common` to `own`."""
+        for name in self.trained:
+            precision = np.result_type(common[name], own[name], np.float32)
+            result.tensors[name][...] = np.subtract(common[name], own[name], dtype=precision)
+        for name in self._measured:
+            result.tensors[name][...] = own[name]
+
+    def are_equal(self, first: Arrays, second: Arrays, roundings: int) -> bool:
+        """Whether two models differ by no more than so many rounding errors."""
+        for name, dtype in self._types.items():
+            precision = np.finfo(np.float16 if dtype == np.float16 else np.float32)
+            bounds = {"rtol": roundings * float(precision.eps), "atol": roundings * float(precision.tiny)}
+            if not np.allclose(first[name], second[name], equal_nan=True, **bounds):
+                return False
+        return True
+
+
+def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
+    """The role of each array: the one that the topology names, or else the one that follows from its name and type."""
+    roles = assigned({name: array.dtype.kind != "f" for name, array in arrays.items()}, None)
+    undecided = possible_statistics(arrays)
+    for pattern, role in patterns.items():
+        if role not in (TRAINED, STATISTIC, COUNTER):
+            raise ProgramError(f"roles: {pattern} must be {TRAINED}, {STATISTIC} or {COUNTER}, not {role!r}")
+        names = [name for name in arrays if name == pattern or fnmatchcase(name, pattern)]
+        if not names:
+            raise ProgramError(f"roles: no array is called {pattern!r}; the app has {some(list(arrays))}")
+        roles.update(dict.fromkeys(names, role))
+    if undecided and not patterns:
+        example = ", ".join(f"{name}: {STATISTIC}" for name in undecided[-2:])
+        raise ProgramError(
+            f"the arrays have no names, and {some(undecided)} may be means and variances of a normalisation, which an "
+            f"attacker can ruin unless they get medians: name all such arrays in model.roles, as in {{{example}}}, or "
+            f"write {{'*': {TRAINED}}} if there are none"
+        )
+    return roles

@@ -1,0 +1,333 @@
+"""Flower apps as the programs of runs. `flower_app` is the app of most tests."""
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import flwr
+import numpy as np
+import pytest
+
+HERE = Path(__file__).parent
+VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
+
+TRUSTED = """
+training: {aggregation: average}
+servers: {count: 1, byzantine: 0}
+workers: {count: 3, byzantine: 0}
+"""
+
+
+class Project:
+    """A directory with a copy of the app in `app`, and with the topology `run.yaml`."""
+
+    def __init__(self, path):
+        self.path = path
+        shutil.copytree(HERE / "flower_app", path / "app")
+
+    def write(self, rest=TRUSTED, model="", **config):
+        text = f"model: {{flower: app, run_config: {json.dumps(config)}{model}}}\n{rest}"
+        (self.path / "run.yaml").write_text(text)
+
+    def byzsgd(self, *arguments, status=0):
+        """Returns all that the command prints."""
+        environment = {**os.environ, "XDG_STATE_HOME": str(self.path / ".state")}
+        command = [sys.executable, "-m", "byzsgd", *map(str, arguments)]
+        result = subprocess.run(command, cwd=self.path, env=environment, capture_output=True, text=True)
+        logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
+        assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs
+        return result.stderr + result.stdout
+
+    def run(self, command, *options, directory="run", status=0):
+        return self.byzsgd(command, "run.yaml", "--run-directory", directory, *options, status=status)
+
+    def output(self, worker=0, directory="run"):
+        return self.path / directory / f"nodes/worker-{worker}/output"
+
+    def model(self, worker=0):
+        return dict(np.load(self.output(worker) / "final.npz"))
+
+    def rounds(self, worker=0):
+        """The rounds that `context.state` remembers at the end."""
+        return json.loads((self.output(worker) / "rounds.json").read_text())
+
+    def summary(self):
+        return json.loads((self.path / "run/summary.json").read_text())
+
+    def model_of_flower(self, **config):
+        directory = shutil.copytree(HERE / "flower_app", self.path / "alone")
+        subprocess.run([sys.executable, HERE / "flower_alone.py", "3", json.dumps(config)], cwd=directory, check=True)
+        return dict(np.load(directory / "final.npz"))
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path)
+
+
+def needs_strategy(name):
+    if name in ("FedProx", "FedAvgM", "FedMedian") and VERSION < (1, 22):
+        pytest.skip(f"this Flower has no {name}")
+
+
+@pytest.mark.parametrize(
+    "command, library, strategy",
+    [
+        ("simulate", "torch", "FedAvg"),
+        ("simulate", "sklearn", "FedAvg"),
+        ("launch", "arrays", "FedAvg"),
+        ("simulate", "arrays", "FedProx"),
+        ("simulate", "arrays", "Scheduled"),
+    ],
+)
+def test_plain_averaging_gives_the_model_of_flower(project, command, library, strategy):
+    needs_strategy(strategy)
+    # Servers take the median of statistics, unless these count as trained.
+    project.write(model=", roles: {'*': trained}" * (library == "torch"), library=library, strategy=strategy)
+    project.run(command)
+    expected = project.model_of_flower(library=library, strategy=strategy)
+    for worker in range(3):
+        model = project.model(worker)
+        assert list(model) == list(expected)
+        for name in expected:
+            np.testing.assert_allclose(model[name], expected[name], rtol=0, atol=1e-5, err_msg=name)
+            assert model[name].dtype == expected[name].dtype
+    # Without the library's help, a verdict would know only the number of examples.
+    assert ("classes" in project.summary()["workers"][0]["validation"]["sample"]) == (library != "arrays")
+
+
+def test_statistics_and_counters_follow_from_their_names(project):
+    project.write(library="torch")
+    assert "training.steps: 3 equals the app's number of rounds" in project.byzsgd("describe", "run.yaml")
+    statistics = '{"1.running_mean": [8], "1.running_var": [8], "1.num_batches_tracked": []}'
+    assert f"statistics: {statistics}" in (project.path / "run.yaml").read_text()
+
+
+def test_a_run_survives_attackers_a_killed_worker_and_a_slow_one(project):
+    fifo = project.path / ".fifo"
+    os.mkfifo(fifo)
+    nodes = """
+servers: {count: 5, byzantine: 1}
+workers: {count: 7, byzantine: 2}
+quorum: {start_grace_ms: 120000, linger_ms: 120000}
+faults: {server-4: reversed, worker-5: "reversed:scale=10", worker-6: "reversed:scale=10"}
+"""
+    project.write(nodes, rounds=12, quirk="disturbed", fifo=str(fifo))
+    # While it is open here, neither worker has to wait for the other one to open it.
+    with open(fifo, "r+b", buffering=0):
+        project.run("launch")
+    killed, slow, *others = project.summary()["workers"][:5]
+    assert killed["restarts"] == 1
+    assert project.rounds(0)[0] == 1
+    assert project.rounds(1)[0] == 1
+    assert 2 <= len(project.rounds(1)) < 12
+    for index, worker in enumerate([killed, slow, *others]):
+        assert worker["validation"]["step"] == 12
+        assert worker["validation"]["accuracy"] > 0.9
+        np.testing.assert_allclose(project.model(index)["weight"], project.model(2)["weight"], atol=0.02)
+
+
+def test_a_run_is_resumed_exported_and_evaluated(project):
+    project.write(strategy="Scheduled")
+    project.run("launch")
+    longer = "--set", "training.steps=5", "--set", "model.run_config.rounds=5"
+    assert "add --code " in project.byzsgd("resume", "run", *longer, status=64)
+    project.byzsgd("resume", "run", *longer, "--code", "app")
+    assert project.rounds() == [1, 2, 3, 4, 5]
+    expected = project.model_of_flower(strategy="Scheduled", rounds=5)
+    np.testing.assert_allclose(project.model()["weight"], expected["weight"], rtol=0, atol=1e-5)
+
+    project.byzsgd("export", "run", "model.safetensors")
+    accuracy = project.summary()["workers"][0]["validation"]["accuracy"]
+    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "model.safetensors", "app", status=6)
+    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "run", "app", status=6)
+
+
+def test_the_noise_of_a_mod_does_not_follow_from_the_seed(project):
+    project.write(TRUSTED.replace("count: 3", "count: 1"), rounds=2, quirk="noise")
+
+    def noise(command, directory):
+        project.run(command, directory=directory)
+        lines = (project.output(directory=directory) / "noise.jsonl").read_text().splitlines()
+        return [value for line in lines for value in json.loads(line).values()]
+
+    simulated = noise("simulate", "first")
+    assert noise("simulate", "second") == simulated
+    drawn = simulated + noise("launch", "third") + noise("launch", "fourth")
+    # Three runs, with two messages in each of two rounds, and three generators.
+    assert len(set(drawn)) == 3 * 2 * 2 * 3
+
+
+@pytest.mark.parametrize(
+    "config, sentence",
+    [
+        ({"strategy": "FedAdam"}, "the strategy changes the average"),
+        ({"strategy": "FedAvgM"}, "the strategy changes the average"),
+        ({"strategy": "FedMedian"}, "the strategy changes the average"),
+        ({"strategy": "CentralPrivacy"}, "central differential privacy"),
+        ({"quirk": "query"}, "sends query messages"),
+        ({"quirk": "trees"}, "a model of floating-point arrays"),
+        ({"quirk": "normalised"}, "in model.roles, as in {1: statistic, 2: statistic}"),
+        ({"round": 2}, "has no key 'round'; did you mean rounds?"),
+        ({"rounds": 0}, "without a train message"),
+    ],
+    ids=str,
+)
+def test_what_cannot_work_is_refused_before_the_run(project, config, sentence):
+    needs_strategy(config.get("strategy"))
+    project.write(**config)
+    printed = project.run("launch", status=64)
+    assert sentence in printed
+    assert "Traceback" not in printed
+    assert not (project.path / "run").exists()
+
+
+@pytest.mark.parametrize(
+    "imported, sentence", [("NumPyClient", "older API with client_fn"), ("secaggplus_mod", "secure aggregation hides")]
+)
+def test_the_older_api_is_refused(project, imported, sentence):
+    module = "flwr.client.mod" if imported.endswith("mod") else "flwr.client"
+    client = f"from {module} import {imported}\nfrom flwr.clientapp import ClientApp\n"
+    (project.path / "app/trial/client.py").write_text(f"{client}app = ClientApp(lambda context: None)\n")
+    assert sentence in project.byzsgd("try", "app", status=64)
+
+
+def test_a_strategy_is_also_checked_in_a_run_without_a_rehearsal(project):
+    project.write(TRUSTED.replace("{aggregation", "{steps: 3, aggregation"))
+    project.byzsgd("describe", "run.yaml")
+    printed = project.run("simulate", "--set", "model.run_config.strategy=FedAdam", status=1)
+    assert "the strategy changes the average" in printed
+
+
+def test_an_array_that_changes_its_shape_is_refused(project):
+    printed = project.byzsgd("try", "app", "--", "--run-config", "quirk='growing'", status=1)
+    assert "the ClientApp has changed the shape of the array 'weight' from [4] to [5]" in printed
+
+
+def test_another_length_than_the_apps_is_named(project):
+    project.write(TRUSTED.replace("count: 3", "count: 1"))
+    assert "the app ends after 3 rounds" in project.run("simulate", "--set", "training.steps=4", status=64)
+    assert "the app has 3 rounds, but training.steps is 2" in project.run("simulate", "--set", "training.steps=2")
+    assert project.rounds() == [1, 2]
+
+
+@pytest.mark.parametrize(
+    "config, warning",
+    [
+        ({"strategy": "Waiting"}, "waits for more nodes than the run has workers"),
+        ({"quirk": "no evaluation"}, "has not evaluated the model: KeyError: 'no test data'"),
+        ({"quirk": "unseeded"}, "draws another initial model at each start"),
+    ],
+    ids=str,
+)
+def test_a_run_completes_with_a_warning(project, config, warning):
+    project.write(**config)
+    assert warning in project.run("simulate")
+
+
+def test_each_worker_has_its_own_configuration_and_files(project):
+    nodes = """
+servers: {count: 1, byzantine: 0}
+workers:
+  byzantine: 0
+  nodes: [{id: worker-0}, {id: worker-1, data: other/own, node_config: {partition-id: 7, name: 'a "b" ü'}}]
+"""
+    project.write(nodes, model=", node_config: {name: '1', on: true}", quirk="files", optimizer={"rate": 1e-2})
+    inputs = {
+        "app/words.txt": "app's, ",
+        "beside.txt": "beside it",
+        "other/own/words.txt": "own, ",
+        "other/beside.txt": "beside that",
+        # An earlier run has left these.
+        "app/final.npz": "old",
+        "app/results/read.txt": "old",
+    }
+    for name, text in inputs.items():
+        (project.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (project.path / name).write_text(text)
+    project.run("simulate")
+    assert {name: (project.path / name).read_text() for name in inputs} == inputs
+    assert (project.output(0) / "results/read.txt").read_text() == "app's, beside it"
+    assert (project.output(1) / "results/read.txt").read_text() == "own, beside that"
+    assert sorted(os.listdir(project.output(1))) == ["final.npz", "results", "rounds.json", "seen.json"]
+    first, run_config = json.loads((project.output(0) / "seen.json").read_text())
+    second, _ = json.loads((project.output(1) / "seen.json").read_text())
+    assert first == {"partition-id": 0, "num-partitions": 2, "name": "1", "on": True}
+    assert second == {"partition-id": 7, "num-partitions": 2, "name": 'a "b" ü', "on": True}
+    assert run_config["optimizer.rate"] == 0.01
+
+
+def test_links_in_a_run_directory_do_not_direct_the_apps_writes(project):
+    project.write(TRUSTED.replace("count: 3", "count: 1"))
+    project.run("launch")
+    victim = project.path / "victim.txt"
+    victim.write_text("intact")
+    (project.output() / "rounds.json").unlink()
+    (project.output() / "rounds.json").symlink_to(victim)
+    project.byzsgd("resume", "run", "--set", "training.steps=4", "--set", "model.run_config.rounds=4", "--code", "app")
+    assert victim.read_text() == "intact"
+
+
+def test_attacks_are_compared_by_the_workers_evaluations(project):
+    project.write("servers: {count: 1, byzantine: 0}\nworkers: {count: 4, byzantine: 1}\n")
+    options = (
+        "--rules",
+        "average",
+        "--attacks",
+        "reversed:scale=10",
+        "--seeds",
+        "1",
+        "--no-delays",
+        "--directory",
+        "all",
+    )
+    printed = project.byzsgd("attack", "run.yaml", *options, "--min-accuracy", "0.5", status=1)
+    assert "average under reversed:scale=10: accuracy 0.1" in printed
+
+
+def free_port():
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return listener.getsockname()[1]
+
+
+def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
+    nodes = f"""
+training: {{steps: 3}}
+servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
+workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
+"""
+    project.write(nodes, library="sklearn")
+    project.byzsgd("describe", "run.yaml")
+    project.byzsgd("keys", "run.yaml", "--site", "alpha")
+    # No import statement names this module.
+    module = project.path / "app/trial/with_sklearn.py"
+    source = module.read_text()
+    module.write_text(f"{source}# changed\n")
+    assert 'now: file "trial/with_sklearn.py"' in project.run("launch", "--site", "alpha", status=64)
+    module.write_text(source)
+    changed = "--set", "model.run_config.rounds=4"
+    assert "rounds=4" in project.run("launch", "--site", "alpha", *changed, status=64)
+    printed = project.run("launch", "--site", "alpha", "--compare-alone")
+    assert "training alone" in printed
+    assert "model hash" in project.byzsgd("verdict", "run.yaml", "--run-directory", "run")
+
+
+def test_hosts_get_the_app_over_ssh(project):
+    ssh = project.path / "ssh"
+    ssh.write_text(
+        f'#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done\n'
+        f'export HOME="{project.path}/.host"\nmkdir -p "$HOME" && cd "$HOME" && exec sh -c "$3"\n'
+    )
+    ssh.chmod(0o700)
+    nodes = "--host", "127.0.0.1", "--servers", "1", "--port", free_port()
+    project.byzsgd("init", *nodes, "--model", "app", "--output", "run.yaml")
+    project.byzsgd("keys", "run.yaml")
+    printed = project.run("launch", "--over", "ssh", "--ssh", ssh, "--set", "launch.files=[trial/with_arrays.py]")
+    assert "app/trial/data.py" in printed
+    assert "with_torch.py" not in printed
+    assert project.summary()["workers"][0]["validation"]["accuracy"] > 0.9

@@ -1,0 +1,7 @@
+# An unchanged Flower app, without its trusted server. Documentation/guides/flower.md explains it.
+model:
+  flower: flower-app
+  run_config: {num-server-rounds: 10}
+servers: {count: 5, byzantine: 1}
+workers: {count: 7, byzantine: 2}
+quorum: {signatures: true}
