@@ -59,7 +59,10 @@ import Testing
     let result = try launch(steps: 60, ["server-4": fault, "worker-5": fault, "worker-6": fault])
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
-    #expect(summary.outcome == .completed && summary.steps == 60 && summary.warnings.isEmpty)
+    #expect(summary.outcome == .completed && summary.steps == 60)
+    // By chance, a worker may be late on a busy host, or get little weight in a model with so few parameters.
+    let warnings = summary.warnings.filter { !$0.contains(" arrived in time in ") }
+    #expect(warnings.isEmpty, "\(warnings)")
     // The initial loss is about 5.
     #expect((summary.loss ?? 9) < 0.1)
   }

@@ -74,8 +74,10 @@ import Testing
           if task.gradient: task.gradient["w"][...] = task.parameters["w"] + task.random.normal(size=5) / 10
           task.answer(loss=(task.parameters["w"] ** 2).sum())
       """, to: "program.py")
+    // The others wait at the end for a node whose Python starts late.
     let result = try hosts.launch(
-      "--set", "model={python: \(program)}", "--set", "training.steps=60", "--set", "faults={}"
+      "--set", "model={python: \(program)}", "--set", "training.steps=60", "--set", "faults={}", "--set",
+      "quorum.linger_ms=60000"
     ).wait()
     try #require(result.status == 0, "\(result.errors)")
     let summary = try hosts.files.summary()

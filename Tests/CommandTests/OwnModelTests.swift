@@ -30,6 +30,8 @@ import Testing
       "--set", "workers={count: 4, byzantine: 1}", "--set", "faults={server-4: reversed, worker-3: little-is-enough}",
       // Long enough to wait for the worker whose program restarts, even on a busy host.
       "--set", "quorum.linger_ms=60000",
+      // Workers compare initial models only in the first step, so it waits for nodes that start late.
+      "--set", "quorum.start_grace_ms=60000",
       "--run-directory", files.path,
     ])
     #expect(
@@ -281,7 +283,8 @@ import Testing
       #expect(result.status == 0 && summary.lost.isEmpty && summary.steps == 40, "\(result.errors)")
       #expect(summary.accuracy ?? 0 > 0.9, "\(summary)")
     }
-    let launched = try Program.run("launch", topology, "--run-directory", files.path)
+    // The others wait at the end for a node whose PyTorch starts late.
+    let launched = try Program.run("launch", topology, "--run-directory", files.path, "--set", "quorum.linger_ms=60000")
     func model(in text: String) -> [String] {
       text.split(separator: "\n").filter { $0.hasPrefix("the model at the end:") }.map(String.init)
     }

@@ -117,12 +117,13 @@ func waitForEnd(of pid: pid_t) throws -> Bool {
   return watch.terminationStatus == 0
 }
 
-/// Waits at most a minute for `condition`. Checks it when a file in `directory` changes, and every second.
+/// Waits at most three minutes for `condition`, since a busy host needs over a minute to start a run with PyTorch.
+/// Checks it when a file in `directory` changes, and every second.
 func eventually(in directory: String, _ condition: () throws -> Bool) rethrows -> Bool {
   let changes = inotify_init()
   defer { close(changes) }
   inotify_add_watch(changes, directory, UInt32(IN_CREATE | IN_MODIFY | IN_MOVED_TO))
-  let end = ContinuousClock.now + .seconds(60)
+  let end = ContinuousClock.now + .seconds(180)
   while try !condition() {
     var interest = pollfd(fd: changes, events: Int16(POLLIN), revents: 0)
     var events = [UInt8](repeating: 0, count: 4096)

@@ -39,6 +39,12 @@ import Testing
     }.last
   }
 
+  /// The newest step from which an honest server has resumed. One that was behind at the stop catches up instead.
+  private func newestResumedStep() throws -> Int? {
+    let resumed: [Int] = try nodes.prefix(4).compactMap { try resumedStep(of: $0) }
+    return resumed.max()
+  }
+
   @Test func aNodeThatStartsAfterTheRunExplainsIt() throws {
     #expect(try launch(steps: 20).wait().status == 0)
     // A node with a summary has completed the run.
@@ -98,13 +104,13 @@ import Testing
     #expect(try run.wait().status == 130)
     let reached = try files.summary().steps
     #expect(try resume("--set", "training.steps=\(reached + 100)").status == 0)
-    let resumed = try #require(try resumedStep(of: "server-0"))
+    let resumed = try #require(try newestResumedStep())
     // On a busy host, the nodes get the signal some steps apart. Then the newest step that enough servers have is that
     // of a periodic checkpoint.
     #expect((reached - 25...reached + 5).contains(resumed), "\(resumed), \(reached)")
 
     #expect(try resume("--set", "training.steps=\(reached + 200)").status == 0)
-    #expect(try resumedStep(of: "server-0") == reached + 100 && files.summary().steps == reached + 200)
+    #expect(try newestResumedStep() == reached + 100 && files.summary().steps == reached + 200)
 
     // A completed run has nothing to resume.
     let done = try resume()

@@ -30,8 +30,10 @@ import Testing
     let result = try Program.run("launch", topology, "--run-directory", files.path, "--quiet")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
-    let warnings = summary.warnings.filter { $0.hasPrefix("worker-") }
+    // With so few parameters, the rule may by chance give a punctual worker little weight, which is a warning, too.
+    let warnings = summary.warnings.filter { $0.hasPrefix("worker-") && !$0.contains(", and the rule ") }
     try #require(warnings.count == 1, "\(summary.warnings)")
+    #expect(warnings[0].hasPrefix("worker-2 "))
     #expect(warnings[0].contains(" ms for a step, and servers wait for "))
     #expect(result.output.contains("warning: worker-2 arrived in time in "))
     #expect(try Program.run("report", files.path, "--output", "\(directory.path)/report.html").status == 0)

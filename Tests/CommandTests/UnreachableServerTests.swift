@@ -24,7 +24,7 @@ import Testing
       for node in nodes { node.process.waitUntilExit() }
     }
     let hasEnded = { hosts.files.log(of: "server-0").contains("server-0 ended: completed") }
-    _ = (0..<2).contains { _ in eventually(in: hosts.directory.path, hasEnded) }
+    _ = eventually(in: hosts.directory.path, hasEnded)
     let log = hosts.files.log(of: "server-0")
     try #require(hasEnded(), "\(log)")
     #expect(log.contains("step 50: loss"), "\(log)")
