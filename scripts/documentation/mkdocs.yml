@@ -2,8 +2,8 @@
 site_name: ByzSGD
 docs_dir: ../../.build-site/pages
 site_dir: ../../.build-site/html
-hooks: [site_hooks.py, site_reference.py]
-watch: [., ../../Documentation, ../../README.md, ../../CHANGELOG.md, ../../.github, ../../Sources/Python]
+hooks: [site_hooks.py]
+watch: [., ../../Documentation, ../../README.md, ../../CHANGELOG.md, ../../.github]
 exclude_docs: |
   !/.github/
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
@@ -24,25 +24,6 @@ plugins:
   # Also splits at dots, so that `local_steps` finds `training.local_steps`. `byzsgd.train` stays one word.
   - search: {separator: '[\s\-,:=()]+|(?<!byzsgd)\.(?!\d)'}
   - offline
-  - mkdocstrings:
-      handlers:
-        python:
-          paths: [../../Sources/Python]
-          options:
-            # The sources are read, never imported, so the site needs no PyTorch.
-            allow_inspection: false
-            extensions: [site_reference.py]
-            filters: ["!^_"]
-            members_order: source
-            docstring_options: {returns_multiple_items: false, returns_named_value: false}
-            docstring_section_style: list
-            heading_level: 3
-            line_length: 80
-            separate_signature: true
-            show_bases: false
-            show_overloads: false
-            show_root_heading: true
-            show_source: false
 extra:
   # In place of the one that the plugin `offline` loads from the network. Its name has to contain "iframe-worker".
   polyfills: [iframe-worker.js]
