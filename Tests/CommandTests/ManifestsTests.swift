@@ -97,11 +97,14 @@ import Testing
     #expect(result.status == 64 && result.output.isEmpty && result.errors.contains(message), "\(result.errors)")
   }
 
-  @Test(arguments: [("x = 1; import key", "key.py, which is a link"), ("from net.big import x", "the directory")])
+  @Test(arguments: [
+    ("x = 1; import key", "key.py, which is a link"), ("from linked.big import x", "linked, which is a link"),
+  ])
   func importsThatCannotGoAlongAreRefused(statement: String, message: String) throws {
     try directory.write(statement, to: "helper.py")
     try directory.write("x = 1\n", to: "net/big.py")
     try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/key.py", withDestinationPath: topology)
+    try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/linked", withDestinationPath: "net")
     let result = try manifests(["--data", "/d"])
     #expect(result.status == 64 && result.errors.contains(message), "\(result.errors)")
   }
@@ -115,10 +118,22 @@ import Testing
     #expect(result.errors.contains(note), "\(result.errors)")
   }
 
-  @Test func aListedFileInASubdirectoryIsRefused() throws {
+  @Test func aFlowerAppKeepsItsDirectories() throws {
+    let components = "[tool.flwr.app.components]\nserverapp = 'parts.both:server'\nclientapp = 'parts.both:client'\n"
+    try directory.write(components, to: "app/pyproject.toml")
+    try directory.write("from . import task\n", to: "app/parts/both.py")
+    try directory.write("RATE = 1\n", to: "app/parts/task.py")
+    let result = try manifests(["--set", "model={flower: app, tensors: {w: [1]}}", "--set", "data=null"])
+    #expect(
+      result.errors.contains("has parts/both.py, parts/task.py, pyproject.toml, topology.yaml"), "\(result.errors)")
+    #expect(result.output.contains("model: {flower: /etc/byzsgd,"))
+  }
+
+  @Test func aListedFileKeepsItsDirectory() throws {
     try directory.write("friendly\n", to: "text/words.txt")
     let result = try manifests(["--data", "/d", "--set", "launch.files=[text]"])
-    #expect(result.errors.contains("text/words.txt is in a subdirectory"), "\(result.errors)")
+    #expect(result.output.contains(#"{key: "text..words.txt", path: "text/words.txt"}"#), "\(result.errors)")
+    #expect(result.output.contains(#"  "text..words.txt": |+"#))
   }
 
   @Test(.needsNumPy) func aPodThatLacksAFileSaysWhereToListIt() throws {

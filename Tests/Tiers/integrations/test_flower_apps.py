@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+import shlex
 import shutil
 import socket
 import subprocess
@@ -331,3 +333,20 @@ def test_hosts_get_the_app_over_ssh(project):
     assert "app/trial/data.py" in printed
     assert "with_torch.py" not in printed
     assert project.summary()["workers"][0]["validation"]["accuracy"] > 0.9
+
+
+def test_the_commands_of_the_guide_work(project):
+    root = HERE.parents[2]
+    page = (root / "Documentation/guides/flower.md").read_text()
+    topology = (root / "topologies/flower.yaml").read_text()
+    assert topology.partition("\n")[2] in page
+    shutil.copytree(root / "topologies/flower-app", project.path / "topologies/flower-app")
+    (project.path / "topologies/flower.yaml").write_text(topology.replace("rounds: 10", "rounds: 1"))
+    (project.path / "Datasets").symlink_to(root / "Datasets")
+    commands = re.findall(r"^byzsgd (.*)", page.replace("\\\n", ""), re.MULTILINE)
+    assert len(commands) == 4
+    for command in commands:
+        # On a busy host, a node may start after the only round.
+        patience = ["--set", "quorum.linger_ms=120000"] * command.startswith("launch")
+        project.byzsgd(*shlex.split(command), *patience)
+    assert (project.output(directory="runs/flower") / "final_model.npz").exists()

@@ -1,0 +1,71 @@
+import ByzFields
+import ByzProtocol
+import ByzTopology
+import Foundation
+import TestSupport
+import Testing
+
+/// Topologies that name a Flower app. Tests/Tiers/integrations runs such apps.
+@Suite struct FlowerAppTests {
+  private let directory = TemporaryDirectory()
+  private var path: String { "\(directory.path)/own/run.yaml" }
+
+  private func read(_ assignments: String...) throws -> Topology {
+    let text = """
+      model: {flower: app, run_config: {rate: 1e-2, name: "3", local: {epochs: 2}}}
+      servers: {count: 1}
+      workers: {nodes: [{id: worker-0}, {id: worker-1, node_config: {shuffles: True, path: a b}}]}
+      """
+    return try Topology(yaml: text, file: path, overriding: assignments)
+  }
+
+  @Test func settingsBecomeArgumentsWithTheirTypes() throws {
+    let arguments = try read().programOptions(of: .worker(1)).arguments
+    #expect(
+      arguments == [
+        "--run-config", #"rate=0.01 name="3" local.epochs=2"#, "--node-config", #"shuffles=true path="a b""#,
+      ])
+  }
+
+  @Test func itIsReadAsItWasWritten() throws {
+    let topology = try read()
+    #expect(try Topology(yaml: topology.yaml, file: path) == topology)
+  }
+
+  @Test func everyRoundIsRecordedUnlessTheTopologySaysOtherwise() throws {
+    let topology = try read("training.gather_every=4")
+    #expect(topology.training.evaluateEvery == 1)
+    #expect(topology.settings.checkpointEvery == 1)
+    #expect(topology.training.gatherEvery == 4)
+  }
+
+  @Test(arguments: [
+    ("model.python=a.py", "give either python or flower, not both"),
+    ("model={python: a.py}", "node_config: applies only to a model with 'flower'"),
+    ("model.processes=2", "applies only to a model with 'python'"),
+    ("model.run_config.rate=[1]", "must be a string, not a list"),
+    ("model.roles={a b: trained}", "without spaces"),
+    ("training.local_steps=2", "a step is one round"),
+    ("data.partition=own", "divides its data itself"),
+  ]) func wrongFieldsAreExplained(assignment: String, message: String) {
+    let error = #expect(throws: TopologyError.self) { try read(assignment) }
+    #expect(error?.problems.joined().contains(message) == true, "\(error?.problems ?? [])")
+  }
+
+  @Test(arguments: [
+    (".", true), ("app", true), ("app/deeper", false), ("../foreign", false), ("linked", false), ("disguised", false),
+    ("received", false),
+  ]) func onlyAnAppInTheTopologysDirectoryRunsWithoutBeingNamed(app: String, mayRun: Bool) throws {
+    for name in ["own", "own/app", "own/app/deeper", "own/received", "foreign"] {
+      try directory.write("", to: "\(name)/pyproject.toml")
+    }
+    try directory.write("", to: "own/received/nodes/log.txt")
+    try directory.write("", to: "own/disguised/README")
+    let links = ["own/linked": "../foreign", "own/disguised/pyproject.toml": "../../foreign/pyproject.toml"]
+    for (link, target) in links {
+      try FileManager.default.createSymbolicLink(atPath: "\(directory.path)/\(link)", withDestinationPath: target)
+    }
+    let permitted = try? CodeConsent(beside: path).permit(read("model.flower=\(app)"), from: path)
+    #expect((permitted != nil) == mayRun)
+  }
+}
