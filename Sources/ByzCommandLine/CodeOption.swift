@@ -113,7 +113,7 @@ extension CodeConsent {
     let whole = try checkingUsage {
       let known = running.computing(with: described)
       let needsRehearsal = servesAll && !(running.isDescribed && running.statesSteps)
-      return try (needsRehearsal ? known.rehearsed(warning: note) : known).described(by: described)
+      return try (needsRehearsal ? known.rehearsed(noting: note) : known).described(by: described)
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
     let named = try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole

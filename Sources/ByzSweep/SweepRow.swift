@@ -45,7 +45,7 @@ struct SweepRow {
     }
   }
 
-  var summary: RunSummary? { if case .ended(let summary) = state { summary.withResultsOfWorkers } else { nil } }
+  var summary: RunSummary? { if case .ended(let summary) = state { withValidations(summary) } else { nil } }
 
   /// The summary with valid results; nil for a failed run.
   var usableSummary: RunSummary? { summary?.outcome == .failed ? nil : summary }
@@ -80,15 +80,21 @@ struct SweptRun {
   }
 }
 
-extension RunSummary {
+extension SweepRow {
   /// If servers measure nothing, as with a Flower app, runs are compared by the honest workers' mean validation.
-  fileprivate var withResultsOfWorkers: RunSummary {
-    guard accuracy == nil, loss == nil, outcome == .completed else { return self }
-    let results = workers.filter(\.honest).compactMap(\.validation).filter { $0.step == steps }
-    var summary = self
-    summary.accuracy = mean(of: results.compactMap(\.accuracy))
-    // A loss that is not finite must not make the mean look better.
-    if results.allSatisfy({ $0.loss != nil }) { summary.loss = mean(of: results.compactMap(\.loss)) }
-    return summary
+  ///
+  /// The last f_w workers never count. Attacks are usually theirs, and a run without attack needs the same data.
+  private func withValidations(_ summary: RunSummary) -> RunSummary {
+    guard summary.accuracy == nil, summary.loss == nil, summary.outcome == .completed else { return summary }
+    let workers = summary.workers.dropLast(run?.topology.quorums.workers.byzantine ?? 0)
+    let results = workers.filter(\.honest).compactMap(\.validation)
+    // A worker whose validation has failed must not make the mean look better.
+    func meanOfAll(_ value: (Validation) -> Double?) -> Double? {
+      results.allSatisfy { $0.step == summary.steps && value($0) != nil } ? mean(of: results.compactMap(value)) : nil
+    }
+    var completed = summary
+    completed.accuracy = meanOfAll(\.accuracy)
+    completed.loss = meanOfAll(\.loss)
+    return completed
   }
 }

@@ -47,7 +47,8 @@ package enum ScriptLength {
     case .known(let optimizerSteps, let steps):
       "training.steps: \(steps) equals the script alone, which takes \(optimizerSteps) steps of its optimizer with the "
         + "data of the first worker; training.steps is that number divided by local_steps"
-    case .rounds(let rounds): "training.steps: \(rounds) equals the app's number of rounds"
+    case .rounds(let rounds):
+      "the app's number of rounds is \(rounds); for sites, pods and sweeps, add training: {steps: \(rounds)} yourself"
     case .unknown(let text): text
     }
   }
@@ -57,21 +58,22 @@ extension Topology {
   /// The same described run, after a rehearsal if it has a Flower app. Unless it states its steps, it gets the app's
   /// number of rounds.
   ///
-  /// - Parameter warn: gets the reason if the rehearsal has failed, although the run may work.
-  /// - Throws: if the app does what no run can do, or would end before the run.
-  package func rehearsed(warning warn: (String) -> Void) throws -> Topology {
+  /// - Parameter note: gets lines for the user.
+  /// - Throws: if the app does what no run can do.
+  package func rehearsed(noting note: (String) -> Void) throws -> Topology {
     guard isFlowerApp, let length = try ScriptLength(in: self) else { return self }
     guard let rounds = length.steps else {
       guard statesSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
-      warn("warning: \(length.sentence)")
+      note("warning: \(length.sentence)")
       return self
     }
     if statesSteps, training.steps > rounds {
-      throw TopologyError(problems: [
-        "training.steps is \(training.steps), but the app ends after \(rounds) rounds; raise its number of rounds in "
-          + "model.run_config"
-      ])
+      // An app that stops early may have more rounds with real models.
+      note(
+        "warning: training.steps is \(training.steps), but the app has ended after \(rounds) rounds of its rehearsal, "
+          + "and a run stops when its app ends; raise the app's number of rounds in model.run_config")
     }
+    if !statesSteps { note("the app has \(rounds) round\(rounds == 1 ? "" : "s"), and each is a step") }
     return with {
       if !statesSteps { $0.training.steps = rounds }
       $0.statesSteps = true

@@ -17,7 +17,7 @@ extension Topology {
       processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
     if model.isFlowerApp {
       let data = node.flatMap { nodes[$0]?.dataPath } ?? model.dataPath
-      options.site = FlowerSite(workers: quorums.workers.indexLimit, data: data)
+      options.site = FlowerSite(workers: quorums.workers.indexLimit, data: data, files: launch.files ?? [])
     }
     return options
   }

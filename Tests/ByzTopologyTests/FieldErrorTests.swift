@@ -53,8 +53,9 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       3, "model: mlp",
       """
-      model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, loss, \
-      optimizer, loop, tensors, statistics, process, processes, arguments, last_arguments, columns, classes, not 'mlp'
+      model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
+      run_config, node_config, roles, loss, optimizer, loop, tensors, statistics, process, processes, arguments, \
+      last_arguments, columns, classes, not 'mlp'
       """
     ),
     Mistake(

@@ -71,7 +71,8 @@ package struct ModelChecks {
 
   private static let withoutCheck =
     "cannot be judged on any example: guessing is known only for classes, for labels and for PyTorch's mean squared "
-    + "error, so it needs the comparison with training alone, and the loss of each example"
+    + "error, so it needs the comparison with training alone, and the loss of each example. A classifier can report "
+    + "its predictions and targets instead"
 
   /// Why the model is poor, the strongest reason first. Each is a sentence without its subject, the model.
   package var findings: [String] { results.compactMap { if case .failed(let text) = $0 { text } else { nil } } }

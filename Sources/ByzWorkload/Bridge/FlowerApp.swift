@@ -10,7 +10,7 @@ package enum FlowerApp {
 
   /// What users should know before a run, as a sentence.
   package static let differences =
-    "all workers train in every round and count the same, so the app's fraction_train and num-examples have no effect"
+    "the app's fraction_train and num-examples have no effect: all workers train, and the rule decides their weights"
 
   /// Whether the program at `path` is an app.
   package static func isProgram(_ path: String) -> Bool { path.pathNames.last == fileName }
@@ -39,6 +39,8 @@ package struct FlowerSite: Encodable, Hashable, Sendable {
   let workers: Int
   /// The absolute path of the directory in which the app finds what it reads by relative paths.
   let data: String
+  /// The patterns of `launch.files`. No file in `data` may replace these, since sites may have compared them.
+  let files: [String]
   /// The directory for what the app writes by relative paths; nil to discard that, and all that it prints.
   var output: String?
   /// The file for what the app prints; nil for standard error.
@@ -46,9 +48,10 @@ package struct FlowerSite: Encodable, Hashable, Sendable {
   /// The number of threads for its libraries, which read that when they are loaded.
   var threads = 1
 
-  package init(workers: Int, data: String) {
+  package init(workers: Int, data: String, files: [String]) {
     self.workers = workers
     self.data = data
+    self.files = files
   }
 }
 

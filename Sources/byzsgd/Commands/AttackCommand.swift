@@ -127,7 +127,7 @@ struct AttackCommand: Command {
     for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
     try requireFiles(of: all, from: topology)
     let model = try first.model.described(seed: first.seed)
-    let honest = try survey(first.computing(with: model).rehearsed(warning: note).described(by: model))
+    let honest = try survey(first.computing(with: model).rehearsed(noting: note).described(by: model))
     if honest.statesSteps, !first.statesSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
     model.release()
     let plan = try AttackPlan(

@@ -55,7 +55,8 @@ extension ModelChoice.Model {
   ///
   /// - Throws: `UsageFailure` if there is none, or it has other frozen tensors than this model was trained with.
   func program(at path: String?, of node: NodeID? = nil, in topology: Topology) throws -> PythonModel {
-    let path = try unwrap(path, "name the Python program of this model")
+    let path = try unwrap(
+      path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
     let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
     let program = FlowerApp.program(named: RunDirectory.absolute(path))
     let wanted = own.isFlowerApp ? "the directory of its Flower app" : "its Python program"

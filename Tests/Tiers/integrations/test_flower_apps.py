@@ -1,5 +1,6 @@
 """Flower apps as the programs of runs. `flower_app` is the app of most tests."""
 
+import base64
 import json
 import os
 import re
@@ -8,11 +9,15 @@ import shutil
 import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import flwr
 import numpy as np
 import pytest
+import yaml
+
+from byzsgd._flower import arrays, workspace
 
 HERE = Path(__file__).parent
 VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
@@ -89,7 +94,8 @@ def needs_strategy(name):
 def test_plain_averaging_gives_the_model_of_flower(project, command, library, strategy):
     needs_strategy(strategy)
     # Servers take the median of statistics, unless these count as trained.
-    project.write(model=", roles: {'*': trained}" * (library == "torch"), library=library, strategy=strategy)
+    roles = ", roles: {1.running_mean: trained, 1.running_var: trained}" * (library == "torch")
+    project.write(model=roles, library=library, strategy=strategy)
     project.run(command)
     expected = project.model_of_flower(library=library, strategy=strategy)
     for worker in range(3):
@@ -102,9 +108,15 @@ def test_plain_averaging_gives_the_model_of_flower(project, command, library, st
     assert ("classes" in project.summary()["workers"][0]["validation"]["sample"]) == (library != "arrays")
 
 
-def test_statistics_and_counters_follow_from_their_names(project):
-    project.write(library="torch")
-    assert "training.steps: 3 equals the app's number of rounds" in project.byzsgd("describe", "run.yaml")
+def test_a_new_normalisation_of_keras_is_recognised_without_names():
+    values = [np.full((3, 2), -0.5), *(np.full(2, value) for value in (0.0, 1.0, 0.0, 0.0, 1.0))]
+    roles = arrays.roles_of({str(position): array for position, array in enumerate(values)}, {})
+    assert list(roles.values()) == ["trained"] * 4 + ["statistic"] * 2
+
+
+def test_statistics_follow_from_their_names_whatever_a_pattern_says(project):
+    project.write(model=", roles: {'*_var': trained}", library="torch")
+    assert "the app's number of rounds is 3" in project.byzsgd("describe", "run.yaml")
     statistics = '{"1.running_mean": [8], "1.running_var": [8], "1.num_batches_tracked": []}'
     assert f"statistics: {statistics}" in (project.path / "run.yaml").read_text()
 
@@ -134,7 +146,7 @@ faults: {server-4: reversed, worker-5: "reversed:scale=10", worker-6: "reversed:
 
 
 def test_a_run_is_resumed_exported_and_evaluated(project):
-    project.write(strategy="Scheduled")
+    project.write(strategy="Scheduled", quirk="directory")
     project.run("launch")
     longer = "--set", "training.steps=5", "--set", "model.run_config.rounds=5"
     assert "add --code " in project.byzsgd("resume", "run", *longer, status=64)
@@ -147,6 +159,8 @@ def test_a_run_is_resumed_exported_and_evaluated(project):
     accuracy = project.summary()["workers"][0]["validation"]["accuracy"]
     assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "model.safetensors", "app", status=6)
     assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "run", "app", status=6)
+    project.write(quirk="no evaluation")
+    assert "KeyError: 'no test data'" in project.byzsgd("evaluate", "model.safetensors", "run.yaml", status=1)
 
 
 def test_the_noise_of_a_mod_does_not_follow_from_the_seed(project):
@@ -212,7 +226,8 @@ def test_an_array_that_changes_its_shape_is_refused(project):
 
 def test_another_length_than_the_apps_is_named(project):
     project.write(TRUSTED.replace("count: 3", "count: 1"))
-    assert "the app ends after 3 rounds" in project.run("simulate", "--set", "training.steps=4", status=64)
+    printed = project.run("simulate", "--set", "training.steps=4", directory="longer", status=3)
+    assert "training.steps is 4, but the app has ended after 3 rounds of its rehearsal" in printed
     assert "the app has 3 rounds, but training.steps is 2" in project.run("simulate", "--set", "training.steps=2")
     assert project.rounds() == [1, 2]
 
@@ -263,6 +278,42 @@ workers:
     assert run_config["optimizer.rate"] == 0.01
 
 
+def test_only_large_files_that_are_no_models_are_written_through_links(tmp_path, monkeypatch):
+    monkeypatch.setattr(workspace, "MAX_BYTES", 10)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "private").mkdir()
+    for name, size in {"saved/model": 400, "saved/examples": 4 << 20, "graph/nodes/table": 1}.items():
+        (tmp_path / "app" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "app" / name).write_bytes(bytes(size))
+    (tmp_path / "app/saved/latest").symlink_to("model")
+    (tmp_path / "app/plots").symlink_to(tmp_path / "private")
+    (tmp_path / "app/notes").symlink_to(tmp_path / "private/new")
+    (tmp_path / "output").mkdir()
+    own = workspace.Workspace(str(tmp_path / "output"), str(tmp_path / "app"), str(tmp_path / "app"), [])
+    own.protect_models(400)
+    assert Path("graph/nodes/table").exists()
+    for name in "saved/model", "saved/latest", "saved/examples", "plots/loss", "notes":
+        Path(name).write_text("new")
+    assert os.listdir(tmp_path / "private") == []
+    assert own.close() == [str(tmp_path / "app/saved/examples")]
+    assert (tmp_path / "app/saved/model").read_bytes() == bytes(400)
+    assert sorted(os.listdir(tmp_path / "output/saved")) == ["latest", "model"]
+
+
+def test_a_data_directory_brings_no_module_and_replaces_no_listed_file(tmp_path):
+    for name in "app/agreed.json", "app/sample.csv", "data/agreed.json", "data/sample.csv", "data/signal.py":
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    inputs = workspace.inputs(f"{tmp_path}/data", f"{tmp_path}/app", ["./agreed.json"])
+    assert inputs == {"agreed.json": f"{tmp_path}/app/agreed.json", "sample.csv": f"{tmp_path}/data/sample.csv"}
+
+
+def test_a_site_without_examples_takes_part(project):
+    project.write(quirk="empty site")
+    project.run("simulate")
+    assert ["validation" in worker for worker in project.summary()["workers"]] == [False, True, True]
+
+
 def test_links_in_a_run_directory_do_not_direct_the_apps_writes(project):
     project.write(TRUSTED.replace("count: 3", "count: 1"))
     project.run("launch")
@@ -297,7 +348,8 @@ def free_port():
         return listener.getsockname()[1]
 
 
-def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
+def agree_on_terms(project):
+    """Prepares a run of the site alpha alone."""
     nodes = f"""
 training: {{steps: 3}}
 servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
@@ -306,6 +358,10 @@ workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
     project.write(nodes, library="sklearn")
     project.byzsgd("describe", "run.yaml")
     project.byzsgd("keys", "run.yaml", "--site", "alpha")
+
+
+def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
+    agree_on_terms(project)
     # No import statement names this module.
     module = project.path / "app/trial/with_sklearn.py"
     source = module.read_text()
@@ -317,6 +373,29 @@ workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
     printed = project.run("launch", "--site", "alpha", "--compare-alone")
     assert "training alone" in printed
     assert "model hash" in project.byzsgd("verdict", "run.yaml", "--run-directory", "run")
+
+
+def test_nodes_find_the_app_and_its_terms_in_the_volume_of_a_pod(project):
+    agree_on_terms(project)
+    printed = project.byzsgd("manifests", "run.yaml", "--site", "alpha", "--image", "any")
+    objects = {each["kind"]: each for each in yaml.safe_load_all(printed[printed.index("---\n") :])}
+    texts = {key: base64.b64decode(data).decode() for key, data in objects["ConfigMap"].get("binaryData", {}).items()}
+    texts.update(objects["ConfigMap"]["data"])
+    # The kubelet writes the files into a hidden directory, and links its entries.
+    volume = project.path / "volume"
+    for item in objects["Job"]["spec"]["template"]["spec"]["volumes"][0]["configMap"]["items"]:
+        path = volume / "..data" / item["path"]
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(texts[item["key"]].replace("/etc/byzsgd", str(volume)))
+    for name in os.listdir(volume / "..data"):
+        (volume / name).symlink_to(f"..data/{name}")
+
+    def run_node(node):
+        project.byzsgd("node", node, volume / "topology.yaml", "--keys", "keys", "--run-directory", "run")
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(run_node, ["server-0", "worker-0"]))
+    assert project.rounds() == [1, 2, 3]
 
 
 def test_hosts_get_the_app_over_ssh(project):

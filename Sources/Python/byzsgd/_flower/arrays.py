@@ -14,7 +14,7 @@ from .._data.names import Names
 from .._errors import ProgramError, UnsupportedError, some
 from .._node.arrays import Vector
 from .._node.messages import Description
-from .._roles import COUNTER, STATISTIC, TRAINED, assigned, possible_statistics
+from .._roles import COUNTER, STATISTIC, TRAINED, are_positions, assigned, possible_statistics
 
 Arrays = dict[str, NDArray[Any]]
 
@@ -107,14 +107,20 @@ class Layout:
 def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
     """The role of each array: the one that the topology names, or else the one that follows from its name and type."""
     roles = assigned({name: array.dtype.kind != "f" for name, array in arrays.items()}, None)
-    undecided = possible_statistics(arrays)
+    normalisations = new_normalisations(arrays)
+    roles.update((name, STATISTIC) for layer in normalisations for name in layer[2:])
+    known = {name for name, role in roles.items() if role == STATISTIC}
     for pattern, role in patterns.items():
         if role not in (TRAINED, STATISTIC, COUNTER):
             raise ProgramError(f"roles: {pattern} must be {TRAINED}, {STATISTIC} or {COUNTER}, not {role!r}")
         names = [name for name in arrays if name == pattern or fnmatchcase(name, pattern)]
         if not names:
             raise ProgramError(f"roles: no array is called {pattern!r}; the app has {some(list(arrays))}")
-        roles.update(dict.fromkeys(names, role))
+        # Only its own name takes the median from a statistic.
+        roles.update((name, role) for name in names if name == pattern or name not in known)
+    explained = {name for layer in normalisations for name in layer}
+    suspects = possible_statistics(arrays)
+    undecided = [name for pair in zip(suspects[::2], suspects[1::2]) if pair[1] not in explained for name in pair]
     if undecided and not patterns:
         example = ", ".join(f"{name}: {STATISTIC}" for name in undecided[-2:])
         raise ProgramError(
@@ -123,3 +129,15 @@ def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
             f"write {{'*': {TRAINED}}} if there are none"
         )
     return roles
+
+
+def new_normalisations(arrays: Arrays) -> list[list[str]]:
+    """The positions of the scale, offset, mean and variance of each untrained batch normalisation of Keras."""
+    names = list(arrays) if are_positions(arrays) else []
+
+    def is_new(layer: list[str]) -> bool:
+        shape = arrays[layer[0]].shape
+        return all(np.array_equal(arrays[name], np.full(shape, value)) for name, value in zip(layer, (1, 0, 0, 1)))
+
+    layers = (names[start : start + 4] for start in range(len(names) - 3))
+    return [layer for layer in layers if arrays[layer[0]].ndim == 1 and is_new(layer)]

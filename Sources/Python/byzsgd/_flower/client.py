@@ -18,6 +18,7 @@ from .._errors import ProgramError, warn
 from .._files import open_within
 from .._node.bridge import Bridge
 from .._node.messages import GradientRequest
+from .._node.metrics import measurement
 from .._node.sample import validation
 from .._node.secret import expanded, fill_generators
 from .._node.state_files import save_state, saved_states
@@ -70,8 +71,9 @@ class Client:
             error = Error(code=0, reason=Bridge.open().explain(exception))
         if error:
             warn(f"the ClientApp has not evaluated the model: {error.reason}")
-            return error, None
-        return reply.content, validation_in(reply.content, observer)
+            # An empty result, so that the site does not drop out of a comparison unnoticed.
+            return error, measurement(None)
+        return reply.content, None if has_no_examples(reply.content) else validation_in(reply.content, observer)
 
     def _call(self, message: Message, request: GradientRequest, keeps_state: bool) -> Message:
         state = self._state if keeps_state else copy.deepcopy(self._state)
@@ -145,6 +147,18 @@ def take(metrics: dict[str, Any], patterns: tuple[str, ...]) -> float | None:
             if not isinstance(value, list) and re.fullmatch(pattern, name.lower()):
                 return metrics.pop(name)
     return None
+
+
+def has_no_examples(content: RecordDict) -> bool:
+    return take(metrics_in(content), EXAMPLES_NAMES) == 0
+
+
+def count_as_one(content: RecordDict) -> RecordDict:
+    """Gives a reply without examples one, since a strategy divides by the sum over its copies."""
+    for record in content.metric_records.values():
+        for name in [name for name in record if re.fullmatch(EXAMPLES_NAMES[0], name.lower()) and record[name] == 0]:
+            record[name] = 1
+    return content
 
 
 def training_loss(content: RecordDict) -> float | None:

@@ -25,10 +25,13 @@ def serve(bridge: Bridge, path: str, arguments: list[str]) -> None:
     # Libraries of the app may read them.
     del sys.argv[1:]
     output = bridge.app.get("output")
-    workspace = Workspace(output, [bridge.app["data"], project.directory])
+    workspace = Workspace(output, bridge.app["data"], project.directory, bridge.app["files"])
+    # Child processes import from the app's directory, whose modules the user has read, and not from the working one.
+    os.environ["PYTHONSAFEPATH"] = "1"
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [project.directory, os.environ.get("PYTHONPATH")]))
     # Only a worker's own process has results, and others would print those of invented replies.
     with printing_to(bridge.app.get("log") if output else os.devnull):
-        site = Site(bridge, project)
+        site = Site(bridge, project, workspace)
         site.run(bridge.app["workers"])
         if changed := workspace.close():
             warn(

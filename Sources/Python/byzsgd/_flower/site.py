@@ -14,23 +14,24 @@ initial model. Rounds that a slow or restarted worker has missed get the common 
 from __future__ import annotations
 
 import copy
-import os
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NoReturn
 
 import numpy as np
 from flwr.app import Context, Error, Message, MetricRecord, RecordDict
 
 from .._errors import ProgramError, UnsupportedError, warn
-from .._node.bridge import Bridge
+from .._node.bridge import Bridge, NodeGone
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest
 from .._node.metrics import finite, measurement
 from .arrays import Arrays, Layout, arrays_in, record_of
-from .client import Client, training_loss
+from .client import Client, count_as_one, has_no_examples, training_loss
 from .grid import RUN_ID, SERVER_ID, Abort, SiteGrid
 from .project import Project
+from .workspace import Workspace
 
 MAX_REHEARSED_ROUNDS = 10_000
+MAX_ATTEMPTS = 10
 
 OTHER_AVERAGE = (
     "the strategy changes the average of the sites' arrays, as FedAdam, FedAvgM, FedMedian and central differential "
@@ -45,8 +46,9 @@ class Site:
     replies, which also show whether its strategy averages.
     """
 
-    def __init__(self, bridge: Bridge, project: Project) -> None:
+    def __init__(self, bridge: Bridge, project: Project, workspace: Workspace) -> None:
         self._bridge = bridge
+        self._workspace = workspace
         self._project = project
         self._server_app = project.load("serverapp")
         self._client_app = project.load("clientapp")
@@ -75,21 +77,33 @@ class Site:
         self._is_average_kept = True
 
     def run(self, workers: int) -> None:
-        """Runs the ServerApp to its end."""
-        context = Context(RUN_ID, SERVER_ID, {}, RecordDict(), dict(self._project.run_config))
-        try:
-            self._server_app(SiteGrid(workers, self._exchange), context)
-            return
-        except Abort as abort:
-            raise (abort.__cause__ or abort) from None
-        except Exception:
-            if not (self._has_invented and self._may_invent):
+        """Runs the ServerApp to its end. If it has to start again, all rounds so far count as missed."""
+        for attempt in range(1, MAX_ATTEMPTS + 1):
+            context = Context(RUN_ID, SERVER_ID, {}, RecordDict(), dict(self._project.run_config))
+            self._rounds = 0
+            self._average = None
+            try:
+                self._server_app(SiteGrid(workers, self._exchange), context)
+                return
+            except Abort as abort:
+                raise (abort.__cause__ or abort) from None
+            except (NodeGone, KeyboardInterrupt, SystemExit):
                 raise
-        # The strategy may need metrics that only the ClientApp knows. All rounds so far now count as missed.
-        self._may_invent = False
-        self._rounds = 0
-        self._average = None
-        self.run(workers)
+            # Older versions of Flower do not derive their errors from Exception.
+            except BaseException as error:
+                if attempt == MAX_ATTEMPTS or not self._remove_cause(error):
+                    raise
+
+    def _remove_cause(self, error: BaseException) -> bool:
+        """Returns whether an error of the ServerApp may have had a cause that it would not have in Flower."""
+        # It has run here before, and makes a directory.
+        if isinstance(error, FileExistsError) and self._workspace.make_room(error.filename):
+            return True
+        # Its strategy needs metrics that only the ClientApp knows.
+        if self._has_invented and self._may_invent:
+            self._may_invent = False
+            return True
+        return False
 
     def end(self) -> None:
         """Gives the answer that is due after the ServerApp has ended."""
@@ -98,9 +112,7 @@ class Site:
         request = self._request
         if request.measures_length:
             self._bridge.answer_gradient(request, GradientAnswer(loss=None, steps_alone=self._rounds))
-            # The process goes on to tell the initial model.
-            self._next_request()
-            raise AssertionError("a process that has rehearsed is no worker's")
+            self._serve_without_app()
         if self._rounds != request.steps:
             warn(
                 f"the app has {self._rounds} rounds, but training.steps is {request.steps}: make them equal, since "
@@ -163,7 +175,7 @@ class Site:
             return RecordDict({key: record_of(model), "metrics": MetricRecord({"num-examples": 1})})
         if self._trained is None:
             self._trained = self._client.train(self._for_client(message), self._request, is_missed=True)
-        return with_arrays(self._trained, model)
+        return count_as_one(with_arrays(self._trained, model))
 
     def _rehearsed_models(self, count: int) -> list[Arrays]:
         """Models whose mean differs from their median, from each of them, and from the previous mean."""
@@ -191,14 +203,19 @@ class Site:
         if not is_common:
             # The app measures another model, such as its best one.
             reply, _ = self._client.evaluate(self._for_client(message, is_common=False), request, is_missed)
-            return [Message(reply, reply_to=message)]
+            return replies_to(message, reply)
         if self._evaluation is None or not is_missed:
             self._evaluation, self._validation = self._client.evaluate(self._for_client(message), request, is_missed)
         if request.is_final and request.stays_at_site:
-            self._confirm_final_model()
+            if isinstance(self._evaluation, Error):
+                raise ProgramError(
+                    f"the ClientApp has not evaluated the model: {self._evaluation.reason}. If it needs its "
+                    "context.state, evaluate the directory of a launched run, and name its worker with --node"
+                )
             # A verdict needs no more of the app.
-            os._exit(0)
-        return [Message(copy.deepcopy(self._evaluation), reply_to=message)]
+            self._confirm_final_model()
+            self._serve_without_app()
+        return replies_to(message, self._evaluation)
 
     def _has_average(self, content: RecordDict) -> bool:
         """Whether a message has the average of the last replies."""
@@ -214,6 +231,7 @@ class Site:
 
     def _begin(self, initial: Arrays) -> None:
         self._layout = Layout(initial, self._project.roles)
+        self._workspace.protect_models(sum(array.nbytes for array in initial.values()))
         self._requests = self._bridge.requests(self._layout.description(initial))
         self._accept(self._next_request())
         self._client = Client(self._client_app, self._project, self._request)
@@ -235,6 +253,11 @@ class Site:
             self._bridge.answer_evaluation(measurement(None))
         return request
 
+    def _serve_without_app(self) -> NoReturn:
+        """Goes on to tell the initial model, until the node ends this process."""
+        self._next_request()
+        raise AssertionError("a worker's rounds need a new process")
+
     def _accept(self, request: GradientRequest) -> None:
         if request.poison:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the app knows")
@@ -249,6 +272,13 @@ class Site:
             warn("the run has stopped before its last step, so the ServerApp ends with the last common model")
         has_validation = request.validates and self._validation
         self._bridge.answer_with_warnings({"validation": self._validation} if has_validation else {})
+
+
+def replies_to(message: Message, evaluation: RecordDict | Error) -> list[Message]:
+    """A strategy can fail if its only reply is an error, or has no examples."""
+    if isinstance(evaluation, Error) or has_no_examples(evaluation):
+        return []
+    return [Message(copy.deepcopy(evaluation), reply_to=message)]
 
 
 def only_arrays(content: RecordDict, sender: str) -> Arrays:

@@ -23,6 +23,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from fnmatch import fnmatchcase
+from typing import Any
 
 RUNNING = ".running"
 # How many directories above the data directory an app can see.
@@ -30,6 +32,8 @@ MAX_PARENTS = 3
 # For all copies together, and for the links in one of these directories.
 MAX_BYTES = 128 << 20
 MAX_FILES = 2000
+# How many larger files are copied because they may be models.
+MAX_MODELS = 4
 
 
 class Workspace:
@@ -37,24 +41,27 @@ class Workspace:
 
     Args:
         output: The directory for what the app writes; None to discard that.
-        sources: The directories with the inputs. The first one that has a name provides it.
+        data: The data directory.
+        app: The app's directory. An entry of `data` replaces one with the same name, unless that is agreed on.
+        listed: The patterns of `launch.files`. Sites agree on these files, and on all modules.
     """
 
-    def __init__(self, output: str | None, sources: list[str]) -> None:
+    def __init__(self, output: str | None, data: str, app: str, listed: list[str]) -> None:
         self._is_temporary = output is None
         self._output = output or tempfile.mkdtemp(prefix="byzsgd-app-")
-        self._sources = [os.path.realpath(source) for source in sources]
-        # The times at which the linked inputs were last changed, by path.
+        self._data = os.path.realpath(data)
+        self._inputs = inputs(self._data, os.path.realpath(app), listed)
+        # The times at which linked inputs were last changed, by their paths in the working directory.
         self._linked: dict[str, int] = {}
-        self._guard = self._start_guard()
+        self._guard = self._start_guard([self._data, os.path.realpath(app), listed])
         # The run directory may come from another person, whose links would direct the app's writes to any file.
         for parent, directories, files in os.walk(self._output):
             for path in filter(os.path.islink, (os.path.join(parent, name) for name in directories + files)):
                 os.unlink(path)
-        tidy(self._output, self._sources)
+        tidy(self._output, self._data, self._inputs)
         set_aside(os.path.join(self._output, RUNNING))
-        *parents, (working, _) = levels(self._output, self._sources)
-        earlier = os.listdir(self._output)
+        *parents, (working, _) = levels(self._output, self._data)
+        earlier = [name for name in os.listdir(self._output) if not is_module(os.path.join(self._output, name))]
         os.makedirs(working)
         for name in earlier:
             os.rename(os.path.join(self._output, name), os.path.join(working, name))
@@ -62,23 +69,42 @@ class Workspace:
             with contextlib.suppress(OSError):
                 for name in set(sorted(os.listdir(source))[:MAX_FILES]) - set(os.listdir(path)):
                     os.symlink(os.path.join(source, name), os.path.join(path, name))
-        self._add_inputs(working)
+        self._working = working
+        self._add_inputs()
         os.chdir(working)
+
+    def protect_models(self, model_bytes: int) -> None:
+        """Copies the newest linked files that could hold a model of this size, since the app may save its own there."""
+        sizes = {name: size_of(self._source(name)) for name in self._linked}
+        possible = [name for name, size in sizes.items() if model_bytes / 4 <= size <= 4 * model_bytes + (1 << 20)]
+        for name in sorted(possible, key=self._linked.__getitem__)[-MAX_MODELS:]:
+            os.unlink(os.path.join(self._working, name))
+            del self._linked[name]
+            self._copy(name)
+
+    def make_room(self, path: object) -> bool:
+        """Renames what the app wants to create at `path`. Returns False unless that is in the working directory."""
+        absolute = os.path.abspath(path) if isinstance(path, (str, os.PathLike)) else ""
+        is_own = f"{os.path.realpath(os.path.dirname(absolute))}/".startswith(f"{os.path.realpath(self._working)}/")
+        if not absolute or not is_own or not os.path.lexists(absolute):
+            return False
+        set_aside(absolute)
+        return True
 
     def close(self) -> list[str]:
         """Leaves only what the app has written. Returns the linked inputs that have changed meanwhile."""
         if not self._is_temporary:
-            tidy(self._output, self._sources)
+            tidy(self._output, self._data, self._inputs)
             os.chdir(self._output)
             self._guard.kill()
-        return [path for path, changed in self._linked.items() if modified_at(path) != changed]
+        return [self._source(name) for name, time in self._linked.items() if modified_at(self._source(name)) != time]
 
-    def _start_guard(self) -> subprocess.Popen[bytes]:
+    def _start_guard(self, sources: list[Any]) -> subprocess.Popen[bytes]:
         directory = os.open(self._output, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
         # Waits for the guard of this worker's previous process. Some file systems have no locks.
         with contextlib.suppress(OSError):
             fcntl.flock(directory, fcntl.LOCK_EX)
-        order = json.dumps([os.getpid(), self._output, None if self._is_temporary else self._sources])
+        order = json.dumps([os.getpid(), self._output, None if self._is_temporary else sources])
         silent = subprocess.DEVNULL
         guard = subprocess.Popen(
             [sys.executable, "-I", "-S", os.path.abspath(__file__), order],
@@ -91,83 +117,106 @@ class Workspace:
         os.close(directory)
         return guard
 
-    def _add_inputs(self, working: str) -> None:
-        own = os.path.realpath(working)
-        costs = {
-            path: None if own.startswith(f"{path}/") or is_never_output(path) else cost_of_copy(path)
-            for path in inputs(self._sources).values()
-        }
-        copied_bytes = 0.0
-        copied_files = 0
-        for path, cost in sorted(costs.items(), key=lambda item: item[1] or (math.inf, 0)):
-            size, files = cost or (math.inf, 0)
-            copied_bytes += size
-            copied_files += files
-            target = os.path.join(working, os.path.basename(path))
-            if copied_bytes <= MAX_BYTES and copied_files <= MAX_FILES:
-                copy(path, target)
-                continue
-            set_aside(target)
-            os.symlink(path, target)
-            if cost:
-                self._linked[path] = modified_at(path)
+    def _add_inputs(self) -> None:
+        own = os.path.realpath(self._working)
+        files: list[str] = []
+        for name, path in self._inputs.items():
+            if own.startswith(f"{path}/") or is_never_output(path):
+                self._link(name)
+            elif found := contents(path):
+                for directory in found[0]:
+                    self._make_directory(name + directory.removeprefix(path))
+                files += [name + file.removeprefix(path) for file in found[1]]
+            else:
+                self._link(name, is_watched=True)
+        total = 0.0
+        for count, name in enumerate(sorted(files, key=lambda name: size_of(self._source(name)))):
+            total += size_of(self._source(name))
+            if total <= MAX_BYTES and count < MAX_FILES:
+                self._copy(name)
+            else:
+                self._link(name, is_watched=True)
+
+    def _make_directory(self, name: str) -> None:
+        path = os.path.join(self._working, name)
+        if not os.path.isdir(path):
+            set_aside(path)
+            os.mkdir(path)
+
+    def _source(self, name: str) -> str:
+        """The input for a path in the working directory."""
+        first, slash, rest = name.partition("/")
+        return self._inputs[first] + slash + rest
+
+    def _copy(self, name: str) -> None:
+        set_aside(os.path.join(self._working, name))
+        shutil.copy2(self._source(name), os.path.join(self._working, name))
+
+    def _link(self, name: str, is_watched: bool = False) -> None:
+        set_aside(os.path.join(self._working, name))
+        os.symlink(self._source(name), os.path.join(self._working, name))
+        if is_watched:
+            self._linked[name] = modified_at(self._source(name))
 
 
-def levels(output: str, sources: list[str]) -> list[tuple[str, str]]:
+def levels(output: str, data: str) -> list[tuple[str, str]]:
     """The directories from `.running` down to the working directory, each with the directory that it stands for."""
-    shown = [sources[0]]
+    shown = [data]
     while len(shown) <= MAX_PARENTS and shown[0] != "/":
         shown.insert(0, os.path.dirname(shown[0]))
     return [(os.path.normpath(f"{output}/{RUNNING}/{os.path.relpath(each, shown[0])}"), each) for each in shown]
 
 
-def inputs(sources: list[str]) -> dict[str, str]:
+def inputs(data: str, app: str, listed: list[str]) -> dict[str, str]:
     """The paths of the inputs, by name."""
-    found: dict[str, str] = {}
-    for source in sources:
-        with contextlib.suppress(OSError):
-            found = {**{name: os.path.join(source, name) for name in os.listdir(source)}, **found}
+    tops = [os.path.normpath(pattern).partition("/")[0] for pattern in listed]
+    of_app = entries(app)
+    agreed = {name: path for name, path in of_app.items() if any(fnmatchcase(name, top) for top in tops)}
+    # A child process may import from its working directory.
+    of_data = {name: path for name, path in entries(data).items() if not is_module(path)}
+    return {**of_app, **of_data, **agreed}
+
+
+def entries(directory: str) -> dict[str, str]:
+    paths = {
+        name: os.path.join(directory, name) for name in (os.listdir(directory) if os.path.isdir(directory) else ())
+    }
     # Libraries such as TensorBoard write to `runs`, too.
-    return {name: path for name, path in found.items() if name != "runs" and not os.path.isdir(f"{path}/nodes")}
+    return {name: path for name, path in paths.items() if name != "runs" and os.path.exists(path) and not is_run(path)}
+
+
+def is_module(path: str) -> bool:
+    return path.endswith((".py", ".pyc", ".so")) or os.path.exists(f"{path}/__init__.py")
+
+
+def is_run(path: str) -> bool:
+    return os.path.isdir(f"{path}/nodes") and os.path.exists(f"{path}/topology.yaml")
 
 
 def is_never_output(path: str) -> bool:
     name = os.path.basename(path)
-    is_module = name.endswith(".py") or os.path.exists(f"{path}/__init__.py")
-    return is_module or name in ("data", "env", "keys", "venv", "__pycache__") or name.startswith(".")
+    return is_module(path) or name in ("data", "env", "keys", "venv", "__pycache__") or name.startswith(".")
 
 
-def cost_of_copy(path: str) -> tuple[float, int]:
-    """The bytes and the number of the files at and below `path`. The bytes are infinite if it cannot be copied."""
-    size = 0
-    files = 0
-    pending = [path]
-    try:
-        while pending and files + len(pending) <= MAX_FILES:
-            entry = pending.pop()
-            files += 1
-            is_plain = not os.path.islink(entry) and os.access(entry, os.R_OK) and not entry.endswith(".secret")
-            if is_plain and os.path.isdir(entry):
-                pending += [os.path.join(entry, name) for name in os.listdir(entry)]
-            elif is_plain and os.path.isfile(entry):
-                size += os.path.getsize(entry)
-            else:
-                return math.inf, 0
-    except OSError:
-        return math.inf, 0
-    return (math.inf, 0) if pending else (size, files)
+def contents(path: str) -> tuple[list[str], list[str]] | None:
+    """The directories and the files at and below `path`, also through links; None if they are too many."""
+    if not os.path.isdir(path):
+        return [], [path]
+    directories = []
+    files: list[str] = []
+    for parent, _, names in os.walk(path, followlinks=True):
+        directories.append(parent)
+        # Through a link to nothing, the app could create any file.
+        files += filter(os.path.exists, (os.path.join(parent, name) for name in names))
+        if len(directories) + len(files) > MAX_FILES:
+            return None
+    return directories, files
 
 
-def copy(source: str, target: str) -> None:
-    if os.path.isdir(source):
-        if not os.path.isdir(target):
-            set_aside(target)
-            os.mkdir(target)
-        for name in os.listdir(source):
-            copy(os.path.join(source, name), os.path.join(target, name))
-        return
-    set_aside(target)
-    shutil.copy2(source, target)
+def size_of(path: str) -> float:
+    """In bytes; infinite if `path` cannot be copied, or must not be."""
+    can_copy = os.path.isfile(path) and os.access(path, os.R_OK) and not path.endswith(".secret")
+    return os.path.getsize(path) if can_copy else math.inf
 
 
 def set_aside(path: str) -> None:
@@ -199,12 +248,12 @@ def remove_unchanged(path: str, source: str) -> None:
             os.rmdir(path)
 
 
-def tidy(output: str, sources: list[str]) -> None:
+def tidy(output: str, data: str, sources: dict[str, str]) -> None:
     """Moves what the app has written to `output`. What it has written above its working directory stays where it is."""
-    *parents, (working, _) = levels(output, sources)
+    *parents, (working, _) = levels(output, data)
     if not os.path.isdir(working):
         return
-    for name, source in inputs(sources).items():
+    for name, source in sources.items():
         remove_unchanged(os.path.join(working, name), source)
     for name in os.listdir(working):
         set_aside(os.path.join(output, name))
@@ -217,14 +266,14 @@ def tidy(output: str, sources: list[str]) -> None:
             os.rmdir(path)
 
 
-def guard(parent: int, directory: str, sources: list[str] | None) -> None:
-    """Tidies up once the process `parent` has ended. Without `sources`, the directory is a temporary one."""
+def guard(parent: int, directory: str, sources: list[Any] | None) -> None:
+    """Tidies up once the process `parent` has ended. `sources` are the arguments of `inputs`; None to remove all."""
     while os.getppid() == parent:
         time.sleep(0.1)
     if sources is None:
         shutil.rmtree(directory, ignore_errors=True)
     else:
-        tidy(directory, sources)
+        tidy(directory, sources[0], inputs(*sources))
 
 
 if __name__ == "__main__":

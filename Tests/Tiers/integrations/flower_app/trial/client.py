@@ -36,6 +36,11 @@ def library(context):
     return importlib.import_module(f"trial.with_{context.run_config['library']}")
 
 
+def examples(context):
+    is_empty = context.run_config["quirk"] == "empty site" and context.node_config["partition-id"] == 0
+    return 0 if is_empty else data.EXAMPLES
+
+
 def model_in(message):
     return {name: array.numpy() for name, array in message.content["arrays"].items()}
 
@@ -75,7 +80,7 @@ def train(message, context):
         Path("seen.json").write_text(json.dumps([context.node_config, context.run_config]))
         Path("results/read.txt").write_text(Path("words.txt").read_text() + Path("../beside.txt").read_text())
     arrays = ArrayRecord({name: Array(np.asarray(array)) for name, array in model.items()})
-    metrics = MetricRecord({"num-examples": data.EXAMPLES, "own": 1})
+    metrics = MetricRecord({"num-examples": examples(context), "own": 1})
     return Message(RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=message)
 
 
@@ -88,5 +93,5 @@ def evaluate(message, context):
         Path(context.run_config["fifo"]).write_text("x")
     Path("rounds.json").write_text(json.dumps(trained_rounds(context)))
     metrics = library(context).metrics(model_in(message), *data.share(context.node_config))
-    metrics = MetricRecord({**metrics, "num-examples": data.EXAMPLES, "own": 1})
+    metrics = MetricRecord({**metrics, "num-examples": examples(context), "own": 1})
     return Message(RecordDict({"metrics": metrics}), reply_to=message)

@@ -1,4 +1,5 @@
 import importlib
+import os
 
 import numpy as np
 from flwr.app import Array, ArrayRecord, ConfigRecord, Message, RecordDict
@@ -34,6 +35,8 @@ STRATEGIES = {
 def main(grid, context):
     config = context.run_config
     model = importlib.import_module(f"trial.with_{config['library']}").initial()
+    if config["quirk"] == "directory":
+        os.mkdir("plots")
     if config["quirk"] == "query":
         grid.send_and_receive([Message(RecordDict(), node, "query") for node in grid.get_node_ids()])
     if config["quirk"] == "normalised":

@@ -6,7 +6,7 @@ from trial.data import FEATURES
 
 
 def initial():
-    return {"weight": np.zeros(FEATURES), "bias": np.zeros(())}
+    return {"weight": np.zeros(FEATURES), "bias": np.zeros(1)}
 
 
 def chances(model, inputs):
