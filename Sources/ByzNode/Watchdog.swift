@@ -64,6 +64,9 @@ final class Watchdog {
       of: id, at: step, for: time, silent: silent, isStalled: isStalled,
       mayAwaitPrograms: topology.model.python != nil && stall.mayAwaitPrograms(after: time))
     log.logger.notice("\(message)")
+    if isStalled, id.role == .worker, step > 0 || wasRestarted, !topology.hasQuorum(for: id, without: silent) {
+      log.logger.notice("\(Topology.adviceAfterMissedEnd)")
+    }
     guard !topology.quorums.hasServerMajority, wasRestarted else { return }
     log.logger.notice(
       """

@@ -64,7 +64,11 @@ package struct RunStall {
       let new = nodes.sorted().filter { named.insert($0).inserted }
       return new.isEmpty ? nil : "\(new.map(\.description).joined(separator: ", ")) (\(reason))"
     }
-    return parts.isEmpty ? "a quorum; no node is known to be missing" : parts.joined(separator: "; ")
+    if parts.isEmpty { return "a quorum; no node is known to be missing" }
+    let servers = run.topology.quorums.servers
+    let lacksServers = accused.count { $0.role == .server } > servers.count - servers.quorum
+    let mayHaveMissedEnd = run.site != nil && run.step > 0 && lacksServers
+    return (parts + (mayHaveMissedEnd ? [Topology.adviceAfterMissedEnd] : [])).joined(separator: "; ")
   }
 }
 

@@ -98,6 +98,19 @@ import Testing
     #expect(actions.map(Transcript.describe).contains("finish") == hasCompleted)
   }
 
+  /// The last of four workers are not done. They are silent after the last step, or keep asking.
+  @Test(arguments: [(1, false, 15), (1, true, 30), (2, false, 300)])
+  func aServerWaitsForUnfinishedWorkersOnlySoLong(unfinished: Int, keepsAsking: Bool, seconds: Int) {
+    var machine = server()
+    for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }
+    for index in 0..<4 - unfinished { _ = machine.handle(.received(.done, from: .worker(index)), at: .zero) }
+    let end = stride(from: 3, through: 600, by: 3).first { time in
+      if keepsAsking { _ = machine.handle(.received(.request(.model, step: 10), from: .worker(3)), at: .seconds(time)) }
+      return machine.handle(.timer(.linger), at: .seconds(time)).map(Transcript.describe).contains("finish")
+    }
+    #expect(end == seconds)
+  }
+
   @Test func aServerThatCannotResumeAsksForAnotherGeneration() {
     var machine = server(.unknown, saved: [5], among: (5, 1))
     for index in 1...3 {

@@ -102,6 +102,31 @@ import Testing
     #expect(progress.line.contains("steps/s"), "\(progress.line)")
   }
 
+  @Test(arguments: [1, 2]) func aSiteThatMayHaveMissedTheEndIsToldWhatToDo(silentServers: Int) throws {
+    let servers = (0..<5).map { "{id: server-\($0), site: alpha, address: \"tcp://localhost:700\($0)\"}" }
+    let text = """
+      model: {analytic: quadratic}
+      training: {steps: 40}
+      servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
+      workers: {byzantine: 0, nodes: [{id: worker-0, site: beta}]}
+      """
+    let fixture = try TemporaryRunDirectory(Topology(yaml: text, file: "sites.yaml"))
+    try fixture.directory.mark(asOfSite: "beta")
+    var metrics = ""
+    for event in [MetricsEvent.started(at: 1_000), .ready, .estimated(step: 38, loss: 1, servers: [], source: .median)]
+    {
+      MetricsLine(seconds: 1, event: event).write(to: &metrics)
+    }
+    try Data(metrics.utf8).write(to: URL(filePath: fixture.directory.metrics(of: .worker(0))))
+    let silent = (0..<silentServers).map { "server-\($0) (no answer)" }.joined(separator: ", ")
+    try Data("stalled at step 39 for 10 s: needs 4 of 5 servers; silent: \(silent)\n".utf8)
+      .write(to: URL(filePath: fixture.directory.log(of: .worker(0))))
+    var progress = RunProgress(of: fixture.topology, in: fixture.directory)
+    progress.sight = RunStall.Sight(launchedAt: 1_000, down: [], unreachable: [])
+    for time in [2_000.0, 3_000] { progress.update(now: time) }
+    #expect(progress.line.contains("byzsgd collect") == (silentServers == 2), "\(progress.line)")
+  }
+
   @Test func everyNodeHasARow() throws {
     let fixture = try TemporaryRunDirectory.withAttackers()
     var progress = RunProgress(of: fixture.topology, in: fixture.directory)

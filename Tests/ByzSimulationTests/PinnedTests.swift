@@ -31,10 +31,13 @@ import Testing
     }
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 17) }
+  @Test func allArePinned() { #expect(Self.names.count == 21) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),
+    ("final-model-withheld-after-done", .forgottenWorkers, .liveness),
+    ("only-server-cut-off-at-the-end", .forgottenWorkers, .liveness),
+    ("one-worker-cut-off-at-the-end", .forgottenWorkers, .liveness),
     ("one-server-survives-an-outage", .frozenClaims, .rollback),
     ("servers-divided-by-replayed-models", .newestCheckpointsOnly, .liveness),
   ])

@@ -62,7 +62,9 @@ import Testing
     let schedules = Self.scenarios.map(\.schedule)
     let names = Set(Self.scenarios.flatMap { $0.faults.values.flatMap { $0.parts.map(\.name) } })
     #expect(
-      names == ["reversed", "random", "crash", "partial", "little-is-enough", "arbitrary", "complain", "rollback"])
+      names == [
+        "reversed", "random", "crash", "partial", "little-is-enough", "arbitrary", "complain", "rollback", "silent",
+      ])
     #expect(Self.scenarios.contains { Set($0.schedule.restarts.map(\.node)).count == $0.quorums.nodeIDs.count })
     #expect(schedules.contains { $0.late != nil })
     #expect(schedules.contains { $0.loss != nil })

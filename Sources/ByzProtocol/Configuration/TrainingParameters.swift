@@ -401,7 +401,8 @@ extension ProtocolSettings {
         + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
     .integer(
       "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
-      "How long a node stays after its last step, to answer nodes that have not finished yet."),
+      "How long a node stays after its last step, to answer nodes that have not finished yet. Servers [stay longer]"
+        + "(../concepts/protocol.md#the-end-of-a-run) while workers may lack the final model."),
     .integer(
       "retained_steps", \.retainedSteps, in: 2...1000, agreed: .needed,
       "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),

@@ -161,8 +161,9 @@ struct WaitPolicy {
   }
 
   func wait(for kind: VectorKind, step: Int) -> QuorumWait {
-    // At step 0, processes start one after the other.
-    let parts = step == 0 ? [configuration.startGraceMilliseconds] : delay.map { Array($0.current) } ?? []
+    // At step 0, processes start one after the other. Its gather comes after the waits that have given them time.
+    let isStart = step == 0 && kind != .gatherModel
+    let parts = isStart ? [configuration.startGraceMilliseconds] : delay.map { Array($0.current) } ?? []
     // More momentums improve the aggregate, while the models of honest servers are similar.
     //
     // Synchronous runs need larger fractions. Servers that miss different momentums get different models, which costs
@@ -180,7 +181,7 @@ struct WaitPolicy {
       limit: configuration.settings.graceMilliseconds)
     return QuorumWait(
       kind, step: step, round: round(of: kind, at: step), graceInParts: parts.filter { $0 > 0 },
-      orShare: step == 0 ? nil : share)
+      orShare: isStart ? nil : share)
   }
 
   func scheduleRetry(of wait: QuorumWait, at time: Duration) -> Action {

@@ -3,6 +3,16 @@
 /// A node that has ended is not started again. If it ended while too many servers were down, these could never
 /// complete. So it waits until q_ps servers have completed the run, in any generation, and repeats steps with them if
 /// necessary. It gives up when nothing has happened for 100 times as long as it lingers otherwise.
+///
+/// That does not show that workers can get the final model: a Byzantine server can say that it is done and withhold
+/// its model, and messages can be lost. So a server also waits for the workers that have taken part and are not done:
+///
+/// | such workers | what that shows | the server waits |
+/// | --- | --- | --- |
+/// | more than f_w | an honest one is among them | as long as for servers |
+/// | 1 to f_w | nothing: they may have crashed, or lie | while a peer that is not done has recently sent anything |
+///
+/// Attackers can prolong the second wait, but only to `maxDoubtfulWaits` times `linger_ms`.
 struct Completion {
   /// What the machine of this generation does.
   enum Stage {
@@ -18,7 +28,13 @@ struct Completion {
   /// How often in a row the timer has ended without any progress.
   private var idleWaits = 0
 
+  /// How often the timer has ended while only faulty nodes may have needed this one.
+  private var doubtfulWaits = 0
+  /// When each peer last sent anything to this process.
+  private var lastHeard: [NodeID: Duration] = [:]
+
   private static let maxIdleWaits = 100
+  private static let maxDoubtfulWaits = 10
 
   init(of id: NodeID, in configuration: ProtocolConfiguration) {
     self.id = id
@@ -32,6 +48,8 @@ struct Completion {
     stage = .training
     return state.result == nil ? [] : [timer]
   }
+
+  mutating func hear(_ peer: NodeID, at time: Duration) { lastHeard[peer] = time }
 
   mutating func noteProgress() { idleWaits = 0 }
 
@@ -64,15 +82,27 @@ struct Completion {
   /// What a node with a result does when its timer has ended; nil if its machine shall end the node.
   ///
   /// - Parameter isStalled: whether the run has made no step for long. Steps that are repeated may be slow.
-  mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool) -> [Action]? {
+  mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration) -> [Action]? {
     let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
-    if lacksServers || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
+    let unfinished = lastHeard.filter { !state.finished.contains($0.key) && !state.convicted.contains($0.key) }
+    // Only servers hear from workers.
+    let workers = unfinished.keys.count { $0.role == .worker }
+    let isNeeded = workers > configuration.quorums.workers.byzantine
+    if lacksServers || isNeeded || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
       if stage == .lingering || isStalled { idleWaits += 1 }
       if idleWaits < Self.maxIdleWaits { return [timer] }
+    } else if workers > 0, unfinished.values.contains(where: { time - $0 < configuration.settings.shortOutage }) {
+      doubtfulWaits += 1
+      if doubtfulWaits < Self.maxDoubtfulWaits { return [timer] }
     }
     if stage == .lingering { return nil }
     // The result is of an earlier generation or process.
     guard let last = state.result?.last, let model = last.model else { return [.finish] }
     return [.report(.resumed(step: last.step, parameters: model)), .finish]
   }
+}
+
+extension ProtocolSettings {
+  /// The longest silence of a peer that servers wait out at the end of a run. Each crashed worker can cost that time.
+  fileprivate var shortOutage: Duration { .milliseconds(min(5 * lingerMilliseconds, 15_000)) }
 }

@@ -127,6 +127,7 @@ public struct GenerationMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
+    if case .received(_, let sender, _) = event, peers.contains(sender) { completion.hear(sender, at: time) }
     switch event {
     case .start:
       stallTimeout.restart(at: time)
@@ -145,7 +146,8 @@ public struct GenerationMachine: Machine {
       return tick()
     case .timer(.linger) where lasting.result != nil:
       let isStalled = stallTimeout.isOver(at: time)
-      return completion.endWait(lasting, knowsOfRestart: knowsOfRestart, isStalled: isStalled) ?? process(event)
+      return completion.endWait(lasting, knowsOfRestart: knowsOfRestart, isStalled: isStalled, at: time)
+        ?? process(event)
     case .reconnected(let peer):
       return (voting == .dormant ? [] : sendVote(to: [peer], isWaiting: true)) + process(event, of: peer)
     case .convicted(let peer):

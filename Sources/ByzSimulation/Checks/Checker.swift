@@ -151,7 +151,8 @@ struct Checker {
   }
 
   private func timeout(of wait: Wait) -> Int {
-    let grace = configuration.graceMilliseconds(at: wait.step)
+    // A gather leads to the next step, so it never has the grace period of the start.
+    let grace = configuration.graceMilliseconds(at: wait.kind == .gatherModel ? wait.step + 1 : wait.step)
     if wait.kind == .momentum, configuration.keepsLockstep {
       return configuration.lockstepMilliseconds(at: wait.step, grace: grace) + 2 * (grace + 1)
     }

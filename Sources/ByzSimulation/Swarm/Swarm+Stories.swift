@@ -15,7 +15,9 @@ extension Draw {
     topology.schedule = Schedule(delay: 0.1...pick([1, 2]), gradient: pick([20, 50]))
     topology.settings.retryMilliseconds = pick([10, 20])
     topology.settings.checkpointEvery = max(1, topology.training.steps / pick([4, 10]))
+    var ending = stream(.endings)
     switch integer(0...(isSigned ? 4 : 2)) {
+    case _ where ending.happens(0.3): ending.cutLinksAtTheEnd(in: &topology)
     case 0: leaveBeforeOutages(in: &topology)
     case 1: restartServersInTurn(in: &topology)
     case 2: restartAllButFewServers(in: &topology)
@@ -74,6 +76,33 @@ extension Draw {
     topology.restart(honest[..<2], at: first, after: second - first + absence)
     topology.restart(honest[2...].dropLast() + topology.quorums.workerIDs, at: second, after: absence)
     topology.restart(honest.suffix(1), at: second, after: absence + topology.longAbsence)
+  }
+
+  /// Nodes linger only briefly, and one is cut off for longer than that just before the last step. A Byzantine server
+  /// says that it is done, and withholds its final model from some or all workers.
+  private mutating func cutLinksAtTheEnd(in topology: inout Topology) {
+    let steps = topology.training.steps
+    let hasOneServer = happens(0.25) && !isSigned
+    topology.quorums = Quorums(servers: hasOneServer ? (1, 0) : (5, 1), workers: pick([(4, 1), (7, 2)]))
+    var honest = topology.quorums.serverIDs
+    if !hasOneServer {
+      topology.faults[honest.removeLast()] = pick([
+        FaultSpecification(name: "silent", parameters: ["from": Double(steps)]),
+        FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": Double(steps)]),
+      ])
+    }
+    topology.settings.lingerMilliseconds = pick([200, 500])
+    // With fixed delays, the time of the last step is known well enough.
+    let delay = 0.1
+    topology.schedule.delay = delay...delay
+    let step = topology.schedule.gradient + 2 * delay
+    let from = (Double(steps) * step - time(within: step)).rounded(.down)
+    let length = pick([1.5, 2, 3]) * Double(topology.settings.lingerMilliseconds)
+    let node = happens(0.6) ? pick(honest) : pick(topology.quorums.workerIDs)
+    topology.schedule.cuts = [
+      Schedule.Cut(
+        [node], from: from, to: from + length, direction: pick(Schedule.Cut.Direction.allCases), isLossy: true)
+    ]
   }
 
   /// Gives the run the fewest servers that do not have the known stall, and returns the honest ones in a drawn order.

@@ -27,6 +27,8 @@ struct BuggyMachine: Machine {
   private var checkpointAuthors: [Int: Set<NodeID>] = [:]
   private let adoptionQuorum: Int
   private var hasReportedWait = false
+  private var doneServers: Set<NodeID> = []
+  private let serverQuorum: Int
 
   private static let earlyDistance = 32
 
@@ -35,6 +37,7 @@ struct BuggyMachine: Machine {
     self.bug = bug
     self.signer = signer
     adoptionQuorum = quorums.adoptionQuorum
+    serverQuorum = quorums.servers.quorum
     peers = quorums.nodeIDs.filter { $0 != machine.id }
   }
 
@@ -49,8 +52,15 @@ struct BuggyMachine: Machine {
   }
 
   mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+    if case .received(.done, let sender, _) = event, sender.role == .server { doneServers.insert(sender) }
+    if case (.forgottenWorkers, .timer(.linger)) = (bug, event), doneServers.contains(id),
+      doneServers.count >= serverQuorum
+    {
+      return [.finish]
+    }
     var actions: [Action] = []
     for event in alteredEvents(event) { actions += machine.handle(event, at: time) }
+    for case .send(.done, _) in actions where id.role == .server { doneServers.insert(id) }
     for case .report(let report) in actions {
       if case .adopted = report { skippedSteps.formUnion(step + 1..<max(step + 1, report.step)) }
       if case .resumed = report { hasResumed = true }

@@ -59,6 +59,8 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case newestCheckpointsOnly = "newest-checkpoints-only"
   /// A node ends at its last step, and does not serve the others.
   case noLingering = "no-lingering"
+  /// A server ends after `linger_ms` if a quorum of servers has said that it is done, whatever workers have said.
+  case forgottenWorkers = "forgotten-workers"
   /// A worker whose training loop has ended sends zeros instead of leaving.
   case zerosAfterLoop = "zeros-after-loop"
   /// A worker ends without the model after the last step.

@@ -36,6 +36,7 @@ import Testing
     Case(.noHonestMajority, .quorum, seed: 5_000, steps: 100, .asynchronous),
     Case(.staleMomentum, .quorum, seed: 5_000, steps: 100, .asynchronous),
     Case(.noLingering, .liveness, seed: 20_092, steps: 40, .asynchronous),
+    Case(.forgottenWorkers, .liveness, seed: 5_000, steps: 20, .asynchronous),
     Case(.zerosAfterLoop, .updates, seed: 5_028, steps: 20, .asynchronous),
     Case(.noFinalModel, .result, seed: 5_000, steps: 20, .asynchronous),
     Case(.unforwardedModels, .liveness, seed: 7_451, steps: 40, .signed),
