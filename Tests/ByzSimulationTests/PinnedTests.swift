@@ -31,7 +31,7 @@ import Testing
     }
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 21) }
+  @Test func allArePinned() { #expect(Self.names.count == 23) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),

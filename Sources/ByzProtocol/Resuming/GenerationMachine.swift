@@ -262,7 +262,10 @@ extension GenerationMachine {
   private mutating func receive(_ vote: GenerationVote, from sender: NodeID) -> [Action] {
     guard peers.contains(sender) else { return [.reject(from: sender, .unexpected)] }
     let hadWorkers = agreement.hasWorkers
+    let knewOfRestart = knowsOfRestart
     agreement.note(vote, from: sender, at: now)
+    // A node that returns after the last step first gets time to fetch the final model.
+    if completion.stage == .lingering, !knewOfRestart, knowsOfRestart { stallTimeout.restart(at: now) }
     if !hadWorkers, agreement.hasWorkers { stallTimeout.restart(at: now) }
     return (vote.isWaiting ? sendVote(to: [sender]) : []) + startWatching() + decide()
   }
@@ -279,8 +282,9 @@ extension GenerationMachine {
   private var wantsToLeave: Bool {
     guard id.role == .server else { return false }
     if completion.stage == .lingering {
-      // A server that takes no further step leaves only for the sake of an honest node.
-      if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return true }
+      // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
+      // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
+      if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
       guard completion.mayLackFinalModels(lasting, knowsOfRestart: knowsOfRestart) else { return false }
     }
     return stallTimeout.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
