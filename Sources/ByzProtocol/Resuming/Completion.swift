@@ -5,12 +5,12 @@
 /// necessary. It gives up when nothing has happened for 100 times as long as it lingers otherwise.
 ///
 /// That does not show that workers can get the final model: a Byzantine server can say that it is done and withhold
-/// its model, and messages can be lost. So a server also waits for the workers that have taken part and are not done:
+/// its model, and messages can be lost. So a server also waits for the peers that have taken part and are not done:
 ///
-/// | such workers | what that shows | the server waits |
+/// | such peers | what that shows | the server waits |
 /// | --- | --- | --- |
-/// | more than f_w | an honest one is among them | as long as for servers |
-/// | 1 to f_w | nothing: they may have crashed, or lie | while a peer that is not done has recently sent anything |
+/// | more than f_w workers | an honest one is among them | as long as for a quorum of servers |
+/// | any others | nothing: they may have crashed, or lie | while one of them has recently sent anything |
 ///
 /// Attackers can prolong the second wait, but only to `maxDoubtfulWaits` times `linger_ms`.
 struct Completion {
@@ -85,13 +85,12 @@ struct Completion {
   mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration) -> [Action]? {
     let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
     let unfinished = lastHeard.filter { !state.finished.contains($0.key) && !state.convicted.contains($0.key) }
-    // Only servers hear from workers.
-    let workers = unfinished.keys.count { $0.role == .worker }
-    let isNeeded = workers > configuration.quorums.workers.byzantine
+    let isNeeded = unfinished.keys.count { $0.role == .worker } > configuration.quorums.workers.byzantine
     if lacksServers || isNeeded || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
       if stage == .lingering || isStalled { idleWaits += 1 }
       if idleWaits < Self.maxIdleWaits { return [timer] }
-    } else if workers > 0, unfinished.values.contains(where: { time - $0 < configuration.settings.shortOutage }) {
+    } else if id.role == .server, unfinished.values.contains(where: { time - $0 < configuration.settings.shortOutage })
+    {
       doubtfulWaits += 1
       if doubtfulWaits < Self.maxDoubtfulWaits { return [timer] }
     }
@@ -103,6 +102,6 @@ struct Completion {
 }
 
 extension ProtocolSettings {
-  /// The longest silence of a peer that servers wait out at the end of a run. Each crashed worker can cost that time.
+  /// The longest silence of a peer that servers wait out at the end of a run. A crashed node can cost that time.
   fileprivate var shortOutage: Duration { .milliseconds(min(5 * lingerMilliseconds, 15_000)) }
 }

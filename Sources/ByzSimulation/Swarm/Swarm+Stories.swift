@@ -85,12 +85,10 @@ extension Draw {
     let hasOneServer = happens(0.25) && !isSigned
     topology.quorums = Quorums(servers: hasOneServer ? (1, 0) : (5, 1), workers: pick([(4, 1), (7, 2)]))
     var honest = topology.quorums.serverIDs
-    let cutsServer = happens(0.6)
     if !hasOneServer {
       let toNone = FaultSpecification(name: "silent", parameters: ["from": Double(steps)])
       let toSome = FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": Double(steps)])
-      // If all workers happened to get its model, no node would wait for a server that is cut off.
-      topology.faults[honest.removeLast()] = cutsServer ? toNone : pick([toNone, toSome])
+      topology.faults[honest.removeLast()] = pick([toNone, toSome])
     }
     topology.settings.lingerMilliseconds = pick([200, 500])
     // With fixed delays, the time of the last step is known well enough.
@@ -99,7 +97,7 @@ extension Draw {
     let step = topology.schedule.gradient + 2 * delay
     let from = (Double(steps) * step - time(within: step)).rounded(.down)
     let length = pick([1.5, 2, 3]) * Double(topology.settings.lingerMilliseconds)
-    let node = cutsServer ? pick(honest) : pick(topology.quorums.workerIDs)
+    let node = happens(0.6) ? pick(honest) : pick(topology.quorums.workerIDs)
     topology.schedule.cuts = [
       Schedule.Cut(
         [node], from: from, to: from + length, direction: pick(Schedule.Cut.Direction.allCases), isLossy: true)
