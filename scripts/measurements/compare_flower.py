@@ -19,7 +19,7 @@ TOPOLOGIES = Path(__file__).resolve().parents[2] / "topologies"
 APP = TOPOLOGIES / "flower-app"
 SITES = 7
 SHORT = 2
-LONG = 22
+LONG = 32
 REPETITIONS = 3
 
 
@@ -84,12 +84,15 @@ def main(program):
         "`byzsgd launch`": ours("launch"),
     }
     results = {name: [] for name in commands}
+    # Python compiles the modules in the first run.
+    measure(commands["Flower's simulation"](1))
     for _ in range(REPETITIONS):
         for name, command in commands.items():
             short, _ = measure(command(SHORT))
             long, memory = measure(command(LONG))
             per_round = (long - short) / (LONG - SHORT)
             results[name].append((per_round, short - SHORT * per_round, memory))
+            print(f"{name}: {short:.1f} and {long:.1f} s, {memory / 1e6:.0f} MB", file=sys.stderr)
     print("| | processor time of a round | of the start | memory |\n| --- | --- | --- | --- |")
     for name, rows in results.items():
         per_round, start, memory = map(statistics.median, zip(*rows))
