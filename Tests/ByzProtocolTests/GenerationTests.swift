@@ -99,7 +99,7 @@ import Testing
   }
 
   /// The last of four workers are not done. They are silent after the last step, or keep asking.
-  @Test(arguments: [(1, false, 15), (1, true, 30), (2, false, 300)])
+  @Test(arguments: [(1, false, 15), (1, true, 30), (2, false, 60)])
   func aServerWaitsForUnfinishedWorkersOnlySoLong(unfinished: Int, keepsAsking: Bool, seconds: Int) {
     var machine = server()
     for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }

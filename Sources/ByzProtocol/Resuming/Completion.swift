@@ -5,14 +5,8 @@
 /// necessary. It gives up when nothing has happened for 100 times as long as it lingers otherwise.
 ///
 /// That does not show that workers can get the final model: a Byzantine server can say that it is done and withhold
-/// its model, and messages can be lost. So a server also waits for the peers that have taken part and are not done:
-///
-/// | such peers | what that shows | the server waits |
-/// | --- | --- | --- |
-/// | more than f_w workers | an honest one is among them | as long as for a quorum of servers |
-/// | any others | nothing: they may have crashed, or lie | while one of them has recently sent anything |
-///
-/// Attackers can prolong the second wait, but only to `maxDoubtfulWaits` times `linger_ms`.
+/// its model, and messages can be lost. So a server also waits out a short outage of the peers that have taken part and
+/// are not done. They may as well have crashed, or lie, or their `done` was lost, so this wait has a limit in seconds.
 struct Completion {
   /// What the machine of this generation does.
   enum Stage {
@@ -28,13 +22,14 @@ struct Completion {
   /// How often in a row the timer has ended without any progress.
   private var idleWaits = 0
 
-  /// How often the timer has ended while only faulty nodes may have needed this one.
-  private var doubtfulWaits = 0
+  /// How often the timer has ended during what may be an outage.
+  private var outageWaits = 0
   /// When each peer last sent anything to this process.
   private var lastHeard: [NodeID: Duration] = [:]
 
   private static let maxIdleWaits = 100
-  private static let maxDoubtfulWaits = 10
+  /// A node that has just crashed delays the end of a run by this time.
+  private static let maxOutageMilliseconds = 15_000
 
   init(of id: NodeID, in configuration: ProtocolConfiguration) {
     self.id = id
@@ -84,24 +79,26 @@ struct Completion {
   /// - Parameter isStalled: whether the run has made no step for long. Steps that are repeated may be slow.
   mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration) -> [Action]? {
     let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
-    let unfinished = lastHeard.filter { !state.finished.contains($0.key) && !state.convicted.contains($0.key) }
-    let isNeeded = unfinished.keys.count { $0.role == .worker } > configuration.quorums.workers.byzantine
-    if lacksServers || isNeeded || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
+    if lacksServers || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
       if stage == .lingering || isStalled { idleWaits += 1 }
       if idleWaits < Self.maxIdleWaits { return [timer] }
-    } else if id.role == .server, unfinished.values.contains(where: { time - $0 < configuration.settings.shortOutage })
-    {
-      doubtfulWaits += 1
-      if doubtfulWaits < Self.maxDoubtfulWaits { return [timer] }
+    } else if id.role == .server, waitsOutOutage(state, at: time) {
+      return [timer]
     }
     if stage == .lingering { return nil }
     // The result is of an earlier generation or process.
     guard let last = state.result?.last, let model = last.model else { return [.finish] }
     return [.report(.resumed(step: last.step, parameters: model)), .finish]
   }
-}
 
-extension ProtocolSettings {
-  /// The longest silence of a peer that servers wait out at the end of a run. A crashed node can cost that time.
-  fileprivate var shortOutage: Duration { .milliseconds(min(5 * lingerMilliseconds, 15_000)) }
+  /// Whether a peer that is not done has sent anything recently. One that keeps sending can only double the wait.
+  private mutating func waitsOutOutage(_ state: LastingState, at time: Duration) -> Bool {
+    let linger = configuration.settings.lingerMilliseconds
+    let unfinished = lastHeard.filter { !state.finished.contains($0.key) && !state.convicted.contains($0.key) }
+    let hasHonestWorker = unfinished.keys.count { $0.role == .worker } > configuration.quorums.workers.byzantine
+    let outage = min(5 * linger, Self.maxOutageMilliseconds) * (hasHonestWorker ? 4 : 1)
+    guard unfinished.values.contains(where: { time - $0 < .milliseconds(outage) }) else { return false }
+    outageWaits += 1
+    return outageWaits * linger < 2 * outage
+  }
 }

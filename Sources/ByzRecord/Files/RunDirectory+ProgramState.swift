@@ -15,9 +15,9 @@ extension RunDirectory {
   /// Makes the directory in which the Flower app of `worker` runs, in the same way; nil for other models.
   ///
   /// - Parameter hasOwnLog: whether what the app prints must be directed to the worker's log.
-  package func makeOutput(of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false) throws -> WorkloadRun
-    .Output?
-  {
+  package func makeOutput(
+    of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false
+  ) throws -> WorkloadRun.Output? {
     guard topology.isFlowerApp, worker.role == .worker else { return nil }
     return WorkloadRun.Output(
       directory: try Self.makePrivateDirectory(at: output(of: worker), isKept: true),
