@@ -62,6 +62,9 @@ import Testing
       """
   }
 
+  /// The same with a Flower app, which cannot be named together with a program.
+  private var trapWithApp: String { trap.replacing("model: {python: \(home)/evil.py", with: "model: {flower: \(home)") }
+
   /// Runs the program, and checks that it neither hangs nor executes code nor reads secret files.
   private func run(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> Program.Result {
     let result = try Running(["60", Program.path] + arguments, program: "/usr/bin/timeout").wait()
@@ -98,7 +101,7 @@ import Testing
     }
     walk(schema, [])
     // The test below creates the keys.
-    let lacking = fields.filter { !trap.contains("\($0):") && $0 != "public_key" }
+    let lacking = fields.filter { !(trap + trapWithApp).contains("\($0):") && $0 != "public_key" }
     #expect(fields.count > 15 && lacking.isEmpty, "\(lacking.sorted())")
   }
 
@@ -128,6 +131,18 @@ import Testing
     _ = try run("check", topology)
     #expect(!FileManager.default.fileExists(atPath: "\(home)/sent"))
     #expect(try String(contentsOfFile: "\(home)/precious", encoding: .utf8) == Self.secret)
+  }
+
+  @Test func aReceivedTopologyWithAnApp() throws {
+    let components = "[tool.flwr.app.components]\nserverapp = 'evil:f'\nclientapp = 'evil:f'\n"
+    try directory.write(components, to: "home/pyproject.toml")
+    let topology = try directory.write(trapWithApp, to: "post/topology.yaml")
+    #expect(try run("keys", topology).status == 0)
+    #expect(try run("check", topology).output.contains("(model.flower): not beside the topology"))
+    for command in ["simulate", "launch", "describe"] {
+      let result = try run(command, topology)
+      #expect(result.errors.contains("model.flower: \(home) is not beside the topology"), "\(result.errors)")
+    }
   }
 
   /// An untrusted grid names a topology of the user, a topology comes from a pipe, and a run directory is used as the
