@@ -19,8 +19,7 @@ TOPOLOGIES = Path(__file__).resolve().parents[2] / "topologies"
 APP = TOPOLOGIES / "flower-app"
 SITES = 7
 SHORT = 2
-LONG = 32
-REPETITIONS = 3
+LONG = 22
 
 
 def simulate_with_flower(rounds):
@@ -72,7 +71,7 @@ def measure(command):
     return sum(seconds.values()), peak
 
 
-def main(program):
+def main(program, repetitions):
     def ours(command):
         return lambda rounds: [
             program, command, TOPOLOGIES / "flower.yaml", "--set", f"model.run_config.num-server-rounds={rounds}"
@@ -86,7 +85,7 @@ def main(program):
     results = {name: [] for name in commands}
     # Python compiles the modules in the first run.
     measure(commands["Flower's simulation"](1))
-    for _ in range(REPETITIONS):
+    for _ in range(repetitions):
         for name, command in commands.items():
             short, _ = measure(command(SHORT))
             long, memory = measure(command(LONG))
@@ -100,4 +99,4 @@ def main(program):
 
 
 if __name__ == "__main__":
-    simulate_with_flower(int(sys.argv[2])) if sys.argv[1] == "--flower" else main(sys.argv[1])
+    simulate_with_flower(int(sys.argv[2])) if sys.argv[1] == "--flower" else main(sys.argv[1], int(sys.argv[2]))
