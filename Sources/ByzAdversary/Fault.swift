@@ -56,6 +56,7 @@ extension Action {
       .report(.rejected(let step, _, _)), .report(.forged(let step, _, _)), .report(.nonFinite(let step)),
       .report(.counted(let step, _)), .report(.adapted(let step, _)):
       step
+    case .report(.inputs(let step, _)): step
     case .save(let checkpoint): checkpoint.step
     case .schedule, .notify, .warn, .promise, .enter, .reserve, .persist, .convict, .reject, .finish, .crash: nil
     }

@@ -49,6 +49,9 @@ public struct RuleMemory: Sendable {
   /// See ``RuleState/noteGather(_:)``.
   public mutating func noteGather(_ move: GatherMove?) { state?.noteGather(move) }
 
+  /// All vectors of the memory. Servers compare their hashes.
+  public var vectors: [Vector] { [saved].compactMap(\.self) + (state?.vectors ?? []) }
+
   /// See ``RuleState/identity``.
   package var identity: [UInt64]? {
     let ofSaved = [saved?.identity ?? 0]
@@ -71,6 +74,10 @@ public protocol RuleState: Sendable {
   /// if the rule has no such weights.
   var senderWeights: [Double] { get }
 
+  /// The vectors that decide later aggregates, in an order that is the same on all servers. By their hashes, servers
+  /// that agree on their inputs notice that their states differ.
+  var vectors: [Vector] { get }
+
   /// Numbers that are equal only for states that behave alike. With them, the servers of a simulation share an
   /// aggregation. With nil, each computes its own.
   var identity: [UInt64]? { get }
@@ -80,6 +87,8 @@ extension RuleState {
   public mutating func noteGather(_ move: GatherMove?) {}
 
   public var senderWeights: [Double] { [] }
+
+  public var vectors: [Vector] { [] }
 
   public var identity: [UInt64]? { nil }
 }

@@ -182,10 +182,13 @@ extension MetricsLine {
 }
 
 extension MetricsEvent {
+  /// Nil for a report that only the node's summary counts.
+  ///
   /// - Parameter seed: the run's seed, for the projections of models.
-  package init(_ report: Report, seed: UInt64) {
-    self =
+  package init?(_ report: Report, seed: UInt64) {
+    let event: MetricsEvent? =
       switch report {
+      case .inputs: nil
       case .resumed(let step, _): .resumed(step: step)
       case .updated(let step, let model, let contributors, let selected, let sample):
         .updated(
@@ -204,5 +207,7 @@ extension MetricsEvent {
       case .nonFinite(let step): .nonFinite(step: step + 1)
       case .counted(let step, let counts): .counted(step: step, counts)
       }
+    guard let event else { return nil }
+    self = event
   }
 }

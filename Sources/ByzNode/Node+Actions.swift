@@ -176,7 +176,7 @@ extension Node {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
-    case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged:
+    case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged, .inputs:
       break
     }
   }

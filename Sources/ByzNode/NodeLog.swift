@@ -76,7 +76,13 @@ final class NodeLog {
       let line =
         share < 1 ? "this worker computes less, so that it arrives in time" : "this worker does the full work again"
       if let line = throttle.note(line) { logger.notice("step \(step), \(percent(share)) of the work: \(line)") }
-    case .updated, .estimated, .rejected, .forged:
+    case .inputs(let step, .gaveUp):
+      let line = "the servers have not agreed on the inputs in time, and this one continues with its own"
+      if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }
+    case .inputs(let step, .clearedMemory):
+      let line = "the servers' rules remember different things, so all clear their memories"
+      if let line = throttle.note(line) { logger.notice("step \(step): \(line)") }
+    case .updated, .estimated, .rejected, .forged, .inputs:
       break
     }
   }

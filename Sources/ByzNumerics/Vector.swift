@@ -24,6 +24,8 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
   let normBits = Atomic<UInt64>(unknownNorm)
   /// The bits of a NaN that no sum of squares produces.
   static let unknownNorm = UInt64.max
+  /// The cryptographic hash of the elements; nil if not computed yet.
+  package let knownHash = Mutex<SIMD4<UInt64>?>(nil)
   /// 0 until `identity` is needed.
   private let identityBits = Atomic<UInt64>(0)
   private static let lastIdentity = Atomic<UInt64>(0)
@@ -119,6 +121,7 @@ public final class Vector: @unchecked Sendable {  // Safe: the memory never chan
       vector.finiteness.store(0, ordering: .relaxed)
       vector.identityBits.store(0, ordering: .relaxed)
       vector.normBits.store(unknownNorm, ordering: .relaxed)
+      vector.knownHash.withLock { $0 = nil }
     }
     withExtendedLifetime(vectors) {
       body(vectors.map { UnsafeMutableRawPointer(mutating: $0.base).assumingMemoryBound(to: Float.self) })

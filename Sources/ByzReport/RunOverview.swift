@@ -38,7 +38,7 @@ struct RunOverview {
       ("Lost nodes", unbroken(run.summary?.lost ?? [])),
       ("Outcome", "\(run.summary?.outcomeText ?? "")"),
       ("Last measured", "\(run.summary?.metricTexts.joined(separator: ", ") ?? "")"),
-      ("Agreement", "\(run.summary?.spreadLines.first ?? "")"),
+      ("Agreement", "\(run.summary?.agreementLines.joined(separator: "; ") ?? "")"),
     ]
     let rows = facts.filter { !$0.value.text.isEmpty }.map { name, value -> Markup in
       "<tr><th scope=\"row\">\(name)</th><td>\(value)</td></tr>\n"

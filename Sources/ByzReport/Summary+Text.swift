@@ -16,7 +16,7 @@ extension RunSummary {
     lines += (servers + workers).map(row) + [""] + validationLines(in: directory) + outageLines + recoveryLines
     if let pulled { lines += [pullsText(pulled)] + workers.flatMap(\.rejectionTexts) + [""] }
     lines += (convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
-    lines += fallbackLines + spreadLines
+    lines += fallbackLines + agreementLines
     if let best, best.step != steps {
       lines.append(
         "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
@@ -70,10 +70,11 @@ extension RunSummary {
     return "\(start)\(part) in \(timeText(seconds))\(clock) (\(speedText(stepsPerSecond)))"
   }
 
-  /// Empty if the honest servers have ended with the same model.
-  var spreadLines: [String] {
-    guard let modelSpread, modelSpread > 0 else { return [] }
-    return ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
+  /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.
+  var agreementLines: [String] {
+    let lines = agreement?.sentences(after: steps) ?? []
+    guard let modelSpread, modelSpread > 0 else { return lines }
+    return lines + ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
   }
 
   /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker

@@ -28,7 +28,9 @@ public struct TopologyReport {
     let shares = topology.model.python == nil ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
     let parts =
-      [bounds, gaps, leaving] + sized + [waiting, sites, shares, privacy, code(listing: .max), warnings, digest]
+      [bounds, agreement, gaps, leaving] + sized + [
+        waiting, sites, shares, privacy, code(listing: .max), warnings, digest,
+      ]
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
@@ -115,6 +117,30 @@ public struct TopologyReport {
       \(pulls)
       \(guarantees)
       """
+  }
+
+  /// Whether servers agree on inputs, and what that costs; nil if no server may be Byzantine.
+  private var agreement: String? {
+    guard servers.byzantine > 0 else { return nil }
+    guard topology.agreesOnInputs else { return "agreement on inputs: \(briefAgreement)" }
+    let configuration = topology.protocolConfiguration
+    let delta = configuration.agreementDeltaMilliseconds
+    let origin =
+      delta > topology.settings.delay.milliseconds ? "more than quorum.delta_ms, for this model" : "quorum.delta_ms"
+    return """
+      agreement on inputs: on
+        honest servers hold the same model while their votes take at most half of Delta = \(delta) ms (\(origin)),
+          and none of them restarts or falls more than \(topology.settings.retainedSteps) steps behind \
+      (quorum.retained_steps)
+        attackers can add \(configuration.maxAgreementDelayMilliseconds) ms to each step and gather, and about \
+      twice a step's usual time
+      """
+  }
+
+  private var briefAgreement: String {
+    if topology.agreesOnInputs { return "on" }
+    let obstacle = topology.quorums.obstacleToAgreement(in: topology.training.mode)
+    return "off, since " + (obstacle ?? "quorum.agreement is false; a server that colludes can then do much harm")
   }
 
   /// What follows from gaps in the workers' ids; nil without any.
@@ -214,7 +240,7 @@ public struct TopologyReport {
         "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
           + "\(settings.graceMilliseconds) ms",
         "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
-          + "steps a second",
+          + "steps a second" + (topology.agreesOnInputs ? ", and more after a dispute about the inputs" : ""),
         topology.protocolConfiguration.adaptsWork
           ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
             + "take at least \(settings.adaptAboveMilliseconds) ms"
@@ -445,6 +471,7 @@ extension TopologyReport {
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
         gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)
+        agreement on inputs: \(briefAgreement)
         signatures: \(signatures)
         privacy: \(privacy ?? "none; servers may infer training examples")
       """
@@ -452,7 +479,7 @@ extension TopologyReport {
 
   private var signatures: String {
     if topology.settings.areVectorsSigned { return "on" }
-    let canCollude = servers.byzantine > 0 && workers.byzantine > 0
+    let canCollude = servers.byzantine > 0 && workers.byzantine > 0 && !topology.agreesOnInputs
     return canCollude ? "off; quorum.signatures would limit a server that colludes" : "off"
   }
 

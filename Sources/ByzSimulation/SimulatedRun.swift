@@ -303,7 +303,7 @@ extension SimulatedRun {
       let result = try evaluation(of: parameters, by: server)
       records[server]?.note(result, step: step)
       best[server]?.note(result, of: parameters, step: step)
-    case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted:
+    case .estimated, .rejected, .forged, .nonFinite, .counted, .adapted, .inputs:
       break
     }
   }

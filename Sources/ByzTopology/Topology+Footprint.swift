@@ -151,11 +151,17 @@ extension Topology {
   /// How many more bytes of vectors hostile peers can make a node hold, at most.
   ///
   /// For each of them: two unfinished ones; R of each kind, and any forwarded ones, in the queue of a busy node; and
-  /// twice 2 R + 1, which wait for their step or for the peer to read them.
+  /// twice 2 R + 1, which wait for their step or for the peer to read them. Where servers agree on inputs, a
+  /// Byzantine one can make the others keep all inputs of the steps within their reach, and queue those of some
+  /// steps in each direction.
   package func hostileBytes(at role: Role) -> Double {
     let retained = protocolConfiguration.settings.retainedSteps
     let queued = VectorKind.allCases.count * retained + (settings.areVectorsSigned ? 2 * quorums.servers.count : 0)
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
-    return Double(vectorBytes) * Double(peers * (2 + queued + 2 * (2 * retained + 1)))
+    let agreeing = role == .server && agreesOnInputs
+    let extra = InputInstance.extraSteps(dimension: model.dimension)
+    let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
+    let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
+    return Double(vectorBytes) * Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs)
   }
 }

@@ -4,6 +4,9 @@ import ByzProtocol
 extension Topology {
   private var signsWithKeys: Bool { !training.mode.isSynchronous && quorums.servers.count > 1 }
 
+  /// Whether servers agree on the inputs of each step.
+  public var agreesOnInputs: Bool { settings.agreesOnInputs && quorums.obstacleToAgreement(in: training.mode) == nil }
+
   /// The same run with the defaults of `quorum.signatures`, and of `training.gather_every`, which depends on it. Fields
   /// that the topology states stay as they are.
   ///
@@ -19,6 +22,7 @@ extension Topology {
       if !source.statesGatherInterval {
         let canSplitViews =
           quorums.servers.byzantine > 0 && !training.mode.isSynchronous && !run.settings.areVectorsSigned
+          && !agreesOnInputs
         run.training.gatherEvery =
           canSplitViews ? TrainingParameters.protectiveGatherInterval : TrainingParameters().gatherEvery
       }

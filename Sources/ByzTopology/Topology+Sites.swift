@@ -72,10 +72,14 @@ extension Topology {
     }
     // The digest covers seed, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
+    // Without agreement on inputs, the terms stay those that sites have saved before there was such a field.
+    let quorumFields = ProtocolSettings.fields.filter {
+      settings.agreesOnInputs || !["agreement", "memory_check_every"].contains($0.key)
+    }
     return [
       "byzsgd terms 1", "run \(runName)", "digest \(digestText)", "seed \(seed)", "aggregation \(agreedRule)", bounds,
     ]
       + TrainingParameters.fields.yaml(of: training).map { "training.\($0)" }
-      + ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" } + members
+      + quorumFields.yaml(of: settings).map { "quorum.\($0)" } + members
   }
 }

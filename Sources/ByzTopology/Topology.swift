@@ -155,6 +155,8 @@ struct Source: Sendable, Equatable {
   var statesSteps = true
   var statesSignatures = true
   var statesGatherInterval = true
+  /// Whether it has `quorum.agreement: true`, which not every run can follow.
+  var asksForAgreement = false
 
   static func == (left: Self, right: Self) -> Bool { true }
 }
@@ -176,6 +178,8 @@ extension Topology {
   package func with(_ change: (inout Topology) -> Void) -> Topology {
     var copy = self
     change(&copy)
+    // As in a topology that is read, so that the copy has the digest of its own file.
+    copy.settings.agreesOnInputs = copy.agreesOnInputs
     return copy
   }
 

@@ -115,6 +115,7 @@ extension Transport {
     }
     var isValid = true
     if let message {
+      if !signature.isEmpty { reuseHash(for: message) }
       let envelope = Envelope(
         message, signature: signature, sentBy: peer, number: header.number, generation: header.generation)
       switch session.receive(envelope, from: peer) {
@@ -127,6 +128,13 @@ extension Transport {
     if isValid { lastReceived[peer] = .now }
     if hasReconnected { try handle(.status(.reconnected(peer))) }
     return isValid ? peer : nil
+  }
+
+  /// Honest servers mostly send equal models, and a comparison is fifty times as quick as a hash. A large model is not
+  /// kept for that.
+  private func reuseHash(for message: Message) {
+    guard case .vector(let kind, _, let model) = message, kind != .momentum, !codec.usesPieces else { return }
+    if let lastModel, lastModel == model { model.remember(lastModel.hash) } else { lastModel = model }
   }
 
   private func reject(

@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzNumerics
 import ByzProtocol
 import Glibc
 
@@ -38,6 +39,8 @@ public final class Transport: Links {
   var versions = PeerVersions()
   var reportedRejections: Set<String> = []
   var lastReceived: [NodeID: ContinuousClock.Instant] = [:]
+  /// The last signed model that has arrived, whose hash is known.
+  var lastModel: Vector?
 
   static let maxReportedRejections = 32
 

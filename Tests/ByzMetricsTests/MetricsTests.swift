@@ -54,7 +54,7 @@ import Testing
   /// The lines of `reports` two seconds after the start, without the time. Each line is JSON.
   private func lines(_ reports: [Report]) throws -> [String] {
     let log = try MetricsLog(path: path, clock: .virtual { 2 })
-    for report in reports { log.write(MetricsEvent(report, seed: 1)) }
+    for report in reports { log.write(try #require(MetricsEvent(report, seed: 1))) }
     let start = "{\"seconds\":2.0,"
     return try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n").map { line in
       let object = try JSONSerialization.jsonObject(with: Data(line.utf8))

@@ -14,7 +14,7 @@ import Testing
   func isBLAKE2b(length: Int, expected: String) {
     let bytes = (0..<length).map { UInt8($0 % 251) }
     let elements = bytes.withUnsafeBytes { $0.bindMemory(to: UInt32.self).map { Float(bitPattern: $0) } }
-    let hash = Vector(elements).hash.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
+    let hash = Vector(elements).hash.bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
     #expect(hash == expected)
   }
 }

@@ -103,6 +103,8 @@ extension Transcript {
   /// - `pull=filtered` or `certified` for a synchronous run, with `delta=80` or `delta=80/20` (the second number is the
   ///   floor) and `filters=no`
   /// - `signed=yes` for signed models
+  /// - `agreement=yes` if servers agree on inputs, with `delta=100` for their deadlines and `compare=2` for the steps
+  ///   after which they compare their rules' memories
   /// - `loops=own` if workers have training loops of their own
   /// - `every=5` to save checkpoints; `saved=0/1,5/7` for a restarted node with checkpoints of steps 0 and 5, whose
   ///   models (of a worker: momentums) are [1] and [7]
@@ -171,6 +173,13 @@ extension Transcript {
     let delta = (settings["delta"] ?? "0").split(separator: "/").compactMap { Int($0) }
     guard (1...2).contains(delta.count) else { throw Malformed(line: line, reason: "'delta' is one number or two") }
     let coefficient = Double(settings["momentum"] ?? "0") ?? 0
+    var protocolSettings = ProtocolSettings(
+      graceMilliseconds: grace, startGraceMilliseconds: grace,
+      delay: DelayBound(milliseconds: delta[0], floorMilliseconds: delta[delta.count - 1]),
+      retainedSteps: Int(settings["retained"] ?? "3") ?? 3, signatures: settings["signed"],
+      checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
+    protocolSettings.agreesOnInputs = settings["agreement"] == "yes"
+    protocolSettings.memoryCheckEvery = Int(settings["compare"] ?? "") ?? 100
     return ProtocolConfiguration(
       quorums: Quorums(
         servers: (servers.0, servers.1), workers: (workers.0, workers.1), serverQuorum: quorums?.0,
@@ -180,11 +189,7 @@ extension Transcript {
         learningRate: LearningRate(initial: Double(settings["rate"] ?? "1") ?? 1),
         momentum: coefficient == 0 ? .none : Momentum(coefficient: coefficient, form: .dampened),
         gradientClip: settings["clip"].flatMap(Double.init), weightDecay: Double(settings["decay"] ?? "0") ?? 0),
-      settings: ProtocolSettings(
-        graceMilliseconds: grace, startGraceMilliseconds: grace,
-        delay: DelayBound(milliseconds: delta[0], floorMilliseconds: delta[delta.count - 1]),
-        retainedSteps: Int(settings["retained"] ?? "3") ?? 3, signatures: settings["signed"],
-        checkpointEvery: Int(settings["every"] ?? "0") ?? 0),
+      settings: protocolSettings,
       rule: settings["guarded"] == "yes" ? GuardedMinimumDiameterAveraging() : MinimumDiameterAveraging(), dimension: 1,
       usesFilters: settings["filters"] != "no",
       loop: settings["loops"] == "own" ? .script : .node)
@@ -302,6 +307,7 @@ extension Transcript {
     case .report(.estimated(let step, _, let contributors, let source, _)):
       "estimated \(step) from \(list(contributors))" + (source == .median ? "" : ", \(source)")
     case .report(.rejected(let step, let server, let refusal)): "rejected model \(step) of \(server): \(refusal)"
+    case .report(.inputs(let step, let report)): "agreement \(step): \(report)"
     case .report(.forged(let step, _, _)): "forged \(step)"
     case .report(.nonFinite(let step)): "non-finite gradient \(step)"
     case .report(.counted(let step, let counts)):
@@ -331,6 +337,8 @@ extension Transcript {
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
     case .request(let kind, let step): "request \(kind) \(step)"
     case .digest(let step, let digest): "digest \(step) \(digest)"
+    case .ballot(let ballot): "\(ballot)"
+    case .input(let instance, let vector, let author): "input \(instance.kind) \(instance.step) \(vector) of \(author)"
     case .resumption(let vote):
       "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
@@ -358,6 +366,7 @@ extension Transcript {
     case .grace(let kind, let step): "grace \(kind) \(step)"
     case .retry(let kind, let step): "retry \(kind) \(step)"
     case .pull(let step, let attempt): "pull \(step) \(attempt)"
+    case .inputs(let instance, let wait): "\(wait) of \(instance.kind) \(instance.step)"
     case .resume: "resume"
     case .generation: "generation"
     case .linger: "linger"

@@ -15,7 +15,7 @@ import Testing
       training: {steps: 40, gather_every: 5}
       servers: {count: \(servers.count), byzantine: \(servers.byzantine)}
       workers: {count: 7, byzantine: 2}
-      quorum: {signatures: \(isSigned)}
+      quorum: {agreement: false, signatures: \(isSigned)}
       simulation: {gradient_ms: 100}
       faults: {worker-5-6: wedge, \(servers.attackers): wedge}
       """

@@ -31,6 +31,12 @@ import Testing
     }
   }
 
+  /// The scenarios were found without an agreement on inputs.
+  @Test(arguments: names.filter { $0 != "known-stall" }) func fixedBugsDoNotReturnWithAgreement(name: String) throws {
+    let (_, result) = try Self.run(name, set: ["quorum.agreement=true"])
+    #expect(result.violations.isEmpty, "\(result.violations)")
+  }
+
   @Test func allArePinned() { #expect(Self.names.count == 23) }
 
   @Test(arguments: [

@@ -6,7 +6,8 @@ import Testing
   @Test func aFindingComesWithTheCommandsThatRepeatIt() {
     let finding = SwarmTest.Summary.Finding(seed: 7, invariants: [], violations: ["stalled"], topology: "seed: 7\n")
     let summary = SwarmTest.Summary(
-      outcome: .failed, synchronous: false, signed: true, firstSeed: 5, scenarios: 3, steps: 120, wallSeconds: 1,
+      outcome: .failed, synchronous: false, signed: true, agreeing: false, firstSeed: 5, scenarios: 3, steps: 120,
+      wallSeconds: 1,
       stepsPerSecond: 120, findings: [finding], knownStalls: [])
     let text = summary.text(length: 40)
     #expect(text.hasPrefix("seed 7: byzsgd simulate --swarm 1 --signed --steps 40 --seed 7\n"), "\(text)")

@@ -51,8 +51,9 @@ import Testing
     return "\(schema["type"] ?? .null)".contains("integer") ? "3" : "0.375"
   }
 
-  /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`.
-  @Test(arguments: all.filter { $0.path != "training.privacy" })
+  /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`. An
+  /// agreement on inputs needs an asynchronous run: see `DigestTests`.
+  @Test(arguments: all.filter { !["training.privacy", "quorum.agreement"].contains($0.path) })
   func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
     let synchronous = ["training.mode=synchronous"]
     let assignment = "\(field.path)=\(try otherValue(field.schema))"

@@ -48,7 +48,7 @@ import Testing
 
   @Test(
     arguments: [
-      ([untrusted], 5), (["servers.count=3"], 10),
+      ([untrusted], 10), ([untrusted, "quorum.agreement=false"], 5), (["servers.count=3"], 10),
       ([untrusted, "training.gather_every=10"], 10),
       ([untrusted, "training.mode=synchronous"], 10), ([untrusted, "quorum.signatures=true"], 10),
     ] as [([String], Int)]) func gathersFollowTheThreat(assignments: [String], interval: Int) throws

@@ -17,7 +17,8 @@ import Testing
     "training.gradient_clip=3", "training.gradient_clip=null", "training.weight_decay=0", "training.gather_every=11",
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
     "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
-    "training.cooldown_steps=0", "training.balance=classes",
+    "training.cooldown_steps=0", "training.balance=classes", "quorum.agreement=false", "quorum.delta_ms=1",
+    "quorum.memory_check_every=7",
   ])
   func covers(assignment: String) throws {
     #expect(try digest([assignment]) != digest([]))
@@ -47,7 +48,7 @@ import Testing
 
   @Test(arguments: [
     "name=other", "data.path=/elsewhere", "training.evaluate_every=7", "quorum.grace_ms=1", "quorum.start_grace_ms=1",
-    "quorum.retry_ms=1", "quorum.linger_ms=1", "quorum.delta_ms=1", "quorum.delta_floor_ms=1",
+    "quorum.retry_ms=1", "quorum.linger_ms=1", "quorum.delta_floor_ms=1",
     "training.pull=certified",
     "training.lipschitz_batch=own", "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
     "training.cooldown_steps=250", "training.balance=none",
@@ -86,9 +87,10 @@ import Testing
         servers 5 1 4
         workers 7 2 5
         retained steps 3
+        agreement within 500 ms
 
         """)
     let hexadecimal = topology.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    #expect(hexadecimal == "2fbab243e17b1bfa0941646e41e676e23267cc01b0a5f450a060214ac0dfd92f")
+    #expect(hexadecimal == "d1abaacc63e2ff6fdb7808619f1ee8be9fb37075c2dcde7618696422b9d702de")
   }
 }

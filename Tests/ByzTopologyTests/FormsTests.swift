@@ -23,7 +23,9 @@ import Testing
     #expect(topology.rule.name == "mda")
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (5, 1), workers: (7, 2)))
-    #expect(topology.settings == ProtocolSettings(retainedSteps: 3))
+    var settings = ProtocolSettings(retainedSteps: 3)
+    settings.agreesOnInputs = true
+    #expect(topology.settings == settings)
     #expect(topology.nodes.count == 12)
     #expect(topology.nodes.values.allSatisfy { $0 == NodePlacement() })
     #expect(

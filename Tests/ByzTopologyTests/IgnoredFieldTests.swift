@@ -14,9 +14,10 @@ import Testing
   @Test(
     arguments: [
       (Examples.documented, ["training.pull=filtered"], "training.pull has"),
-      (Examples.documented, ["quorum.delta_ms=80"], "quorum.delta_ms has"),
+      (Examples.documented, ["quorum.delta_ms=8", "quorum.agreement=false"], "quorum.delta_ms has"),
+      (Examples.documented, [synchronous, "quorum.agreement=true"], "quorum.agreement has"),
       (
-        Examples.documented, ["quorum.delta_ms=80", "quorum.delta_floor_ms=80"],
+        Examples.documented, ["quorum.delta_ms=80", "quorum.delta_floor_ms=80", "quorum.agreement=false"],
         "quorum.delta_ms and quorum.delta_floor_ms have"
       ),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),

@@ -80,7 +80,10 @@ import Testing
   }
 
   @Test func anUnsignedRunStaysSoUnlessTheTopologyOrAStallDecides() throws {
-    #expect(try keyed(5, 1).continuingUnsigned == keyed(5, 1, "quorum.signatures=false", "training.gather_every=5"))
+    #expect(try keyed(5, 1).continuingUnsigned == keyed(5, 1, "quorum.signatures=false"))
+    let paper = "quorum.agreement=false"
+    let unsigned = try keyed(5, 1, paper, "quorum.signatures=false", "training.gather_every=5")
+    #expect(try keyed(5, 1, paper).continuingUnsigned == unsigned)
     #expect(try keyed(5, 1, "quorum.signatures=true").continuingUnsigned == nil)
     #expect(try keyed(8, 2).continuingUnsigned == nil)
   }

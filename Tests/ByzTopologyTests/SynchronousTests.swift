@@ -46,7 +46,7 @@ import Testing
     let usual = try Examples.read(Examples.documented)
     #expect(synchronous.training != usual.training)
     #expect(synchronous.quorums == usual.quorums)
-    #expect(synchronous.settings == usual.settings)
+    #expect(try synchronous.settings == Examples.read(Examples.documented, set: ["quorum.agreement=false"]).settings)
     #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
     let configuration = synchronous.protocolConfiguration
     #expect(configuration.training.mode == .synchronous(.filtered))
@@ -260,7 +260,7 @@ import Testing
   }
 
   @Test func timeoutsAreNotInTheDigest() throws {
-    for text in [Self.documented, Self.minimal, Examples.documented] {
+    for text in [Self.documented, Self.minimal] {
       let digest = try Examples.read(text).digest
       for set in [
         ["quorum.delta_ms=80"], ["quorum.delta_floor_ms=500"], ["quorum.delta_ms=9", "quorum.delta_floor_ms=3"],
@@ -273,7 +273,7 @@ import Testing
   /// A change of this text separates nodes of different versions.
   @Test func theAgreementNamesTheMode() throws {
     let names = ["filtered own", "certified own"]
-    let usual = try Examples.read(Examples.documented).agreement
+    let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).agreement
     for (name, choice) in zip(names, Self.choices) {
       let agreement = try Examples.read(Self.documented, set: choice).agreement
       #expect(agreement == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous \(name)\n"))

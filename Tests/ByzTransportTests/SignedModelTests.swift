@@ -24,7 +24,7 @@ import Testing
     let forwarded = Message.forwarded(.model, step: 7, vector(1), of: author.id)
     try worker.links.send(forwarded, signed, to: [behind.id])
     #expect(try run(behind, worker) { behind.has(forwarded, from: worker.id) })
-    let statement = Statement(by: author.id, of: .vector(.model, step: 7), Statement.Hash(vector(1).hash))
+    let statement = Statement(by: author.id, of: .vector(.model, step: 7), vector(1).hash)
     #expect([signed] == worker.witnessed && [signed] == behind.witnessed && signed.statement == statement)
   }
 
@@ -130,7 +130,7 @@ import Testing
     for (kind, vector, isTaken) in [
       (VectorKind.model, momentum, false), (.model, momentum.roundedToHalf(), true), (.gatherModel, momentum, true),
     ] {
-      let signed = signer.sign(Statement(by: .server(1), of: .vector(kind, step: 7), Statement.Hash(vector.hash)))
+      let signed = signer.sign(Statement(by: .server(1), of: .vector(kind, step: 7), vector.hash))
       let message = Message.vector(kind, step: 7, vector)
       #expect(takes(message, signed.signature, from: .server(1), signer, in: network) == isTaken)
     }
@@ -142,7 +142,7 @@ import Testing
     let keys = try #require(network.keys(of: .server(1)))
     let here = KeySigner(keys, run: TestNetwork.digest)
     let elsewhere = KeySigner(keys, run: TestNetwork.otherDigest)
-    let statement = Statement(by: .server(1), of: .vector(.model, step: 7), Statement.Hash(vector(1).hash))
+    let statement = Statement(by: .server(1), of: .vector(.model, step: 7), vector(1).hash)
     let signature = here.sign(statement).signature
     #expect(takes(model, signature, from: .server(1), here, in: network))
     #expect(!takes(model, signature, from: .server(1), elsewhere, in: network))

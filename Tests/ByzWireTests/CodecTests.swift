@@ -36,7 +36,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [7, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [8, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -67,12 +67,12 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 7, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 8, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 7, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 8, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -137,7 +137,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 7)
+    #expect(WireFormat.version == 8)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

@@ -90,8 +90,8 @@ import Testing
     switch message {
     case .vector(_, let step, let vector): return (0..<100).contains(step) && vector.count == 6
     case .request(_, let step), .digest(let step, _), .left(let step): return (0..<100).contains(step)
-    // Vectors are not signed in this run.
-    case .forwarded, .statements: return false
+    // Vectors are not signed in this run, and servers do not agree on inputs.
+    case .forwarded, .statements, .ballot, .input: return false
     case .resumption(let vote):
       let steps = vote.saved.union(vote.ready)
       return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps

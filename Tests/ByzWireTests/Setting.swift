@@ -47,8 +47,10 @@ func decode(_ frames: [[UInt8]], misalignedBy offset: Int = 0) throws(WireError)
 func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) -> [[UInt8]] {
   let header = codec(sender, digest: digest).header(of: message)
   switch message {
-  case .vector(_, _, let vector), .forwarded(_, _, let vector, _): return [header, bytes(of: vector)]
+  case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
+    return [header, bytes(of: vector)]
   case .digest(_, let digest): return [header, digest.bytes]
+  case .ballot(let ballot): return [header, ballot.bytes]
   case .resumption(let vote): return [header, vote.bytes]
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]

@@ -25,7 +25,8 @@ import Testing
   @Test func aStepAndItsParts() throws {
     let result = try bench(
       "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
-      "quorum.delta_ms=10000", "--set", "quorum.delta_floor_ms=10000", "--json", "--quiet")
+      "quorum.delta_ms=10000", "--set", "quorum.delta_floor_ms=10000", "--set", "quorum.agreement=false", "--json",
+      "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(StepReport.self, result.output)
     #expect(report.servers == 5 && report.workers == 7 && report.runs == 1)

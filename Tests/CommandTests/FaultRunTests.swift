@@ -71,9 +71,10 @@ import Testing
     ["server-4": fault, "worker-5": fault, "worker-6": fault]
   }
 
-  /// The grace period is a share of the time of a step, far less than 300 ms.
+  /// The grace period is a share of the time of a step, far less than 300 ms. Where servers agree on inputs, one
+  /// whose votes are always late makes it longer.
   @Test func nodesThatAreAlwaysLateDelayNoStep() throws {
-    let result = try launch(steps: 40, Self.all("slow:ms=300"))
+    let result = try launch(steps: 40, Self.all("slow:ms=300"), "--set", "quorum.agreement=false")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     let nodes = summary.servers.map { ($0.honest, $0.arrived) } + summary.workers.map { ($0.honest, $0.arrived) }

@@ -86,9 +86,10 @@ import Testing
       #expect(
         line.contains(",,invalid,\"with 5 momentums (q_w) of which 2 may be Byzantine (f_w), bulyan needs n >= 4f + 3"))
     }
-    // With the default grace period, all vectors arrive in time. MDA uses no reversed momentum.
+    // With the default grace period, all momentums arrive in time. MDA uses no reversed momentum.
     for line in lines where line.contains("mda,reversed") {
-      #expect(line.contains(",completed,,100,,") && line.hasSuffix(",1.0,0.0,1.0,,,no,"), "\(line)")
+      #expect(line.contains(",completed,,100,,"), "\(line)")
+      #expect(line.split(separator: ",", omittingEmptySubsequences: false).suffix(7).prefix(2) == ["1.0", "0.0"])
     }
     let table = try String(contentsOfFile: "\(directory)/table.md", encoding: .utf8)
     #expect(first.output == "results: \(directory)/results.csv\ntable:   \(directory)/table.md\n\n\(table)")

@@ -52,7 +52,7 @@ suites_of() {
 
 # random_scenarios COUNT: new ones in each run. One that fails is printed with the command that replays it.
 random_scenarios() {
-  for kind in "" --synchronous --signed; do
+  for kind in "" --synchronous --signed --agreeing; do
     "$build/byzsgd" simulate --quiet --swarm "$1" --steps 40 ${kind:+"$kind"}
   done
 }

@@ -4,8 +4,13 @@
 name: byzsgd-gathers
 topology: ../mnist.yaml
 metric: model_spread
-# Nobody waits for more than a quorum, so that servers use different momentums.
-set: {training.aggregation: mda, training.cooldown_steps: 0, quorum.grace_ms: 0, quorum.start_grace_ms: 0}
+# Nobody waits for more than a quorum, so that servers use different momentums. As in the paper, they do not agree.
+set:
+  training.aggregation: mda
+  training.cooldown_steps: 0
+  quorum.grace_ms: 0
+  quorum.start_grace_ms: 0
+  quorum.agreement: false
 axes:
   training.gather_every: [1, 10, 50, 200]
   training.steps: [10, 50, 100, 199, 200, 201]

@@ -2,7 +2,7 @@
 # models.
 name: synchronous-servers
 topology: ../mnist.yaml
-set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500}
+set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500, quorum.agreement: false}
 axes:
   faults.server-4:
     - none

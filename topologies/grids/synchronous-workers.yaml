@@ -2,7 +2,7 @@
 # agreeing.
 name: synchronous-workers
 topology: ../mnist.yaml
-set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500}
+set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500, quorum.agreement: false}
 axes:
   "faults.worker-5, faults.worker-6":
     - reversed

@@ -25,6 +25,12 @@ extension FaultCatalogue {
         [Signatures](../concepts/signatures.md) expose that, so some of these faults attack the signatures.
         """, faults: equivocations),
     FaultGroup(
+      title: "Attacks on the servers' agreement",
+      introduction: """
+        Servers [agree on the inputs](../concepts/agreement.md) of each step. These faults attack that agreement and \
+        its waits, and change no vector. Name one after an attack that does, as in `split-growth + false-votes`.
+        """, faults: agreements),
+    FaultGroup(
       title: "Attacks on recovery after restarts",
       introduction: """
         After many restarts, the servers agree on a checkpoint and begin [a new generation](../concepts/recovery.md) \

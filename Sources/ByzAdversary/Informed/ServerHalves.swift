@@ -21,7 +21,7 @@ struct ServerHalves: Sendable {
 
   init(_ setting: FaultSetting) {
     self.setting = setting
-    let honest = setting.configuration.quorums.serverIDs.filter { setting.faultPlan.faults[$0] == nil }
+    let honest = setting.honestServers
     second = Array(honest.suffix(honest.count / 2))
     let quorums = setting.configuration.quorums
     minority = Array(setting.faultPlan.honestWorkers(in: quorums).suffix(quorums.workers.byzantine))

@@ -43,6 +43,8 @@ struct Arbitrary: Fault {
     case .forwarded(let kind, let step, let vector, let author):
       .forwarded(kind, step: step, distorted(vector), of: author)
     case .digest(let step, let digest): .digest(step: step, digest.complement)
+    case .ballot(let ballot): .ballot(ballot.falsified(using: &generator))
+    case .input(let instance, let vector, let author): .input(instance, distorted(vector), of: author)
     case .resumption(let vote):
       .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
     case .generation(let vote):
@@ -83,6 +85,12 @@ struct Arbitrary: Fault {
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
     case .left(let step): return .left(step: max(step + shift, 0))
     case .digest(let step, let digest): return .digest(step: max(step + shift, 0), digest)
+    case .ballot(let ballot):
+      var moved = ballot
+      moved.instance = InputInstance(ballot.instance.kind, step: max(ballot.instance.step + shift, 0))
+      return .ballot(moved)
+    case .input(let instance, let vector, let author):
+      return .input(InputInstance(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
     case .resumption, .generation, .statements, .counts, .done: return message
     case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }

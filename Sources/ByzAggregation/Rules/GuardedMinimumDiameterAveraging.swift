@@ -220,6 +220,8 @@ extension GuardedMinimumDiameterAveraging {
       for (sender, deviation) in deviations.enumerated() { self.deviations[sender] = deviation }
     }
 
+    public var vectors: [Vector] { deviations.sorted { $0.key < $1.key }.map(\.value) }
+
     public var identity: [UInt64]? {
       deviations.sorted { $0.key < $1.key }.reduce(into: [UInt64(aggregationCount)]) { numbers, entry in
         numbers += [UInt64(entry.key), entry.value.identity, weightSums[entry.key, default: 0].bitPattern]

@@ -63,7 +63,12 @@ public struct VectorEncoding: Sendable {
     // Servers sign models in the precision that workers get, and forward them unchanged.
     case .forwarded(let kind, _, let vector, _):
       byteCount(of: kind, to: kind == .model ? .worker : .server, elements: vector.count)
+    // A Byzantine worker may not have rounded its momentum, and rounding would change the hash.
+    case .input(_, let vector, _):
+      precision == .bfloat16 && vector.count > statistics && vector.isRoundedToHalf(keeping: statistics)
+        ? halvedByteCount(elements: vector.count) : 4 * vector.count
     case .digest: ModelDigest.length
+    case .ballot(let ballot): ballot.byteCount
     case .resumption(let vote): vote.bytes.count
     case .generation: GenerationVote.length
     case .statements(_, let statements): SignedStatement.length * statements.count

@@ -94,8 +94,7 @@ public struct ProtocolConfiguration: Sendable {
     adaptsWork && time >= .milliseconds(settings.adaptAboveMilliseconds)
   }
 
-  /// Whether servers gather (take the median of their models) after the update of `step`: T divides t + 1, and there
-  /// are several servers.
+  /// Whether servers gather (take the median of their models) after the update of `step`. One server never does.
   public func gathers(after step: Int) -> Bool { nextGather(from: step) == step && quorums.servers.count > 1 }
 
   /// The number of steps whose models are sent. Workers also get the model after the last step.
@@ -128,9 +127,11 @@ public struct ProtocolConfiguration: Sendable {
     settings.checkpointEvery > 0 && step > 0 && step % settings.checkpointEvery == 0
   }
 
-  /// The first step at or after `step` that ends with a gather.
+  /// The first step t at or after `step` that ends with a gather: T divides t + 1. Where servers agree on inputs, the
+  /// last step has one, too, so that a late failure does not remain in the final model.
   public func nextGather(from step: Int) -> Int {
-    step + (training.gatherEvery - 1 - step % training.gatherEvery)
+    let periodic = step + (training.gatherEvery - 1 - step % training.gatherEvery)
+    return step < training.steps && periodic >= training.steps && agreesOnInputs ? training.steps - 1 : periodic
   }
 
   /// Whether servers at `step` send workers the counts of their momentums: after gathers, at least ten steps apart, and
@@ -159,7 +160,13 @@ public struct ProtocolConfiguration: Sendable {
     if case .left = message, !loop.mayEndEarly { return .unexpected }
     if sender.role == .worker, receiver.role == .worker { return .unexpected }
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
-    if case .vector(_, _, let vector) = message, vector.count != dimension { return .wrongDimension }
-    return nil
+    switch message {
+    case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
+    case .ballot(let ballot): return shape(of: ballot.instance).map(ballot.fits) == true ? nil : .unexpected
+    case .input(let instance, let vector, let author):
+      guard shape(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }
+      return vector.count == dimension ? nil : .wrongDimension
+    default: return nil
+    }
   }
 }

@@ -161,7 +161,7 @@ extension TrainingParameters {
   fileprivate static let maxLocalSteps = 10_000
 
   /// The default of `gatherEvery` where a Byzantine server can show each worker another model without being convicted.
-  /// Documentation/guides/choosing-a-rule.md has the measurements that led to it.
+  /// Documentation/measurements/worst-cases.md has the measurements that led to it.
   package static let protectiveGatherInterval = 5
 
   /// The section `training` of a topology, except the aggregation rule.
@@ -234,7 +234,8 @@ extension FieldDeclaration<TrainingParameters> {
       "gather_every", agreed: .needed,
       "The number of steps between gathers, in which the servers pull their models back together by taking "
         + "their median. Default: \(TrainingParameters.protectiveGatherInterval) in an asynchronous run without "
-        + "signatures in which a server may be Byzantine, and otherwise \(TrainingParameters().gatherEvery).",
+        + "signatures and agreed inputs in which a server may be Byzantine, and otherwise "
+        + "\(TrainingParameters().gatherEvery).",
       schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.gatherEvery)" },
       read: { field, training in training.gatherEvery = field.integer(in: range, defaultValue: training.gatherEvery) })
   }
@@ -320,7 +321,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var adaptAboveMilliseconds = 50
   /// `graceMilliseconds` at step 0, where processes start one after the other.
   public var startGraceMilliseconds: Int
-  /// Delta: the smallest `graceMilliseconds` that a synchronous run uses.
+  /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
   public var delay: DelayBound
   /// The shortest interval at which a waiting node repeats its requests.
   public var retryMilliseconds: Int
@@ -331,6 +332,10 @@ public struct ProtocolSettings: Hashable, Sendable {
   /// The name of the run in signed statements; nil if vectors are not signed. With a new name for each run,
   /// earlier signatures are useless.
   public var signatures: String?
+  /// Whether servers agree on their inputs where they can (`ProtocolConfiguration.agreesOnInputs`).
+  public var agreesOnInputs = false
+  /// The number of steps after which such servers compare the memories of their rules.
+  public var memoryCheckEvery = 100
   /// The number of steps between checkpoints; 0 for none.
   public var checkpointEvery: Int
   /// The number of its best evaluated models that a server keeps.
@@ -378,9 +383,9 @@ extension ProtocolSettings {
       "The grace period of the first step, which gives all nodes time to start."),
     .integer(
       "delta_ms", \.delay.milliseconds, in: 0...maxWait,
-      "The longest delay of an honest message that a synchronous run assumes, called Delta. A node with a "
-        + "quorum waits up to this long for the other vectors, or for a fraction of the step's time if that is "
-        + "longer."),
+      "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
+        + "all nodes must have the same value. A node of a synchronous run with a quorum waits up to this long for the "
+        + "other vectors, or for a fraction of the step's time if that is longer."),
     FieldDeclaration(
       "delta_floor_ms",
       "Nodes of a synchronous run lower Delta to fit the delays that they measure, but not below this value. "
@@ -422,6 +427,18 @@ extension ProtocolSettings {
         }
         settings.signatures = name == "false" ? nil : name
       }),
+    FieldDeclaration(
+      "agreement", agreed: .neededUnlessDefault,
+      "With `true`, servers [agree on the inputs](../concepts/agreement.md) of each step, so that the honest ones hold "
+        + "the same model. `false` is the protocol of the ByzSGD paper. Only an asynchronous run with one or two "
+        + "Byzantine servers and the default quorum of servers can agree, and it does by default.",
+      schema: ["type": ["boolean", "null"]], hasFixedDefault: false, yaml: { "\($0.agreesOnInputs)" },
+      digest: { $0.agreesOnInputs ? "within \($0.delay.milliseconds) ms" : "false" },
+      read: { field, settings in settings.agreesOnInputs = field.bool() }),
+    .integer(
+      "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.largest / 10, agreed: .neededUnlessDefault,
+      "With `agreement`, the number of steps after which servers compare what their aggregation rule remembers. They "
+        + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
   ]
 
   /// The section `checkpoint` of a topology.

@@ -18,6 +18,7 @@ extension Message {
   public func slot(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorSlots(retaining: retainedSteps)
     let others = vectors + VectorKind.allCases.count + 10
+    let ballotSteps = 2 * (retainedSteps + InputInstance.maxExtraSteps)
     switch self {
     case .vector(let kind, let step, _): return kind.slot(ofStep: step, retaining: retainedSteps)
     case .request(let kind, _): return vectors + Int(kind.rawValue - 1)
@@ -36,8 +37,17 @@ extension Message {
       let accused = statements.first?.statement.author ?? .server(0)
       return others + 4 * accused.index + (accused.role == .server ? 1 : 2)
     case .forwarded(let kind, _, _, let server): return others + 4 * server.index + (kind == .model ? 3 : 0)
+    // Agreements have the negative slots, first those of ballots.
+    case .ballot(let ballot): return -1 - ballot.instance.slot(amongSteps: ballotSteps)
+    case .input(let instance, let vector, let author):
+      let steps = 2 + InputInstance.extraSteps(dimension: vector.count)
+      return -1 - 2 * (ballotSteps + steps * author.index) - instance.slot(amongSteps: steps)
     }
   }
+}
+
+extension InputInstance {
+  fileprivate func slot(amongSteps count: Int) -> Int { 2 * (step % count) + (kind == .momentum ? 0 : 1) }
 }
 
 extension VectorKind {

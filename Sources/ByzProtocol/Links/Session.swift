@@ -19,7 +19,7 @@ public struct Envelope: Hashable, Sendable {
 
   /// A message from `peer`. An empty `signature` means none.
   public init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32, generation: Int) {
-    let hash = signature.isEmpty ? nil : message.vector.map { Statement.Hash($0.hash) }
+    let hash = signature.isEmpty ? nil : message.vector?.hash
     let statement = Statement(
       by: message.author(sentBy: peer), of: message.subject ?? .incarnation, in: generation,
       hash ?? Statement.Hash(.zero))

@@ -74,6 +74,8 @@ extension Message {
     case .request(.gatherModel, _): "gatherModelRequest"
     case .request(.checkpoint, _): "checkpointRequest"
     case .digest: "digest"
+    case .ballot: "ballot"
+    case .input: "input"
     case .resumption: "resumption"
     case .generation: "generation"
     case .statements: "statements"

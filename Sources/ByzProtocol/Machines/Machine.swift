@@ -91,6 +91,8 @@ public enum Timer: Hashable, Sendable {
   case pull(step: Int, attempt: Int)
   /// Missing vectors must be requested again.
   case retry(VectorKind, step: Int)
+  /// A wait within an agreement on inputs is over.
+  case inputs(InputInstance, InputWait)
   /// Votes and checkpoints for resuming must be requested again.
   case resume
   /// The vote about generations must be sent again.
@@ -195,6 +197,8 @@ public enum Report: Sendable {
   /// How many momentums up to `step` arrived in time and were used: of all workers by a server's counts, or of the
   /// reporting worker by the median of the servers' counts.
   case counted(step: Int, [NodeID: MomentumCounts])
+  /// Something unusual in a server's agreement on the inputs of `step`, or of the gather after it.
+  case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the
   /// vectors. The interval is a power of two, like those between the steps that long runs record.
@@ -217,6 +221,8 @@ public enum Rejection: String, CaseIterable, Sendable {
   case wrongDimension
   /// The vector contains a NaN or an infinity.
   case nonFinite
+  /// The vector is not the decided one that the receiver has requested.
+  case wrongHash
   /// The sender is proven to have equivocated.
   case convicted
   /// The sender presented a statement that its alleged author did not sign.

@@ -62,6 +62,10 @@ public enum Message: Hashable, Sendable {
   case request(VectorKind, step: Int)
   /// The digest of the sender's model of `step`, for a worker that pulls this model from another server.
   case digest(step: Int, ModelDigest)
+  /// What the sender, a server, has said in an agreement on inputs.
+  indirect case ballot(InputBallot)
+  /// A decided vector that the receiver has requested in its ballot. Only its hash shows that the given node made it.
+  indirect case input(InputInstance, Vector, of: NodeID)
   /// The steps from which the sender, a restarted server, can resume.
   indirect case resumption(ResumeVote)
   /// The sender's generation, and whether it wants another one.
@@ -84,6 +88,8 @@ public enum Message: Hashable, Sendable {
     case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _),
       .left(let step):
       step
+    case .ballot(let ballot): ballot.instance.step
+    case .input(let instance, _, _): instance.step
     case .resumption, .generation, .statements, .counts, .arrival, .done: nil
     }
   }
@@ -91,16 +97,16 @@ public enum Message: Hashable, Sendable {
   /// The vector in the message, if any.
   package var vector: Vector? {
     switch self {
-    case .vector(_, _, let vector), .forwarded(_, _, let vector, _): vector
-    case .request, .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): vector
+    case .request, .digest, .ballot, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
-  /// What the author of the message's vector signs; nil without a vector.
+  /// What the author of the message's vector signs; nil unless it has a vector that is signed in signed runs.
   public var subject: Statement.Subject? {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _): .vector(kind, step: step)
-    case .request, .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .digest, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -109,7 +115,7 @@ public enum Message: Hashable, Sendable {
   public var isBoundToGeneration: Bool {
     switch self {
     case .generation, .statements, .done: false
-    case .vector, .forwarded, .request, .digest, .resumption, .counts, .arrival, .left: true
+    case .vector, .forwarded, .request, .digest, .ballot, .input, .resumption, .counts, .arrival, .left: true
     }
   }
 
@@ -132,7 +138,7 @@ public enum Message: Hashable, Sendable {
     case .vector(let kind, _, _): [kind.sender]
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
-    case .digest, .resumption, .counts, .arrival: [.server]
+    case .digest, .ballot, .input, .resumption, .counts, .arrival: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }
@@ -145,7 +151,7 @@ public enum Message: Hashable, Sendable {
     case .request(.model, _), .request(.momentum, _): Role.allCases
     case .request(let kind, _): [kind.sender]
     case .digest, .counts, .arrival: [.worker]
-    case .resumption: [.server]
+    case .ballot, .input, .resumption: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }

@@ -13,9 +13,10 @@ extension ServerMachine {
   }
 
   private mutating func requestAgain() -> [Action] {
-    let again = waitPolicy.scheduleRetry(of: wait, at: now)
+    let again = [waitPolicy.scheduleRetry(of: wait, at: now)] + (agreement?.askAgain(at: now) ?? [])
     // Unless the step is late, the missing vectors may well be in flight.
-    guard waitPolicy.isLate(at: now) else { return ask(missing) + [again] }
+    guard waitPolicy.isLate(at: now) else { return ask(missing) + again }
+    if agreement?.isUnderWay(currentInstance) == true, !isPastAgreement { return ask(missing) + again }
     if isHonestWorker(past: step) {
       if wait.requestsWhileBehind == 0 { wait.behindSince = now }
       wait.requestsWhileBehind += 1
@@ -28,7 +29,7 @@ extension ServerMachine {
     guard adopted.isEmpty else { return adopted }
     // The other servers may be ahead without showing it: those that answered are not asked again, and those that no
     // longer keep their gather models do not reply.
-    return ask(missing) + requestHistory() + [again]
+    return ask(missing) + requestHistory() + again + limitAgreementIfPassed()
   }
 
   /// Whether an honest worker is past `step`: f_w + 1 workers are.
@@ -48,6 +49,6 @@ extension ServerMachine {
     guard !wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
     wait.hasRequestedEarly = true
     let isForgotten = isHonestWorker(past: step + configuration.settings.retainedSteps - 1)
-    return ask(missing) + (isForgotten ? requestHistory() : [])
+    return ask(missing) + (isForgotten && isPastAgreement ? requestHistory() : [])
   }
 }

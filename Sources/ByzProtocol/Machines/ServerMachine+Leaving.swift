@@ -30,7 +30,7 @@ extension ServerMachine {
   mutating func reportStall() -> [Action] {
     guard case .collecting = phase, hasWaitedInVain, stalledStep != step,
       !momentums.absent(at: step, after: departures).isEmpty,
-      momentums.inbox.count(of: step) < momentums.quorum(of: step, after: departures)
+      momentums.inbox.count(of: step) < momentums.quorum(of: step, after: departures) || lacksCommonQuorum
     else { return [] }
     stalledStep = step
     return [.notify(.stalled(left: departures.of(.worker)))]

@@ -4,6 +4,8 @@ import ByzNumerics
 /// The state machine of a server: aggregate a quorum of momentums, and update the model. After every T steps, gather:
 /// take the `widenedMedian` of a quorum of servers' models (Distributed Median Contraction).
 ///
+/// By default, the servers first agree on which momentums and models they use (`ServerMachine+Agreeing.swift`).
+///
 /// In a synchronous run, it waits up to Delta for all workers, or in a gather for all servers, and sends its model only
 /// to the workers whose turn it is.
 ///
@@ -37,15 +39,17 @@ public struct ServerMachine: Machine {
   var now = Duration.zero
   var waitPolicy: WaitPolicy
   private var lockstep: Lockstep?
+  /// Nil unless the servers agree on their inputs.
+  var agreement: InputRounds?
   /// The inputs of the last update, for the next report; nil if the model was adopted.
   var aggregated: (contributors: [NodeID], selected: [NodeID], sample: AggregationSample?)?
   var arrivals: ArrivalCounter
   /// The workers that have sent anything: during step 0, and later until they are a quorum.
   private var heardWorkers: Set<NodeID> = []
   private var heardQuorumAt: Duration?
-  public private(set) var ruleMemory: RuleMemory
+  public internal(set) var ruleMemory: RuleMemory
   /// The momentum of the aggregates, if servers have it. Gathers align models, but not these momentums.
-  private var recursion: MomentumRecursion
+  var recursion: MomentumRecursion
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   private var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
@@ -85,7 +89,9 @@ public struct ServerMachine: Machine {
     lingering = Lingering(for: others + workers)
     for peer in state.durable.departures.keys { _ = lingering.release(peer) }
     departures = Departures(configuration.quorums, inheriting: state.durable)
-    ruleMemory = state.ruleMemory
+    agreement = InputRounds(of: id, configuration)
+    // Restarted servers have lost their memories, and agreeing ones need equal ones.
+    ruleMemory = agreement == nil ? state.ruleMemory : RuleMemory()
     if checkpoints == nil { recentCheckpoints = [Checkpoint(step: 0, model: model)] } else { phase = .resuming }
     resumption = Resumption(from: checkpoints ?? recentCheckpoints, in: configuration)
   }
@@ -128,6 +134,7 @@ public struct ServerMachine: Machine {
     case .resuming, .lingering, .diverged: break
     }
     return momentums.inbox.checkInvariants() ?? gatherModels.inbox.checkInvariants() ?? resumption.checkInvariants()
+      ?? agreement?.checkInvariants()
   }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
@@ -153,6 +160,8 @@ public struct ServerMachine: Machine {
       return receive(message, from: sender)
     case (_, .saved(let checkpoint)):
       return claim(checkpoint)
+    case (_, .timer(.inputs(let instance, let ended))):
+      return (agreement?.end(ended, of: instance, at: now) ?? []) + advance()
     case (.collecting, .timer(wait.retryTimer)), (.gathering, .timer(wait.retryTimer)):
       return retry()
     case (.resuming, .timer(.resume)), (.collecting, .timer(.resume)), (.gathering, .timer(.resume)):
@@ -167,6 +176,7 @@ public struct ServerMachine: Machine {
       // Earlier messages may be lost.
       return (missing.contains(peer) ? ask([peer]) : [])
         + (resumption.isReady && peer.role == .server ? sendVote(to: [peer]) : [])
+        + (peer.role == .server ? agreement?.ask([peer]) ?? [] : [])
     case (.resuming, .reconnected(let peer)):
       return peer.role == .server ? negotiateResumption(with: peer) : []
     case (.lingering, .reconnected(let peer)):
@@ -186,7 +196,7 @@ public struct ServerMachine: Machine {
     momentums.exclude(peer)
     gatherModels.exclude(peer)
     lockstep?.exclude(peer)
-    return advance() + lingering.release(peer)
+    return (agreement?.exclude(peer, at: now) ?? []) + advance() + lingering.release(peer)
   }
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
@@ -212,6 +222,11 @@ public struct ServerMachine: Machine {
     case .request(.model, let step):
       return sender.role == .server
         ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step, exactly: true)
+    case .ballot(let ballot):
+      return (agreement?.receive(ballot, from: sender, at: now) ?? []) + advance()
+    case .input(let instance, let vector, let author):
+      if let rejection = agreement?.take(vector, of: author, in: instance) { return [.reject(from: sender, rejection)] }
+      return advance()
     case .digest, .counts, .arrival, .forwarded, .statements, .generation:
       // `rejection` drops digests, counts and arrivals, which only workers get. The wrappers handle the rest.
       return []
@@ -241,7 +256,7 @@ public struct ServerMachine: Machine {
     case let rejection?:
       return [.reject(from: sender, rejection)]
     case nil:
-      return serve(sender, whatFollows: step) + advance()
+      return offer(momentum, as: .momentum, of: step, by: sender) + serve(sender, whatFollows: step) + advance()
     }
   }
 
@@ -253,7 +268,7 @@ public struct ServerMachine: Machine {
     case let rejection?:
       return [.reject(from: sender, rejection)]
     case nil:
-      return advance()
+      return offer(gatherModel, as: .gatherModel, of: step, by: sender) + advance()
     }
   }
 }
@@ -292,7 +307,7 @@ extension ServerMachine {
   private mutating func awaitQuorum(of kind: VectorKind) -> [Action] {
     wait = waitPolicy.wait(for: kind, step: step)
     wait.startedAt = now
-    return [waitPolicy.scheduleRetry(of: wait, at: now)]
+    return [waitPolicy.scheduleRetry(of: wait, at: now)] + enterAgreement()
   }
 
   /// Continues if the awaited vectors have arrived.
@@ -300,22 +315,50 @@ extension ServerMachine {
   /// This runs for every vector, so it calls no computed property of the machine: the compiler would copy the whole
   /// machine for each.
   private mutating func advance() -> [Action] {
+    let grace: [Action]?
     switch phase {
     case .collecting:
-      let quorum = momentums.quorum(of: step, after: departures)
-      guard momentums.inbox.count(of: step) >= quorum else { return stopIfDeserted() ?? askIfBehind() }
-      if let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) { return actions }
-      var present = momentums.inbox.senders(of: step) + momentums.absent(at: step, after: departures)
-      if step == 0 { present += workersThatMissedTheStart() }
-      return wait.awaitOthers(than: present, by: momentums.failureDetector, at: now)
-        ?? update(with: momentums.inbox.vectors(of: step))
-    case .gathering(let own):
-      guard gatherModels.inbox.count(of: step) >= gatherModels.quorum(of: step) else { return askIfBehind() }
-      return wait.awaitOthers(than: gatherModels.inbox.senders(of: step), by: gatherModels.failureDetector, at: now)
-        ?? contract(own, with: gatherModels.inbox.vectors(of: step))
+      let hasQuorum = momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
+      if !hasQuorum, agreement?.isUnderWay(InputInstance(.momentum, step: step)) != true, let stop = stopIfDeserted() {
+        return stop
+      }
+      grace = hasQuorum ? awaitOtherMomentums() : askIfBehind()
+    case .gathering:
+      let hasQuorum = gatherModels.inbox.count(of: step) >= gatherModels.quorum(of: step)
+      grace =
+        hasQuorum
+        ? awaitOthers(than: gatherModels.inbox.senders(of: step), by: gatherModels.failureDetector) : askIfBehind()
     case .resuming, .lingering, .diverged:
       return []
     }
+    return advanceByAgreement(during: grace) ?? grace ?? proceed(with: ownInputs())
+  }
+
+  /// Nil if the grace period is over.
+  private mutating func awaitOtherMomentums() -> [Action]? {
+    if let actions = lockstep?.hold(grace: wait.fixGrace(at: now)) { return actions }
+    var present = momentums.inbox.senders(of: step) + momentums.absent(at: step, after: departures)
+    if step == 0 { present += workersThatMissedTheStart() }
+    return awaitOthers(than: present, by: momentums.failureDetector)
+  }
+
+  private mutating func awaitOthers(than present: [NodeID], by failureDetector: FailureDetector) -> [Action]? {
+    if wait.isGraceOpen, agreement?.hasDispute(before: InputInstance(wait.kind, step: step)) == true {
+      wait.fixGrace(at: now, prolongedBy: configuration.disputeMilliseconds)
+    }
+    return wait.awaitOthers(than: present, by: failureDetector, at: now)
+  }
+
+  /// The vectors that have arrived for this step or gather.
+  mutating func ownInputs() -> StepInputs {
+    guard case .gathering(let own) = phase else {
+      return StepInputs(vectors: momentums.inbox.vectors(of: step), convicted: momentums.missingConvicted(at: step))
+    }
+    return StepInputs(vectors: (gatherModels.inbox.vectors(of: step) + [(id, own)]).sorted { $0.sender < $1.sender })
+  }
+
+  mutating func proceed(with inputs: StepInputs) -> [Action] {
+    if case .gathering(let own) = phase { contract(own, with: inputs) } else { update(with: inputs) }
   }
 
   /// The workers that have sent nothing within the grace period of the start, counted from when a quorum had.
@@ -338,12 +381,13 @@ extension ServerMachine {
     }
   }
 
-  private mutating func update(with inputs: [(sender: NodeID, vector: Vector)]) -> [Action] {
+  private mutating func update(with stepInputs: StepInputs) -> [Action] {
+    let inputs = stepInputs.vectors
     let contributors = inputs.map(\.sender)
     waitPolicy.close(wait)
     let statistics = configuration.statistics
     let vectors = inputs.map { $0.vector.dropLast(statistics) }
-    let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: momentums.missingConvicted(at: step))
+    let tolerated = configuration.quorums.tolerance(of: inputs.count, besides: stepInputs.convicted)
     let round = configuration.round(at: step, of: contributors)
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: round, updating: &ruleMemory)
     let sample =
@@ -353,8 +397,12 @@ extension ServerMachine {
       : nil
     let selected = aggregate.selected.map { contributors[$0] }
     aggregated = (contributors, selected, sample)
+    let present = momentums.inbox.senders(of: step)
+    for fetched in contributors where !present.contains(fetched) {
+      arrivals.receive(step, from: fetched, at: now, isQuorumComplete: true)
+    }
     arrivals.aggregate(step, contributors, selected: selected, at: now)
-    momentums.failureDetector.record(present: contributors) { [arrivals] in arrivals.arrival(of: $0).timing == .early }
+    momentums.failureDetector.record(present: present) { [arrivals] in arrivals.arrival(of: $0).timing == .early }
     let rate = Float(configuration.training.rate(at: step))
     let direction = recursion.update(gradient: aggregate.vector)
     var updated = model.dropLast(statistics).adding(-rate, times: direction)
@@ -438,20 +486,24 @@ extension ServerMachine {
     // The momentums of this step are no longer needed.
     momentums.inbox.want(step + 1)
     service.gatherModels.keep(updated, of: step)
-    return [.send(.vector(.gatherModel, step: step, updated), to: others)] + awaitQuorum(of: .gatherModel) + advance()
+    let sending = Action.send(.vector(.gatherModel, step: step, updated), to: others)
+    let waiting = awaitQuorum(of: .gatherModel)
+    if agreement == nil { return [sending] + waiting + advance() }
+    // The hash of the memory leaves first, so that each server which has the model has that, too.
+    return waiting + announceMemory() + [sending] + offer(updated, as: .gatherModel, of: step, by: id) + advance()
   }
 
   /// Distributed Median Contraction: in every coordinate, an honest server's result is between the smallest and the
   /// largest honest input (El-Mhamdi et al., PODC 2020, section 4).
-  private mutating func contract(_ own: Vector, with others: [(sender: NodeID, vector: Vector)]) -> [Action] {
-    let models = others + [(sender: id, vector: own)]
-    gatherModels.failureDetector.record(present: models.map(\.sender))
+  private mutating func contract(_ own: Vector, with inputs: StepInputs) -> [Action] {
+    let ordered = inputs.vectors
+    gatherModels.failureDetector.record(present: gatherModels.inbox.senders(of: step))
     waitPolicy.close(wait)
-    let ordered = models.sorted { $0.sender < $1.sender }
     let median = widenedMedian(
       of: ordered.map(\.vector), tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
     ruleMemory.noteGather(gatherMove(from: own, to: median))
-    return [report(median, gatheredFrom: ordered.map(\.sender))] + move(to: step + 1, with: median)
+    return clearMemory(ifNeededBy: inputs.memories) + [report(median, gatheredFrom: ordered.map(\.sender))]
+      + move(to: step + 1, with: median)
   }
 
   /// Nil with momentum at the server, where an aggregate does not move the model by the rate.

@@ -58,6 +58,7 @@ public struct WorkerMachine: Machine {
   private var keptQuorum = KeptQuorum()
   private var replies: ReplyThrottle
   var now = Duration.zero
+  private var computingSince = Duration.zero
   private var lingering: Lingering
   private var departures: Departures
   var filters: PullFilters
@@ -212,7 +213,7 @@ public struct WorkerMachine: Machine {
     case .arrival(let arrival):
       workPolicy.note(arrival, from: sender, at: now)
       return []
-    case .resumption, .forwarded, .statements, .generation:
+    case .ballot, .input, .resumption, .forwarded, .statements, .generation:
       // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
@@ -288,8 +289,14 @@ extension WorkerMachine {
     }
     guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
     let failureDetector = wait.followsPull ? pullFailureDetector : models.failureDetector
-    return wait.awaitOthers(than: models.inbox.senders(of: models.wanted), by: failureDetector, at: now)
-      ?? estimate(at: models.wanted)
+    let senders = models.inbox.senders(of: models.wanted)
+    guard let timers = wait.awaitOthers(than: senders, by: failureDetector, at: now) else {
+      return estimate(at: models.wanted)
+    }
+    // A server that withholds its first model makes a late worker wait for longer than the others wait for that worker.
+    // The next models end this wait.
+    let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
+    return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders.sorted())] : timers
   }
 
   private mutating func estimate(at step: Int) -> [Action] {
@@ -316,6 +323,7 @@ extension WorkerMachine {
 
   mutating func compute(_ candidate: Candidate) -> [Action] {
     phase = .computing(candidate)
+    computingSince = now
     workPolicy.beginStep(at: now)
     let share = workPolicy.currentShare
     defer { reportedShare = share }
@@ -389,6 +397,7 @@ extension WorkerMachine {
     let step = candidate.step
     restoreMomentum(for: step)
     workPolicy.endStep(at: now)
+    waitPolicy.gradientTime = now - computingSince
     let (momentum, isFinite) = momentum(of: gradient, at: candidate.parameters)
     divergence.record(isFinite: isFinite)
     if divergence.hasDiverged {

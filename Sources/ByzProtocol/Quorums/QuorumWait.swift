@@ -13,6 +13,8 @@ struct QuorumWait {
   private var share: Share?
   /// Whether vectors were requested before the retry timer, because other nodes are ahead.
   var hasRequestedEarly = false
+  /// Whether a server has told its agreement on inputs that the grace period is over.
+  var isAnnounced = false
   /// How many times the retry timer caused a request.
   var requestCount = 0
   /// How many of these requests a server has sent while an honest worker was past its step.
@@ -67,6 +69,19 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
+  /// Whether `fixGrace` will still decide on the length.
+  var isGraceOpen: Bool { share != nil }
+
+  /// Fixes a grace period that is longer by `milliseconds`, and by the time that this wait has taken. A server can
+  /// fetch some vectors in that time.
+  mutating func fixGrace(at time: Duration, prolongedBy milliseconds: Int) {
+    guard let share else { return }
+    let waited = Share(fraction: 1, start: startedAt, maxTime: share.maxTime, limit: share.limit)
+    let total = min(share.limit, share.milliseconds(at: time) + waited.milliseconds(at: time) + milliseconds)
+    parts = total > 0 ? [total] : []
+    self.share = nil
+  }
+
   /// Whether a deadline within a grace period of one part has passed. Before the period begins, this divides it at the
   /// deadline, so that a timer ends there.
   ///
@@ -119,6 +134,8 @@ struct WaitPolicy {
   /// Since when honest servers are known to have the model of the step.
   private var modelExistsSince: Duration?
   private var hasModel = false
+  /// How long a worker's last gradient took.
+  var gradientTime: Duration?
 
   init(_ configuration: ProtocolConfiguration) {
     self.configuration = configuration
@@ -175,10 +192,12 @@ struct WaitPolicy {
       delay == nil
       ? (kind == .momentum ? configuration.settings.graceShare : 0.125)
       : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 0.25 : 0.5
+    //
+    // Servers that agree on inputs have equal models, so a further one is worth little. Attackers can make a worker's
+    // step long while the next is short for the servers, and a share of that step would keep the worker out.
+    let maxTime = kind == .model && configuration.agreesOnInputs ? gradientTime : stepTimes.median.map { $0 + $0 }
     let share = QuorumWait.Share(
-      fraction: fraction, start: began,
-      maxTime: stepTimes.median.map { $0 + $0 },
-      limit: configuration.settings.graceMilliseconds)
+      fraction: fraction, start: began, maxTime: maxTime, limit: configuration.settings.graceMilliseconds)
     return QuorumWait(
       kind, step: step, round: round(of: kind, at: step), graceInParts: parts.filter { $0 > 0 },
       orShare: isStart ? nil : share)

@@ -116,7 +116,7 @@ extension ServerMachine {
   /// then it is one of the f_ps servers that may be late.
   var mayAdopt: Bool {
     guard let awaited else { return false }
-    if !configuration.training.mode.isSynchronous { return true }
+    if !configuration.training.mode.isSynchronous { return isPastAgreement }
     let settings = configuration.settings
     return awaited.inbox.count(of: step) < awaited.quorum(of: step, after: departures)
       && wait.retriedAt - wait.startedAt >= .milliseconds(settings.delay.milliseconds)

@@ -2,10 +2,14 @@
 ///
 /// T is four usual steps, and at least 20 retries and four times what a server's vectors of a step take at 1 Gbit/s,
 /// since a restarted server does not know the usual step. It doubles with each generation until the server passes
-/// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing.
+/// the highest step that it ever had. So attackers that claim restarts cannot keep a slow step from completing. To the
+/// four steps, T adds what attackers can add to a step and its gather where servers agree on inputs.
 struct StallTimeout {
   private let minimum: Duration
   private let startGrace: Duration
+  private let agreementDelay: Duration
+  /// How many usual steps T covers.
+  private let factor: Double
   /// T.
   private var limit: Duration
   private var stepTimes = RecentTimes()
@@ -29,7 +33,9 @@ struct StallTimeout {
   init(_ configuration: ProtocolConfiguration, highestStep: Int) {
     minimum = Self.minimum(in: configuration)
     startGrace = .milliseconds(configuration.startGraceMilliseconds)
-    limit = minimum
+    agreementDelay = .milliseconds(2 * configuration.maxAgreementDelayMilliseconds)
+    factor = 4 + (configuration.agreesOnInputs ? configuration.settings.graceShare : 0)
+    limit = max(minimum, agreementDelay)
     self.highestStep = highestStep
   }
 
@@ -67,6 +73,6 @@ struct StallTimeout {
   }
 
   private mutating func updateLimit() {
-    limit = max(minimum, (stepTimes.median ?? .zero) * 4) * (1 << doublings)
+    limit = max(minimum, (stepTimes.median ?? .zero) * factor + agreementDelay) * (1 << doublings)
   }
 }

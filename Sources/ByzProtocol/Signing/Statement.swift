@@ -69,7 +69,7 @@ public protocol Signer: Sendable {
 }
 
 extension Signer {
-  public func hash(of vector: Vector) -> Statement.Hash { Statement.Hash(vector.hash) }
+  public func hash(of vector: Vector) -> Statement.Hash { vector.hash }
 }
 
 /// The proof that a node has equivocated: its signatures under two different vectors of one kind, step and
@@ -90,7 +90,7 @@ public struct Evidence: Hashable, Sendable {
     else {
       return nil
     }
-    statements = [first, second].sorted { $0.statement.hash.words.isBefore($1.statement.hash.words) }
+    statements = [first, second].sorted { $0.statement.hash.isBefore($1.statement.hash) }
   }
 }
 
@@ -106,9 +106,9 @@ extension Statement {
   }
 }
 
-extension SIMD4<UInt64> {
-  fileprivate func isBefore(_ other: Self) -> Bool {
-    for index in indices where self[index] != other[index] { return self[index] < other[index] }
+extension Statement.Hash {
+  func isBefore(_ other: Self) -> Bool {
+    for index in words.indices where words[index] != other.words[index] { return words[index] < other.words[index] }
     return false
   }
 }
@@ -126,7 +126,7 @@ extension Statement.Hash {
   }
 
   public var bytes: [UInt8] {
-    (0..<32).map { UInt8(truncatingIfNeeded: words[$0 / 8] >> UInt64(8 * ($0 % 8))) }
+    withUnsafeBytes(of: SIMD4(words.indices.map { words[$0].littleEndian }), Array.init)
   }
 }
 

@@ -2,18 +2,43 @@ import ByzNumerics
 import CSodium
 
 extension Vector {
-  /// The BLAKE2b-256 hash of the elements as little-endian binary32, as `b2sum -l 256` computes it.
-  package var hash: [UInt8] { decoded.withUnsafeBufferPointer { blake2b(of: UnsafeRawBufferPointer($0)) } }
+  /// The BLAKE2b-256 hash of the elements as little-endian binary32, as `b2sum -l 256` computes it. It is computed
+  /// once.
+  package var hash: Statement.Hash {
+    knownHash.withLock { known in
+      let hash = known.map(Statement.Hash.init) ?? Statement.Hash(of: [self])
+      known = hash.words
+      return hash
+    }
+  }
+
+  /// Saves the computation of a hash that is known already.
+  package func remember(_ hash: Statement.Hash) { knownHash.withLock { $0 = hash.words } }
 }
 
-/// BLAKE2b (RFC 7693) with a result of 32 bytes. `key` has at most 64 bytes.
-func blake2b(of bytes: UnsafeRawBufferPointer, key: [UInt8] = []) -> [UInt8] {
-  _ = sodiumStatus
-  var hash = [UInt8](repeating: 0, count: 32)
-  let start = bytes.baseAddress?.assumingMemoryBound(to: UInt8.self)
-  let status = crypto_generichash_blake2b(&hash, hash.count, start, UInt64(bytes.count), key, key.count)
-  precondition(status == 0, "the key is too long")
-  return hash
+extension Statement.Hash {
+  /// The BLAKE2b-256 hash (RFC 7693) of the elements of all `vectors`. `key` has at most 64 bytes.
+  init(of vectors: [Vector], key: [UInt8] = []) {
+    _ = sodiumStatus
+    let memory = UnsafeMutableRawPointer.allocate(byteCount: crypto_generichash_blake2b_statebytes(), alignment: 64)
+    defer { memory.deallocate() }
+    let state = OpaquePointer(memory)
+    precondition(crypto_generichash_blake2b_init(state, key, key.count, 32) == 0, "the key is too long")
+    // In parts, since a vector in half precision must be decoded.
+    let partLength = 1 << 16
+    for vector in vectors {
+      for start in stride(from: 0, to: vector.count, by: partLength) {
+        let part = start..<min(start + partLength, vector.count)
+        withElements(of: [vector], in: part) { rows in
+          let bytes = UnsafeRawPointer(rows[0])?.assumingMemoryBound(to: UInt8.self)
+          crypto_generichash_blake2b_update(state, bytes, UInt64(4 * part.count))
+        }
+      }
+    }
+    var bytes = [UInt8](repeating: 0, count: 32)
+    crypto_generichash_blake2b_final(state, &bytes, bytes.count)
+    self.init(bytes)
+  }
 }
 
 /// libsodium uses the processor's vector instructions only once it is initialized.

@@ -22,7 +22,7 @@ public struct ModelDigest: Hashable, Sendable {
   /// Computes the digest of `model`.
   public init(of model: Vector, step: Int, topologyDigest: [UInt8]) {
     let key = topologyDigest + withUnsafeBytes(of: UInt64(step).littleEndian) { Array($0) }
-    bytes = model.decoded.withUnsafeBufferPointer { blake2b(of: UnsafeRawBufferPointer($0), key: key) }
+    bytes = Statement.Hash(of: [model], key: key).bytes
   }
 
   /// A false digest, for faulty servers.

@@ -84,6 +84,7 @@ package final class NodeRecord {
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
       rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
+    if id.role == .server, topology.agreesOnInputs { known.agreement = AgreementCounts() }
     var earlier = directory.metricsFollower(of: id, in: topology)
     earlier.update()
     earlierProcesses = earlier.processes
@@ -185,6 +186,7 @@ package final class NodeRecord {
       for worker in selected { selections[worker, default: 0] += 1 }
       countArrivals(contributors)
     case .adopted(let step, _, _):
+      known.agreement?.adopted += 1
       known.step = step
       repeated.reach(step, isComputed: false)
     case .resumed(let step, _):
@@ -212,6 +214,9 @@ package final class NodeRecord {
     case .counted(_, let counts):
       known.momentums = counts[id]
       return write(report)
+    case .inputs(let step, let event):
+      known.agreement?.count(event, at: step)
+      return
     case .forged(let step, _, let areOverheard):
       guard isFirst("forged", at: step) else { break }
       var counted = known.forged ?? NodeSummary.Forgeries()
@@ -241,7 +246,7 @@ package final class NodeRecord {
     let hasModel = if case .updated = report { true } else { false }
     let isHeavy = hasModel && topology.model.dimension >= Self.minHeavyDimension
     queue.perform(isHeavy: isHeavy) { [metrics, seed = topology.seed, seconds = clock.elapsed()] in
-      metrics.write(MetricsEvent(report, seed: seed), at: seconds, isKept: isKept)
+      if let event = MetricsEvent(report, seed: seed) { metrics.write(event, at: seconds, isKept: isKept) }
     }
   }
 

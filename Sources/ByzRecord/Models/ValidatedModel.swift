@@ -29,7 +29,7 @@ extension ValidatedModel? {
     case .rejected:
       self = nil
       return nil
-    case .updated, .adopted, .resumed, .nonFinite, .counted, .adapted, .forged:
+    case .updated, .adopted, .resumed, .nonFinite, .counted, .adapted, .forged, .inputs:
       return nil
     }
   }

@@ -50,6 +50,7 @@ extension NodeSummary {
       ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
+      ("its agreements", agreement?.isPossible(in: topology) ?? true),
       ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),

@@ -89,6 +89,8 @@ public struct NodeSummary: Codable, Sendable {
   public var selected: [String: Double]?
   /// For each peer, the share of the steps in which its vector was in the quorum that the node used.
   public var arrived: [String: Double]?
+  /// Servers that agree on inputs only.
+  public var agreement: AgreementCounts?
   /// Workers only: what became of its momentums since the run's start; the median of its servers' counts.
   public var momentums: MomentumCounts?
   /// Workers only: its mean share of the full work of a step; nil if it always did all.

@@ -96,6 +96,8 @@ public struct RunSummary: Codable, Sendable {
   public var best: RankedStep? = nil
   /// The largest Euclidean distance between two honest servers' final models, divided by their mean norm.
   public var modelSpread: Double?
+  /// Nil unless servers agree on inputs.
+  public var agreement: AgreementSummary? = nil
   public var servers: [Node]
   public var workers: [Node]
   /// Nodes that did not reach the end.
@@ -270,9 +272,11 @@ struct SummaryBuilder {
     let useless = UselessModel(in: history, servers: servers).warning
     let outliers = Outliers(of: history, summaries: workerNodes, lost: result.lost, isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
+    let agreement = AgreementSummary(of: history, servers: servers)
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
-      (servers + workers).programWarnings, [recovery?.warning].compactMap(\.self),
+      (servers + workers).programWarnings,
+      [recovery?.warning, agreement?.warning(after: steps, in: topology)].compactMap(\.self),
     ]
     return RunSummary(
       name: topology.name, outcome: result.outcome, reasons: result.reasons, warnings: warnings.flatMap(\.self),
@@ -282,6 +286,7 @@ struct SummaryBuilder {
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: directory.modelSpread(of: finished, in: topology),
+      agreement: agreement,
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery, messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),

@@ -26,6 +26,9 @@ struct Checker {
   private let window: Int
   /// The steps whose gradients each worker has computed, in any of its processes.
   private var computedSteps: [Int: Set<Int>] = [:]
+  /// The senders whose vectors any honest node has accepted, by `slot`. Servers that agree on inputs can fetch
+  /// these from each other.
+  private var known: [Int: NodeSet] = [:]
   /// The nodes that have got the final model, have left or have stopped, in any generation.
   private var concluded: Set<Int> = []
 
@@ -79,6 +82,7 @@ struct Checker {
     guard isHonest[number], (0..<configuration.modelSteps).contains(step) else { return }
     let index = roster.id(sender).index
     nodes[number].arrived[slot(kind, step)].insert(index)
+    if configuration.agreesOnInputs { known[slot(kind, step), default: NodeSet()].insert(index) }
     for wait in nodes[number].waits.indices
     where nodes[number].waits[wait].kind == kind && nodes[number].waits[wait].step == step {
       nodes[number].waits[wait].senders.insert(index)
@@ -133,6 +137,8 @@ struct Checker {
   /// Checks whether node `number` should have continued. Called after everything that an event caused.
   mutating func settle(_ number: Int, at time: VirtualTime) {
     guard isHonest[number], !nodes[number].isComputing else { return }
+    // Such a server also waits for the others.
+    if configuration.agreesOnInputs, roster.isServer(number) { return }
     now = time
     for index in nodes[number].waits.indices {
       let wait = nodes[number].waits[index]
@@ -185,7 +191,10 @@ extension Checker {
       nodes[number].sent = Array(repeating: nil, count: nodes[number].sent.count)
       reach(step, with: parameters, by: number)
     case .adopted(let step, let parameters, let contributors):
-      if contributors.contains(roster.id(number)) {
+      // An agreed gather need not have the server's own model.
+      let arrived = nodes[number].arrived[slot(.model, step)]
+      let isAgreedGather = configuration.agreesOnInputs && !contributors.allSatisfy { arrived.contains($0.index) }
+      if contributors.contains(roster.id(number)) || isAgreedGather {
         checkGather(parameters, before: step, by: number)
       } else {
         let n = quorums.servers.count
@@ -211,6 +220,8 @@ extension Checker {
       if !(share > 0 && share <= 1) { self.report(.consistency, number, "does \(share) of the work at step \(step)") }
     // Only faulty nodes report this.
     case .forged: break
+    // `AgreementChecker` judges these.
+    case .inputs: break
     case .counted(let step, let counts):
       // Servers may send a worker counts of steps that it has not reached.
       let isServer = roster.id(number).role == .server
@@ -283,10 +294,15 @@ extension Checker {
     }
   }
 
+  private func usable(_ kind: VectorKind, of step: Int, by number: Int) -> NodeSet {
+    let isAgreed = configuration.agreesOnInputs && (kind == .momentum || kind == .gatherModel)
+    return isAgreed ? known[slot(kind, step)] ?? NodeSet() : nodes[number].arrived[slot(kind, step)]
+  }
+
   private mutating func checkQuorum(
     _ contributors: [NodeID], _ quorum: Int, _ kind: VectorKind, _ step: Int, by number: Int
   ) {
-    let arrived = nodes[number].arrived[slot(kind, step)]
+    let arrived = usable(kind, of: step, by: number)
     let distinct = Set(contributors)
     if distinct.count < max(quorum, contributors.count) {
       report(
@@ -301,7 +317,7 @@ extension Checker {
 
   /// Distributed Median Contraction gives models between honest ones (El-Mhamdi et al., PODC 2020, section 4).
   private mutating func checkGather(_ result: Vector, before step: Int, by number: Int) {
-    let arrived = nodes[number].arrived[slot(.gatherModel, step - 1)]
+    let arrived = usable(.gatherModel, of: step - 1, by: number)
     let quorum = configuration.quorums.servers.quorum
     if arrived.count + 1 < quorum {
       report(

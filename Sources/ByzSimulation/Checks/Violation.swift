@@ -20,6 +20,9 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     case updates
     /// While Delta holds, no synchronous step misses an honest node.
     case synchrony
+    /// Where servers agree on inputs and votes are in time, honest servers hold the same model, and every prompt honest
+    /// worker is in each step. After restarts and outages, the models become equal again.
+    case agreement
     /// A node's step never decreases within a generation.
     case monotonicity
     /// An honest node never sends two different vectors of one kind and step.

@@ -132,7 +132,9 @@ extension Simulation {
     // A synchronous run waits for Delta several times in a step.
     let grace =
       configuration.training.mode.isSynchronous ? 20 * settings.delay.milliseconds : settings.graceMilliseconds
-    return VirtualTime(milliseconds: 40 * round + Double(grace))
+    // Servers can give up one after the other, in a step and in its gather.
+    let agreeing = 2 * configuration.quorums.servers.count * configuration.agreementTimeoutMilliseconds
+    return VirtualTime(milliseconds: 40 * round + Double(grace + agreeing))
   }
 
   /// The time within which servers that have all started agree on the newest step that they all have.

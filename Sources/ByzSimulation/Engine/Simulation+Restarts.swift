@@ -93,6 +93,7 @@ extension Simulation {
     if isRestart {
       guard nodes[node].condition == .down else { return }
       try reboot(node, hasDisk: hasDisk)
+      agreement?.noteRestart()
     } else {
       recovery.begin(0, with: [0], by: node, at: now)
     }

@@ -117,6 +117,8 @@ public final class Simulation {
   var duplicateDetector: DuplicateDetector?
   /// Nil if messages may be lost or very late.
   var equivocations: EquivocationChecker?
+  /// Nil unless servers agree on inputs, and their votes are in time.
+  var agreement: AgreementChecker?
   var outages = 0
   /// Whether a node has crashed after it had told others that it was done.
   var hasLateCrash = false
@@ -172,6 +174,7 @@ public final class Simulation {
     fingerprints = Fingerprints(nodes: roster.all.count)
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
+    agreement = AgreementChecker(topology, configuration, planEnd: planEnd)
     if topology.schedule.keepsLinks {
       duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
     }
@@ -242,6 +245,7 @@ public final class Simulation {
     if !isCutShort {
       if unfinishedNodes > 0 { reportStall() }
       reportUnconvicted()
+      if let flaw = agreement?.lastingDifference { checker.report(.agreement, nil, flaw) }
     }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
     return Result(violations: violations, steps: steps, digest: traceDigest, end: now, events: events)
@@ -336,6 +340,7 @@ public final class Simulation {
       if let (invariant, flaw) = recovery.performed(action, by: node, at: now) {
         checker.report(invariant, node, flaw)
       }
+      if isHonest[node], let flaw = agreement?.performed(action, at: now) { checker.report(.agreement, node, flaw) }
       try perform(action, of: node)
     }
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
@@ -380,8 +385,10 @@ public final class Simulation {
       }
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
-      if case .counted = report { return }
-      if case .adapted = report { return }
+      switch report {
+      case .counted, .adapted, .inputs: return
+      default: break
+      }
       // A worker reaches the last step only with the final model.
       try advance(node, to: roster.isServer(node) ? report.step : min(report.step, configuration.training.steps - 1))
     case .notify(let notice):
@@ -475,6 +482,7 @@ extension Report {
     case .updated(let step, _, _, _, _), .adopted(let step, _, _), .resumed(let step, _): step
     case .estimated(let step, _, _, _, _), .forged(let step, _, _): step + 1
     case .rejected(let step, _, _), .nonFinite(let step), .counted(let step, _), .adapted(let step, _): step
+    case .inputs(let step, _): step
     }
   }
 }

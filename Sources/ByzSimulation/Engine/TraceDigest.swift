@@ -117,6 +117,12 @@ extension TraceDigest {
     case .digest(let step, let digest):
       add(18 << 32 | step)
       for byte in digest.bytes { add(Int(byte)) }
+    case .ballot(let ballot):
+      add(29 << 32 | ballot.instance.step)
+      for entry in ballot.vote ?? [] { if case .hash(let hash) = entry { add(hash.words[0]) } }
+    case .input(let instance, _, let author):
+      add(30 << 32 | instance.step)
+      add(author)
     case .resumption(let vote):
       add(20 << 32)
       for byte in vote.bytes { add(Int(byte)) }
@@ -149,6 +155,7 @@ extension TraceDigest {
     case .pull(let step, let attempt):
       add(19 << 32 | step)
       add(attempt)
+    case .inputs(let instance, _): add(22 << 32 | instance.step)
     case .resume: add(20 << 32)
     case .generation: add(21 << 32)
     case .linger: add(16 << 32)
@@ -189,6 +196,7 @@ extension TraceDigest {
       add(areOverheard ? 1 : 0)
     case .adapted(_, let share): add(share.bitPattern)
     case .nonFinite: add(2)
+    case .inputs: add(3)
     case .counted(_, let counts):
       for (_, counts) in counts.sorted(by: { $0.key < $1.key }) { add(counts) }
     }

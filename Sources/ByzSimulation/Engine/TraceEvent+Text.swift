@@ -23,6 +23,7 @@ extension TraceEvent.What: CustomStringConvertible {
     case .event(.timer(.grace(let kind, let step))): "grace period for \(kind) \(step) ends"
     case .event(.timer(.retry(let kind, let step))): "retry timeout for \(kind) \(step)"
     case .event(.timer(.pull(let step, _))): "timeout for a server's model \(step)"
+    case .event(.timer(.inputs(let instance, let wait))): "wait for \(wait) of \(instance.kind) \(instance.step) ends"
     case .event(.timer(.resume)): "retry timeout for resuming"
     case .event(.timer(.generation)): "retry timeout for generations"
     case .event(.restored(let checkpoints)): "loads its checkpoints \(checkpoints.map(\.step))"
@@ -55,6 +56,7 @@ extension TraceEvent.What: CustomStringConvertible {
       "forges momentum \(step) from \(samples) " + (areOverheard ? "honest momentums" : "estimates")
     case .reported(.adapted(let step, let share)): "does \(share) of the work from step \(step) on"
     case .reported(.nonFinite(let step)): "has a non-finite loss or gradient at step \(step)"
+    case .reported(.inputs(let step, let report)): "reports of its agreement in step \(step): \(report)"
     case .reported(.counted(let step, let counts)):
       "counts momentums that arrived in time by step \(step): \(counts.text)"
     case .rejected(let sender, let reason): "rejects a message of \(sender): \(reason.rawValue)"
@@ -75,6 +77,9 @@ extension Message {
     case .forwarded(let kind, let step, let vector, let author): "\(kind) \(step) \(vector) of \(author), forwarded"
     case .request(let kind, let step): "a request for \(kind) \(step)"
     case .digest(let step, let digest): "digest \(step) \(digest)"
+    case .ballot(let ballot): "\(ballot)"
+    case .input(let instance, let vector, let author):
+      "\(instance.kind) \(instance.step) \(vector) of \(author), on request"
     case .resumption(let vote): "its checkpoints \(vote.saved.sorted()), ready for \(vote.ready.sorted())"
     case .generation(let vote):
       "generation \(vote.record.entered), ready for \(vote.record.ready)" + (vote.isRestarted ? ", restarted" : "")

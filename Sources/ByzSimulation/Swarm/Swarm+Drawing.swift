@@ -17,6 +17,12 @@ extension Swarm {
     var draw = Draw(seed: seed)
     draw.isSigned = isSigned
     let quorums = draw.quorums()
+    return scenario(seed: seed, steps: steps, of: quorums, continuing: draw)
+  }
+
+  static func scenario(seed: UInt64, steps: Int?, of quorums: Quorums, continuing draw: Draw) -> Topology {
+    var draw = draw
+    let isSigned = draw.isSigned
     let steps = steps ?? draw.steps()
     var training = draw.training(in: .asynchronous, steps: steps)
     var settings = ProtocolSettings(
@@ -97,7 +103,7 @@ extension Draw {
   /// A part of a scenario that has its own generator, so that the rest of a seed's scenario does not depend on it.
   enum Stream: UInt64 {
     case slowness = 2
-    case outages, equivocations, leaves, sites, reboots, stories, endings
+    case outages, equivocations, leaves, sites, reboots, stories, endings, agreement
   }
 
   /// Starts the draws of `stream`.

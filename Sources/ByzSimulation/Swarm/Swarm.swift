@@ -32,6 +32,8 @@ public enum Swarm {
     case asynchronous, synchronous
     /// Asynchronous scenarios with signed vectors.
     case signed
+    /// Asynchronous scenarios whose servers agree on inputs.
+    case agreeing
   }
 
   /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
@@ -39,8 +41,11 @@ public enum Swarm {
     _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
   ) -> (Topology, Finding?) {
     let topology =
-      kind == .synchronous
-      ? synchronousScenario(seed: seed, steps: steps) : scenario(seed: seed, steps: steps, isSigned: kind == .signed)
+      switch kind {
+      case .synchronous: synchronousScenario(seed: seed, steps: steps)
+      case .agreeing: agreeingScenario(seed: seed, steps: steps)
+      case .asynchronous, .signed: scenario(seed: seed, steps: steps, isSigned: kind == .signed)
+      }
     let result = run(topology, hooks: hooks, endsAtViolation: true)
     var violations = result.violations
     if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {

@@ -15,6 +15,7 @@ package enum SwarmTest {
     let outcome: Outcome
     let synchronous: Bool
     let signed: Bool
+    let agreeing: Bool
     let firstSeed: UInt64
     let scenarios: Int
     let steps: Int
@@ -25,7 +26,7 @@ package enum SwarmTest {
 
     /// - Parameter length: the steps of each scenario, if they were not drawn.
     func text(length: Int?) -> String {
-      let kind = synchronous ? " --synchronous" : signed ? " --signed" : ""
+      let kind = synchronous ? " --synchronous" : signed ? " --signed" : agreeing ? " --agreeing" : ""
       let option = kind + (length.map { " --steps \($0)" } ?? "")
       var lines = findings.flatMap { finding in
         [
@@ -87,7 +88,8 @@ package enum SwarmTest {
     let outcome: Outcome =
       !tally.findings.isEmpty ? .failed : interruption.isRaised || tally.scenarios < count ? .interrupted : .completed
     let summary = Summary(
-      outcome: outcome, synchronous: kind == .synchronous, signed: kind == .signed, firstSeed: seed,
+      outcome: outcome, synchronous: kind == .synchronous, signed: kind == .signed, agreeing: kind == .agreeing,
+      firstSeed: seed,
       scenarios: tally.scenarios,
       steps: tally.steps, wallSeconds: seconds,
       stepsPerSecond: Double(tally.steps) / max(seconds, 0.001), findings: findings,

@@ -28,7 +28,8 @@ public struct TriedAttack: Hashable, Sendable {
   public static let all: [TriedAttack] = [
     .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("equivocating-growth"),
     .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
-    .init("wedge", of: [.worker, .server]),
+    .init("wedge", of: [.worker, .server]), .init("false-votes", of: [.worker, .server]),
+    .init("shut-out", of: [.worker, .server]),
     .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("burst-inflation"),
     .init("smoothed-fang"), .init("little-is-enough", with: "search=1"),
     .init("burst-inflation:every=0,weight=1,window=20"), .init("fang"),
@@ -68,7 +69,19 @@ public struct TriedAttack: Hashable, Sendable {
     return roles.map { role in
       let nodes = quorums.group(of: role)
       let first = NodeID(role, nodes.index(at: nodes.count - nodes.byzantine))
-      return nodes.byzantine > 1 ? "\(first)-\(nodes.indexLimit - 1)=\(told)" : "\(first)=\(told)"
+      let whole = [forgery(of: role, in: quorums), told].compactMap(\.self).joined(separator: " + ")
+      return nodes.byzantine > 1 ? "\(first)-\(nodes.indexLimit - 1)=\(whole)" : "\(first)=\(whole)"
+    }
+  }
+
+  /// The fault that forges the vectors, if this attack only changes who gets them and when.
+  private func forgery(of role: Role, in quorums: Quorums) -> String? {
+    let workers = quorums.workers
+    return switch (faultName, role) {
+    case ("false-votes", .server): "split-growth"
+    case ("false-votes", .worker): "lock-out"
+    case ("shut-out", .worker): "lock-out:known=\(workers.count - 2 * workers.byzantine),absent=\(workers.byzantine)"
+    default: nil
     }
   }
 }

@@ -27,9 +27,15 @@ struct QuorumValues {
 
   var statesSignatures: Bool { section["signatures"].value != nil }
 
-  /// The settings with the defaults that depend on `training`.
-  func settings(for training: TrainingParameters) -> ProtocolSettings {
+  var asksForAgreement: Bool { settings.agreesOnInputs }
+
+  /// The settings with the defaults that depend on `training` and `quorums`.
+  ///
+  /// - Parameter isRecord: whether this is the record of a run. One without `agreement` is older than that field.
+  func settings(for training: TrainingParameters, _ quorums: Quorums, isRecord: Bool) -> ProtocolSettings {
     var settings = settings
+    let isWanted = section["agreement"].value == nil ? !isRecord : asksForAgreement
+    settings.agreesOnInputs = isWanted && quorums.obstacleToAgreement(in: training.mode) == nil
     if let privacy = training.privacy, !statesCheckpointEvery {
       settings.checkpointEvery = min(settings.checkpointEvery, privacy.checkpointInterval(steps: training.steps))
     }

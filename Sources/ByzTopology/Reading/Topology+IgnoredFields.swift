@@ -18,8 +18,11 @@ extension Topology {
     // Add new fields here that some runs ignore.
     return [
       idle(
-        ["training.pull", "quorum.delta_ms", "quorum.delta_floor_ms"], if: !isSynchronous,
+        ["training.pull"] + (agreesOnInputs ? [] : ["quorum.delta_ms"]) + ["quorum.delta_floor_ms"], if: !isSynchronous,
         "this is for synchronous runs; set training.mode: synchronous, or leave it out"),
+      idle(
+        ["quorum.agreement", "quorum.memory_check_every"], if: !agreesOnInputs,
+        "\(quorums.obstacleToAgreement(in: training.mode) ?? "servers do not agree on inputs"); leave it out"),
       idle(
         [
           "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps",
@@ -50,13 +53,16 @@ extension Topology {
     // Synchronous runs have more fields.
     if training.mode.isSynchronous { defaultValue.mode = .synchronous(.filtered) }
     let ofTraining = TrainingParameters.fields.changes(in: training, from: defaultValue).map { "training.\($0)" }
-    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings()).map { "quorum.\($0)" }
+    var defaultSettings = ProtocolSettings()
+    defaultSettings.delay.floorMilliseconds = min(defaultSettings.delay.floorMilliseconds, settings.delay.milliseconds)
+    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: defaultSettings).map { "quorum.\($0)" }
     let workers = quorums.workerIDs.compactMap { nodes[$0] }
     // If a worker has no host, its address says where it runs.
     let ofWorkers = [
       workers.contains { $0.address != nil && $0.resolvedHost == $0.host } ? "workers.nodes.address" : nil,
       workers.contains { $0.bind != nil } ? "workers.nodes.bind" : nil,
     ]
-    return Set(ofTraining + ofQuorum + ofWorkers.compactMap(\.self))
+    let ofSource = source.asksForAgreement ? ["quorum.agreement"] : []
+    return Set(ofTraining + ofQuorum + ofSource + ofWorkers.compactMap(\.self))
   }
 }

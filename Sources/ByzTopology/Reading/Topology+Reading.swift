@@ -108,7 +108,7 @@ extension Topology {
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
-    let settings = quorum.settings(for: training.parameters)
+    let settings = quorum.settings(for: training.parameters, quorums, isRecord: isRecord)
     let parameters = training.parameters(for: model.workload)
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,
@@ -119,6 +119,7 @@ extension Topology {
     self.launch = launch
     statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
     source.statesSignatures = quorum.statesSignatures
+    source.asksForAgreement = quorum.asksForAgreement
     source.statesGatherInterval = training.section["gather_every"].value != nil
     self = resolvingSignatures(withKeys: chosenSecurity == .curve)
     self.model = self.model(of: nil)

@@ -29,6 +29,8 @@ extension ChannelMessage {
     let rest = details[end...]
     let signed = rest.withUnsafeBytes(codec.statement(at:))
     guard rest.isEmpty || signed != nil else { throw Channel.End(reason: "invalid record") }
+    // The process for links has hashed the vector to check the signature.
+    if let signed { message.vector?.remember(signed.statement.hash) }
     return (message, signed, peers)
   }
 

@@ -24,6 +24,8 @@ public final class LinkHost {
   private let transport: Transport
   private var codec: Codec { transport.codec }
   private var outbox = Outbox<Slot, ChannelMessage>()
+  /// Ballots have deadlines, so they overtake large vectors.
+  private var urgent = Outbox<Slot, ChannelMessage>()
   /// The slots of channel messages that the node may not have handled yet, oldest first.
   private var delivered: [Slot] = []
   /// Only a flood of messages exceeds this limit. Vectors beyond it may be requested twice.
@@ -86,7 +88,7 @@ public final class LinkHost {
 
   private func serve() throws -> Bool {
     while try !reportAndCheckMemory() {
-      let isBehind = channel.isWriting || outbox.first.map(mayWrite) == true
+      let isBehind = channel.isWriting || !urgent.isEmpty || outbox.first.map(mayWrite) == true
       let events = Int16(isBehind ? POLLIN | POLLOUT : POLLIN)
       let node = pollfd(fd: channel.descriptor, events: events, revents: 0)
       try transport.poll(atMost: nil, or: node) { try enqueue($0) }
@@ -98,15 +100,19 @@ public final class LinkHost {
         if channelMessage.kind == .end { return true }
         try perform(channelMessage)
       }
-      try outbox.flush { channelMessage, slot in
-        guard mayWrite(channelMessage), try channel.write(channelMessage) else { return false }
-        if channelMessage.payload?.file != nil { filesInChannel += 1 }
-        if channelMessage.kind == .message { delivered = delivered.suffix(Self.maxDelivered - 1) + [slot] }
-        return true
-      }
+      try urgent.flush(write)
+      try outbox.flush(write)
       _ = try channel.flush()
     }
     throw LinkFailure(description: "more than \(maxMemory >> 20) MB of memory used")
+  }
+
+  /// Returns whether the channel has taken the message.
+  private func write(_ channelMessage: ChannelMessage, from slot: Slot) throws -> Bool {
+    guard mayWrite(channelMessage), try channel.write(channelMessage) else { return false }
+    if channelMessage.payload?.file != nil { filesInChannel += 1 }
+    if channelMessage.kind == .message { delivered = delivered.suffix(Self.maxDelivered - 1) + [slot] }
+    return true
   }
 
   private func mayWrite(_ channelMessage: ChannelMessage) -> Bool {
@@ -135,11 +141,13 @@ public final class LinkHost {
   private func enqueue(_ event: LinkEvent) throws {
     switch event {
     case .event(.received(let message, let sender, let signed)):
-      let slot = message.slot(retaining: codec.retainedSteps)
-      outbox.put(
-        ChannelMessage(message, codec.with(node: sender), signed: signed, with: [sender]),
-        in: .message(of: sender, slot),
-        atMost: message.maxInSlot)
+      let slot = Slot.message(of: sender, message.slot(retaining: codec.retainedSteps))
+      let forwarded = ChannelMessage(message, codec.with(node: sender), signed: signed, with: [sender])
+      if case .ballot = message, codec.usesPieces {
+        urgent.put(forwarded, in: slot)
+      } else {
+        outbox.put(forwarded, in: slot, atMost: message.maxInSlot)
+      }
     case .status(let status):
       var slot = Slot.other(otherCount)
       if case .reconnected(let peer) = status { slot = .reconnection(of: peer) } else { otherCount += 1 }

@@ -3,6 +3,8 @@ import ByzProtocol
 /// The messages that wait for one link, in order. Large vectors leave in `Pieces`, as the peer's credit permits.
 struct SendQueue {
   private var outbox = Outbox<Int, OutgoingMessage>()
+  /// These overtake the others, also between two pieces.
+  private var urgent = Outbox<Int, OutgoingMessage>()
   /// The vector that is partly sent. A newer one does not replace it, or none might ever arrive over a slow link.
   private var current: (message: OutgoingMessage, offset: Int)?
   /// The sequence numbers of the last piece that was sent, and of the last that the peer has read.
@@ -12,10 +14,16 @@ struct SendQueue {
   var credit: OutgoingMessage?
 
   /// Whether a message can leave as soon as the socket has room.
-  var isReady: Bool { credit != nil || (current == nil ? !outbox.isEmpty : sent - credited < Pieces.window) }
+  var isReady: Bool {
+    credit != nil || !urgent.isEmpty || (current == nil ? !outbox.isEmpty : sent - credited < Pieces.window)
+  }
 
   mutating func put(_ message: OutgoingMessage, in slot: Int, atMost maxCount: Int) {
-    outbox.put(message, in: slot, atMost: maxCount)
+    if message.isUrgent {
+      urgent.put(message, in: slot, atMost: maxCount)
+    } else {
+      outbox.put(message, in: slot, atMost: maxCount)
+    }
   }
 
   mutating func receiveCredit(upTo sequence: UInt64) {
@@ -34,7 +42,8 @@ struct SendQueue {
       guard try send(owed) else { return }
       credit = nil
     }
-    while isReady {
+    try urgent.flush { message, _ in try send(message) }
+    while urgent.isEmpty, isReady {
       if let (message, offset) = current {
         guard try send(message.piece(at: offset, sequence: sent + 1)) else { return }
         sent += 1

@@ -20,17 +20,21 @@ public struct Codec: Sendable {
 
   /// The largest frame of an honest peer, in bytes.
   public var largestFrame: Int {
-    max(WireFormat.largestFrame(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0)
+    max(
+      WireFormat.largestFrame(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
+      configuration.maxBallotBytes)
   }
 
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
 
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
-  /// and, if vectors are signed, forwarded models and proofs.
+  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a ballot, as do
+  /// an announcement and a decision.
   public var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
-    return 2 * retainedSteps + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    let ballots = configuration.agreesOnInputs ? quorums.servers.byzantine + 3 : 0
+    return 2 * retainedSteps + ballots + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
@@ -86,6 +90,10 @@ extension Codec {
       with(node: author).header(kind.forwardedKind, number: number, step: step, elements: vector.count)
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
     case .digest(let step, _): header(.digest, step: step)
+    case .ballot(let ballot):
+      header(ballot.instance.kind == .momentum ? .momentumBallot : .gatherBallot, step: ballot.instance.step)
+    case .input(let instance, _, let author):
+      header(instance.kind == .momentum ? .momentumInput : .gatherInput, step: instance.step, elements: author.index)
     case .resumption: header(.resumption)
     case .generation: header(.generation)
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
@@ -208,11 +216,11 @@ extension Codec {
     return sender(of: fields)
   }
 
-  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector.
+  /// As `claimedSender(ofVectorIn:)`, but also the author of a forwarded vector, and the sender of an input.
   func claimedAuthor(ofVectorIn frame: UnsafeRawBufferPointer) -> NodeID? {
     guard let fields = try? HeaderFields(frame), fields.digest == digest else { return nil }
-    let isForwarded = fields.kind == .forwardedModel || fields.kind == .forwardedCheckpoint
-    return isForwarded ? sender(of: fields) : claimedSender(ofVectorIn: frame)
+    let isOthers = [.forwardedModel, .forwardedCheckpoint, .momentumInput, .gatherInput].contains(fields.kind)
+    return isOthers ? sender(of: fields) : claimedSender(ofVectorIn: frame)
   }
 
   private func sender(of fields: HeaderFields) -> NodeID? {
@@ -244,6 +252,16 @@ extension Codec {
       let digest = try digest(in: payload, of: fields, at: try step(of: fields))
       guard let digest = ModelDigest(digest) else { throw .payloadLength(digest.count) }
       return .digest(step: Int(fields.step), digest)
+    case .momentumBallot, .gatherBallot:
+      let instance = try instance(of: fields, isOfStep: fields.kind == .momentumBallot)
+      guard fields.elements == 0 else { throw .dimension(fields.elements) }
+      guard let ballot = payload.flatMap({ InputBallot($0, of: instance, in: configuration) }) else { throw .ballot }
+      return .ballot(ballot)
+    case .momentumInput, .gatherInput:
+      let instance = try instance(of: fields, isOfStep: fields.kind == .momentumInput)
+      let author = NodeID(instance.kind.sender, Int(UInt32(clamping: fields.elements)))
+      guard configuration.quorums.contains(author) else { throw .sender }
+      return .input(instance, try vector(in: payload, owner), of: author)
     case .resumption:
       try requireNothing(in: fields, nil)
       guard let payload, let vote = ResumeVote(payload, steps: configuration.training.steps) else {
@@ -277,6 +295,11 @@ extension Codec {
       return .done
     case .refusal, .hello, .credit: throw .kind(fields.kind.rawValue)
     }
+  }
+
+  private func instance(of fields: HeaderFields, isOfStep: Bool) throws(WireError) -> InputInstance {
+    guard configuration.agreesOnInputs else { throw .kind(fields.kind.rawValue) }
+    return InputInstance(isOfStep ? .momentum : .gatherModel, step: try step(of: fields))
   }
 
   /// Decodes a signed statement; nil if no node of this run can make it.
@@ -324,21 +347,24 @@ extension Codec {
   ) throws(WireError) -> Message {
     let step = try step(of: fields)
     guard fields.elements == UInt64(configuration.dimension) else { throw .dimension(fields.elements) }
+    return .vector(kind, step: step, try vector(in: payload, owner))
+  }
+
+  private func vector(in payload: UnsafeRawBufferPointer?, _ owner: AnyObject) throws(WireError) -> Vector {
     let count = configuration.dimension
     guard let payload else { throw .payloadLength(0) }
     if payload.count == halvedByteCount {
       let exact = configuration.statistics
       let stored = (owner as? VectorFile).map { Vector(halfIn: $0, keeping: exact) }
-      return .vector(kind, step: step, stored ?? Vector(half: payload, keeping: exact))
+      return stored ?? Vector(half: payload, keeping: exact)
     }
     guard payload.count == 4 * count else { throw .payloadLength(payload.count) }
     // A vector borrows an aligned payload, as large frames have. Others are copied.
     if let base = payload.baseAddress, Int(bitPattern: base) % MemoryLayout<Float>.alignment == 0 {
       let elements = base.assumingMemoryBound(to: Float.self)
-      return .vector(kind, step: step, Vector(borrowing: elements, count: count, owner: owner))
+      return Vector(borrowing: elements, count: count, owner: owner)
     }
-    let copy = Vector(uninitialized: count) { UnsafeMutableRawBufferPointer($0).copyMemory(from: payload) }
-    return .vector(kind, step: step, copy)
+    return Vector(uninitialized: count) { UnsafeMutableRawBufferPointer($0).copyMemory(from: payload) }
   }
 
   private func digest(

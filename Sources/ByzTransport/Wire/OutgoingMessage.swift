@@ -10,6 +10,8 @@ final class OutgoingMessage {
   private let payload: UnsafeMutablePointer<zmq_msg_t>?
   /// A vector that travels in pieces. The message then has no `payload`, and only its pieces are sent.
   let divided: SharedBytes?
+  /// Whether the message has a deadline, and leaves before all others that wait.
+  private(set) var isUrgent = false
 
   /// - Parameter payloadBytes: the size of the vector on the link; nil for that in which it is stored.
   convenience init(
@@ -20,6 +22,7 @@ final class OutgoingMessage {
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
     let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
     try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
+    if case .ballot = message { isUrgent = true }
   }
 
   init(header: [UInt8], payload whole: SharedBytes? = nil, isDivided: Bool = false) throws {
@@ -76,7 +79,8 @@ extension Message {
   /// The bytes after the header. A vector is not copied.
   var payload: SharedBytes? {
     switch self {
-    case .vector(_, _, let vector), .forwarded(_, _, let vector, _): SharedBytes(of: vector)
+    case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): SharedBytes(of: vector)
+    case .ballot(let ballot): SharedBytes(ballot.bytes)
     case .digest(_, let digest): SharedBytes(digest.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)

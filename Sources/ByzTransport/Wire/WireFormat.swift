@@ -13,7 +13,7 @@ import ByzProtocol
 /// | offset | bytes | field                                                      |
 /// | -----: | ----: | ---------------------------------------------------------- |
 /// |      0 |     4 | magic: the characters `BYZS`                               |
-/// |      4 |     2 | version, 7                                                 |
+/// |      4 |     2 | version, 8                                                 |
 /// |      6 |     1 | kind                                                       |
 /// |      7 |     1 | role of the sender: 0 server, 1 worker                     |
 /// |      8 |     4 | index of the sender in its role                            |
@@ -26,7 +26,7 @@ import ByzProtocol
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each.
 public enum WireFormat {
-  public static let version: UInt16 = 7
+  public static let version: UInt16 = 8
   /// The length of a header, in bytes.
   public static let headerLength = 64
   /// The length of a topology digest, in bytes.
@@ -47,6 +47,12 @@ public enum WireFormat {
     case forwardedModel = 7
     /// A checkpoint that another node forwards. The header names its author.
     case forwardedCheckpoint = 8
+    /// The payload is an `InputBallot`, of a step or of a gather.
+    case momentumBallot = 9
+    case gatherBallot = 10
+    /// A vector that a ballot has requested. The index of its author replaces the elements.
+    case momentumInput = 11
+    case gatherInput = 12
     case modelRequest = 17
     case momentumRequest = 18
     case gatherModelRequest = 19
@@ -74,13 +80,14 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
+      case .momentumBallot, .gatherBallot, .momentumInput, .gatherInput: false
       case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal, .credit:
         false
       }
     }
   }
 
-  /// The largest frame of an honest node with `dimension` parameters, in bytes, without signed statements.
+  /// The largest frame of an honest node with `dimension` parameters, in bytes, without statements and ballots.
   public static func largestFrame(dimension: Int) -> Int {
     max(headerLength, digestLength, ResumeVote.maxBytes, Pieces.areUsed(for: dimension) ? Pieces.length : 4 * dimension)
   }
@@ -121,6 +128,8 @@ public enum WireError: Error, Equatable, Sendable {
   case statement
   /// No server of the run can have the `MomentumCounts` in the payload.
   case counts
+  /// No server of the run can send the `InputBallot` in the payload.
+  case ballot
 
   /// A short name for counters.
   public var name: String {
@@ -137,6 +146,7 @@ public enum WireError: Error, Equatable, Sendable {
     case .payloadLength: "payloadLength"
     case .statement: "statement"
     case .counts: "counts"
+    case .ballot: "ballot"
     }
   }
 }

@@ -45,6 +45,9 @@ struct SimulateCommand: Command {
   @Flag(help: "With --swarm: test runs with signed vectors, and the fewest servers that these permit.")
   var signed = false
 
+  @Flag(help: "With --swarm: test runs whose servers agree on inputs, signed or not. The other kinds do not agree.")
+  var agreeing = false
+
   @Option(help: "With --swarm: the first scenario's seed. For a topology, use --set seed=N. Default: the current time.")
   var seed: Int?
 
@@ -65,7 +68,7 @@ struct SimulateCommand: Command {
   private func simulate(_ path: String) throws -> Int32 {
     let swarmOptions = [
       ("--seed", seed != nil), ("--steps", steps != nil), ("--synchronous", synchronous),
-      ("--signed", signed),
+      ("--signed", signed), ("--agreeing", agreeing),
     ]
     for (option, isGiven) in swarmOptions {
       try require(!isGiven, "\(option) needs --swarm; to set fields of a topology, use --set")
@@ -97,8 +100,9 @@ struct SimulateCommand: Command {
       "--swarm and --steps must be at least 1, --seed from 0 to 1000000000000")
     try requireSimulable(steps ?? 1, of: "--steps")
     try require(!synchronous || !signed, "--synchronous cannot be combined with --signed")
+    try require(!agreeing || !(synchronous || signed), "--agreeing cannot be combined with --synchronous or --signed")
     return try SwarmTest.run(
-      synchronous ? .synchronous : signed ? .signed : .asynchronous, count: count,
+      synchronous ? .synchronous : signed ? .signed : agreeing ? .agreeing : .asynchronous, count: count,
       seed: UInt64(seed ?? Int(Date().timeIntervalSince1970)), steps: steps,
       display: Display(isQuiet: terminal.quiet), printingJSON: terminal.json)
   }

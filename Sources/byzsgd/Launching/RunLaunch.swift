@@ -69,6 +69,10 @@ struct RunLaunch {
       // The run's own topology always states a cooldown, even the default one.
       if topologyPath == previous.directory.topology { assignments.insert(previous.topology.continuedCooldown, at: 0) }
     }
+    // A run from before agreed inputs has no such field.
+    if let previous, !previous.topology.agreesOnInputs, site == nil || isTopologyOfRun {
+      defaults.append("quorum.agreement=false")
+    }
     // Files beside the topology of a resumed run must not run: it may come from another user.
     var topology = try options.code.prepare(
       topologyPath, overriding: assignments, faults: overrides.faults,

@@ -8,3 +8,4 @@ faults: {server-4: "silent:from=100"}
 simulation:
   gradient_ms: 100
   cuts: [{nodes: [server-3], from_ms: 9000, to_ms: 17000, lossy: true}]
+quorum: {agreement: false}

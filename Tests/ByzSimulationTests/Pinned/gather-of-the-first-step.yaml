@@ -3,5 +3,5 @@ model: {analytic: quadratic, dimension: 10, noise: 1}
 training: {steps: 100, learning_rate: 0.1, gather_every: 1}
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}
-quorum: {signatures: true}
+quorum: {agreement: false, signatures: true}
 faults: {server-4: "partial:share=0.792"}

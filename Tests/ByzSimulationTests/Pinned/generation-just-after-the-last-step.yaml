@@ -25,6 +25,7 @@ security: none
 servers: {count: 2, byzantine: 0}
 workers: {count: 9, byzantine: 0}
 quorum:
+  agreement: false
   workers: 6
   grace_ms: 10
   grace_share: 0.25

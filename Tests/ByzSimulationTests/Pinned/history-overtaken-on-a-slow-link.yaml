@@ -16,6 +16,7 @@ training:
 servers: {count: 9, byzantine: 2}
 workers: {count: 1, byzantine: 0}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 7
   workers: 1

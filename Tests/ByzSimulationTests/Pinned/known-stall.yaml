@@ -16,6 +16,7 @@ training:
 servers: {count: 8, byzantine: 2}
 workers: {count: 2, byzantine: 0}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 2

@@ -21,6 +21,7 @@ security: none
 servers: {count: 8, byzantine: 2}
 workers: {count: 8, byzantine: 1}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 7

@@ -5,7 +5,7 @@ training: {steps: 60, learning_rate: 0.1}
 checkpoint: {every: 10}
 servers: {count: 5, byzantine: 1}
 workers: {count: 4, byzantine: 1}
-quorum: {retry_ms: 20, start_grace_ms: 20}
+quorum: {agreement: false, retry_ms: 20, start_grace_ms: 20}
 faults: {server-4: rollback}
 simulation:
   gradient_ms: 50

@@ -7,3 +7,4 @@ simulation:
   gradient_ms: 100
   delay_ms: {from: 1, to: 1}
   cuts: [{nodes: [worker-0], from_ms: 9000, to_ms: 19000, lossy: true}]
+quorum: {agreement: false}

@@ -7,3 +7,4 @@ simulation:
   gradient_ms: 100
   delay_ms: {from: 1, to: 1}
   cuts: [{nodes: [server-0], from_ms: 10150, to_ms: 15150, direction: outgoing, lossy: true}]
+quorum: {agreement: false}

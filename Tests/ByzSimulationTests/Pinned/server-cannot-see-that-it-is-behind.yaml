@@ -16,6 +16,7 @@ training:
 servers: {count: 8, byzantine: 2}
 workers: {count: 19, byzantine: 6}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 13

@@ -16,6 +16,7 @@ training:
 servers: {count: 7, byzantine: 0}
 workers: {count: 17, byzantine: 3}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 5
   workers: 12

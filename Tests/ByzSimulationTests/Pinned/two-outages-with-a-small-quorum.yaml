@@ -5,7 +5,7 @@ training: {steps: 60, learning_rate: 0.1}
 checkpoint: {every: 20}
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 1}
-quorum: {workers: 3, retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
+quorum: {agreement: false, workers: 3, retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
 simulation:
   gradient_ms: 50
   leaves: {worker-0: 3, worker-1: 3}

@@ -23,6 +23,7 @@ security: none
 servers: {count: 5, byzantine: 2}
 workers: {count: 3, byzantine: 1}
 quorum:
+  agreement: false
   servers: 3
   workers: 2
   grace_ms: 409

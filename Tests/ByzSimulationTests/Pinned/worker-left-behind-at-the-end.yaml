@@ -16,6 +16,7 @@ training:
 servers: {count: 6, byzantine: 0}
 workers: {count: 3, byzantine: 0}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 5
   workers: 1

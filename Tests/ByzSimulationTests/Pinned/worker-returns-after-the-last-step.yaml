@@ -25,6 +25,7 @@ security: none
 servers: {count: 1, byzantine: 0}
 workers: {count: 7, byzantine: 0}
 quorum:
+  agreement: false
   workers: 5
   grace_ms: 10
   grace_share: 0.25

@@ -23,6 +23,7 @@ security: none
 servers: {count: 6, byzantine: 2}
 workers: {count: 3, byzantine: 1}
 quorum:
+  agreement: false
   grace_ms: 50
   grace_share: 0.25
   adapt_above_ms: 50

@@ -16,6 +16,7 @@ training:
 servers: {count: 9, byzantine: 2}
 workers: {count: 4, byzantine: 1}
 quorum:
+  agreement: false
   adapt_above_ms: 0
   servers: 7
   workers: 3

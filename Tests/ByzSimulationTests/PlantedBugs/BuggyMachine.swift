@@ -139,6 +139,8 @@ struct BuggyMachine: Machine {
     switch (bug, action) {
     case (.unforwardedModels, .forward), (.unreportedStatements, .send(.statements(.news, _), _)): nil
     case (.noFinalModel, .notify(.finalModel)): nil
+    case (.earlyGivingUp, .schedule(.inputs(let instance, .decision), _)):
+      .schedule(.inputs(instance, .decision), afterMilliseconds: 150)
     case (.unservedCatchUp, .send(.vector(.model, let step, _), _)) where skippedSteps.contains(step): nil
     case (.unservedCatchUp, .send(.vector(.gatherModel, let step, _), _))
     where skippedSteps.contains(step) || step > self.step:

@@ -65,6 +65,12 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case zerosAfterLoop = "zeros-after-loop"
   /// A worker ends without the model after the last step.
   case noFinalModel = "no-final-model"
+  /// The deadlines of an agreement on inputs are shorter than the delays of votes.
+  case shortDeadlines = "short-deadlines"
+  /// A server gives an agreement up after a few usual steps, instead of after its deadlines.
+  case earlyGivingUp = "early-giving-up"
+  /// Servers never compare the memories of their rules.
+  case unrepairedMemory = "unrepaired-memory"
 }
 
 extension PlantedBug {
@@ -92,6 +98,8 @@ extension PlantedBug {
         disk.reserved?.generation = 0
       }
     case .hastyGeneration: hooks.configure = { $0.generationQuorum = $0.quorums.servers.byzantine }
+    case .shortDeadlines: hooks.configure = { $0.settings.delay.milliseconds = 0 }
+    case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

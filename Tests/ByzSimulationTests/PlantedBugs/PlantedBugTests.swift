@@ -51,6 +51,9 @@ import Testing
     Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .asynchronous),
     Case(.newestCheckpointsOnly, .liveness, seed: 5_486, steps: 40, .signed),
     Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
+    Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreeing),
+    Case(.earlyGivingUp, .agreement, seed: 5_003, steps: 20, .agreeing),
+    Case(.unrepairedMemory, .agreement, seed: 5_006, steps: 60, .agreeing),
   ]
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {

@@ -41,10 +41,11 @@ extension FuzzTarget {
       let written = writer.header(of: message, number: codec.number(in: header))
       try demand(written.elementsEqual(header), "\(message) is encoded as \(written)")
       switch message {
-      case .vector(_, _, let vector), .forwarded(_, _, let vector, _):
+      case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
         let isHalf = payload.count != 4 * Run.dimension
         try demand(isHalf ? holdsHalf(payload, vector) : holds(payload, vector), "the payload is not \(vector)")
       case .digest(_, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
+      case .ballot(let ballot): try demand(ballot.bytes.elementsEqual(payload), "the payload is not \(ballot)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .generation(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .statements(_, let statements):
@@ -92,9 +93,10 @@ private enum Run {
     func frames(_ codec: Codec, _ message: Message) -> [[UInt8]] {
       let header = codec.header(of: message, number: 7)
       switch message {
-      case .vector: return [[8] + header + payload, [12] + header + half]
+      case .vector, .input: return [[8] + header + payload, [12] + header + half]
       case .forwarded: return [[40] + header + payload]
       case .digest(_, let digest): return [[8] + header + digest.bytes]
+      case .ballot(let ballot): return [[8] + header + ballot.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
@@ -115,7 +117,8 @@ private enum Run {
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
     } + (ModelDigest(digest).map { frames(server, .digest(step: 5, $0)) } ?? []) + frames(worker, .left(step: 5))
       + frames(worker, .done)
-      + frames(server, .counts(counts))
+      + frames(server, .counts(counts)) + ballots.flatMap { frames(server, .ballot($0)) }
+      + frames(server, .input(InputInstance(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
       + frames(server, .resumption(ResumeVote(saved: [3, 50], ready: [3], isWaiting: true)))
       + frames(signed.with(node: .worker(2)), .forwarded(.model, step: 3, vector, of: .server(1)))
@@ -123,6 +126,21 @@ private enum Run {
       + frames(signed.with(node: .worker(2)), .statements(.incarnation, statements)) + [
         [0] + server.hello, [8] + server.refusalHeader + digest,
       ] + frames(otherRun, .done)
+  }
+
+  /// One with relays and a request, and one of a gather that compares memories.
+  private static var ballots: [InputBallot] {
+    let hash = Statement.Hash(SIMD4(1, 2, 3, 4))
+    let view: InputView = [.hash(hash), .convicted] + Array(repeating: .empty, count: 5)
+    var ofStep = InputBallot(InputInstance(.momentum, step: 3))
+    ofStep.rounds = [[view], [view, nil, view, view, nil]]
+    ofStep.decision = view
+    ofStep.requests = [InputBallot.Request(slot: 0, holder: 2)]
+    var ofGather = InputBallot(InputInstance(.gatherModel, step: 9))
+    ofGather.announced = view + [.empty, .empty, .empty]
+    ofGather.memory = hash
+    ofGather.isWaiting = true
+    return [ofStep, ofGather]
   }
 
   private static var statements: [SignedStatement] {
@@ -145,10 +163,11 @@ private enum Run {
     var training = TrainingParameters(
       steps: steps, gatherEvery: 10, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
+    var settings = ProtocolSettings(signatures: signatures)
+    settings.agreesOnInputs = true
+    settings.memoryCheckEvery = 10
     return ProtocolConfiguration(
-      quorums: quorums, training: training, settings: ProtocolSettings(signatures: signatures),
-      rule: MinimumDiameterAveraging(),
-      dimension: dimension)
+      quorums: quorums, training: training, settings: settings, rule: MinimumDiameterAveraging(), dimension: dimension)
   }
 }
 

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-fe3660d1-2cb35716
+  name: byzsgd-joint-run-fe3660d1-1930efb8
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
 immutable: true
 data:
@@ -55,6 +55,8 @@ data:
       linger_ms: 3000
       retained_steps: 3
       signatures: false
+      agreement: false
+      memory_check_every: 100
     checkpoint:
       every: 100
       keep_best: 3
@@ -143,7 +145,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-2cb35716}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-1930efb8}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
         - {name: tmp, emptyDir: {}}
@@ -203,7 +205,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-2cb35716}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-1930efb8}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
         - {name: tmp, emptyDir: {}}

@@ -1,0 +1,235 @@
+import ByzNumerics
+import ByzProtocol
+import ByzText
+
+/// A server that tries to make honest servers decide on different inputs, or late.
+///
+/// In each instance, it draws for each receiver what it votes, relays and decides, and when. A vote can only tip a slot
+/// on which honest servers differ, so its lies consist of what those have announced.
+struct FalseVotes: Fault {
+  private enum Timing: CaseIterable {
+    case atOnce, beforeDeadline, atDeadline, afterDeadline, never
+  }
+
+  let share: Float
+  let configuration: ProtocolConfiguration
+  let seed: UInt64
+  /// The newest views of the other servers, in the instances of the last steps.
+  private(set) var heard: [InputInstance: [NodeID: InputView]] = [:]
+  private(set) var held = HeldMessages()
+
+  mutating func enterGeneration() { heard = [:] }
+
+  mutating func intercept(_ event: Event) -> Interception {
+    if case .received(.ballot(let ballot), let sender, _) = event, let view = ballot.vote ?? ballot.announced {
+      heard[ballot.instance, default: [:]][sender] = view
+      heard = heard.filter { $0.key.step >= ballot.instance.step - configuration.settings.retainedSteps }
+    }
+    return held.intercept(event)
+  }
+
+  mutating func rewrite(_ action: Action) -> [Action] {
+    switch action {
+    case .send(.ballot(let ballot), let receivers):
+      return receivers.flatMap { mislead($0, with: ballot) }
+    case .send(.input(let instance, let vector, let author), let receivers):
+      let wrong = Message.input(instance, vector.scaled(by: -1), of: author)
+      return instance.step.isMultiple(of: 2) ? [.send(wrong, to: receivers)] : []
+    default:
+      return [action]
+    }
+  }
+
+  private mutating func mislead(_ receiver: NodeID, with honest: InputBallot) -> [Action] {
+    let instance = honest.instance
+    var generator = SeededGenerator(
+      seed: seed,
+      path: [RandomPurpose.equivocation, UInt64(receiver.index), UInt64(instance.kind.rawValue), UInt64(instance.step)])
+    guard generator.uniform() < share else { return [.send(.ballot(honest), to: [receiver])] }
+    // Half of the lies are in time, so that the others keep waiting for this server.
+    let timing = generator.uniform() < 0.5 ? .atOnce : Timing.allCases[generator.index(below: Timing.allCases.count)]
+    let views = heard[instance, default: [:]].sorted { $0.key < $1.key }.map(\.value)
+    var ballot = honest.falsified(from: views, using: &generator)
+    if generator.uniform() < 0.2, let position = configuration.quorums.position(of: receiver) {
+      let senders = configuration.quorums.group(of: instance.kind.sender).count
+      ballot.requests = (0..<senders).map { InputBallot.Request(slot: $0, holder: position) }
+    }
+    let sending = Action.send(.ballot(ballot), to: [receiver])
+    let delta = Double(configuration.agreementDeltaMilliseconds)
+    // The deadline of the second round is three times that of the votes.
+    let deadline = ballot.rounds.count > 1 && configuration.quorums.servers.byzantine > 1 ? 3 * delta : delta
+    switch timing {
+    case _ where ballot.vote == nil, .atOnce: return [sending]
+    case .beforeDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline - delta / 4))]
+    case .atDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline))]
+    case .afterDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline + delta / 4))]
+    case .never: return []
+    }
+  }
+}
+
+extension InputBallot {
+  /// The same ballot with lies in all its parts.
+  ///
+  /// - Parameter known: views that other servers have announced.
+  func falsified(from known: [InputView] = [], using generator: inout SeededGenerator) -> InputBallot {
+    func falsified(_ view: InputView) -> InputView {
+      let others = known.filter { $0.count == view.count } + [view]
+      let invented = InputEntry.hash(Statement.Hash(SIMD4(repeating: generator.next())))
+      return switch generator.index(below: 4) {
+      case 0: view.map { _ in .empty }
+      case 1: view.map { [$0, $0, .empty, .convicted, invented][generator.index(below: 5)] }
+      case 2: view.indices.map { others[generator.index(below: others.count)][$0] }
+      default: others[generator.index(below: others.count)]
+      }
+    }
+    var ballot = self
+    ballot.announced = announced.map(falsified)
+    ballot.rounds = rounds.map { table in table.map { $0.map(falsified) } }
+    ballot.decision = (decision ?? vote).map(falsified)
+    ballot.memory = memory.map { _ in Statement.Hash(SIMD4(repeating: UInt64(generator.index(below: 2)))) }
+    return ballot
+  }
+}
+
+/// The accomplice of `FalseVotes`: a worker whose momentum reaches only as many honest servers as a decision
+/// needs, or one fewer, so that the lying server's vote tips it. Some of the others get it when their grace period
+/// ends.
+struct DisputedMomentums: Fault {
+  let share: Float
+  let setting: FaultSetting
+  private(set) var held = HeldMessages()
+  private(set) var clock = StepClock()
+
+  mutating func advance(to time: Duration) { clock.now = time }
+
+  mutating func intercept(_ event: Event) -> Interception { held.intercept(event) }
+
+  mutating func rewrite(_ action: Action) -> [Action] {
+    guard case .send(.vector(.momentum, let step, _), _) = action else { return [action] }
+    clock.reach(step)
+    var generator = SeededGenerator(
+      seed: setting.seed, path: [RandomPurpose.favour, 1, UInt64(setting.node.index), UInt64(step)])
+    guard generator.uniform() < share else { return [action] }
+    let honest = setting.honestServers
+    let servers = setting.configuration.quorums.servers
+    // A momentum that is often left out does no harm, and servers stop waiting for it.
+    let needed = min(servers.count - 2 * servers.byzantine, (servers.count + 1) / 2)
+    let reached = generator.uniform() < 0.2 ? needed - 1 : needed
+    let others = generator.permutation(of: honest.count).dropFirst(reached).map { honest[$0] }
+    let delay = Int(
+      2 * generator.uniform() * Float(setting.configuration.settings.graceShare) * Float(clock.milliseconds))
+    let late = generator.uniform() < 0.5 ? action.restricted(to: others.contains) : []
+    return action.restricted { !others.contains($0) } + late.map { held.hold($0, afterMilliseconds: delay) }
+  }
+}
+
+/// Keeps f_w honest workers out of every step, by timing alone.
+///
+/// The attackers make one honest server late. Their server withholds its model from the victims, which then need the
+/// late one. Without an agreement on inputs, the late server in turn waits for the victims, and so stays late. With
+/// one, it must fetch the attackers' momentums, and gets their server's votes only at its deadline.
+struct ShutOut: Fault {
+  private let setting: FaultSetting
+  private let lateServers: [NodeID]
+  private let victims: [NodeID]
+  private var held = HeldMessages()
+  private var clock = StepClock()
+  /// Of a worker: when the first model of the newest step came, and how many milliseconds later that of a late server.
+  private var models = (step: 0, firstAt: Duration.zero, lag: 0.0)
+  /// Of a server: its models for the late servers' gather, which it sends once they are there.
+  private var gatherModels: [NodeID: Action] = [:]
+
+  /// The share of a grace period that the attackers let pass.
+  private static let dawdling = 0.9
+  /// As a share of a step. A server that is later skips steps, and so catches up.
+  private static let maxLag = 0.7
+
+  init(_ setting: FaultSetting) {
+    self.setting = setting
+    let quorums = setting.configuration.quorums
+    lateServers = Array(setting.honestServers.prefix(setting.integer("servers")))
+    victims = Array(setting.faultPlan.honestWorkers(in: quorums).suffix(quorums.workers.byzantine))
+  }
+
+  mutating func advance(to time: Duration) { clock.now = time }
+
+  mutating func enterGeneration() { models.step = 0 }
+
+  mutating func intercept(_ event: Event) -> Interception {
+    var interception = held.intercept(event)
+    switch event {
+    case .received(.vector(.model, let step, _), let sender, _) where step >= models.step:
+      if step > models.step { models = (step, clock.now, 0) }
+      if lateServers.contains(sender) { models.lag = (clock.now - models.firstAt) / .milliseconds(1) }
+    case .received(.vector(.gatherModel, _, _), let sender, _):
+      guard let sending = gatherModels.removeValue(forKey: sender) else { break }
+      // A server waits an eighth of its step for the last model.
+      interception.actions.append(held.hold(sending, afterMilliseconds: Int(Double(clock.milliseconds) / 10)))
+    default: break
+    }
+    return interception
+  }
+
+  mutating func rewrite(_ action: Action) -> [Action] {
+    guard let message = action.transmission?.message, let step = message.step else { return [action] }
+    let configuration = setting.configuration
+    let late = action.restricted(to: lateServers.contains)
+    let onTime = action.restricted { !lateServers.contains($0) }
+    switch message {
+    case .vector(.model, _, _):
+      clock.reach(step)
+      return action.restricted { !victims.contains($0) && !lateServers.contains($0) }
+    // The late servers would wait for these as long as the start may take.
+    case _ where step == 0:
+      return [action]
+    case .ballot:
+      let delay = Int(Self.dawdling * Double(configuration.agreementDeltaMilliseconds))
+      return onTime + late.map { held.hold($0, afterMilliseconds: delay) }
+    case .vector where configuration.agreesOnInputs, .input:
+      return onTime
+    case .vector(.gatherModel, _, _):
+      for server in lateServers { gatherModels[server] = action.restricted { $0 == server }.first }
+      return onTime
+    case .vector(.momentum, _, _):
+      let work = (clock.now - models.firstAt) / .milliseconds(1)
+      let delay = min(models.lag + Self.dawdling * configuration.settings.graceShare * work, Self.maxLag * work)
+      return onTime + late.map { held.hold($0, afterMilliseconds: Int(delay)) }
+    default:
+      return [action]
+    }
+  }
+}
+
+extension FaultSetting {
+  var honestServers: [NodeID] { configuration.quorums.serverIDs.filter { faultPlan.faults[$0] == nil } }
+}
+
+extension FaultCatalogue {
+  static let agreements: [FaultDescription] = [
+    FaultDescription(
+      "false-votes",
+      [Parameter(name: "share", defaultValue: 0.7, explanation: "how often it deviates", range: 0...1)],
+      traits: [.sendsHonestVectors],
+      summary: "tries to make servers decide on different inputs",
+      details: "Give this fault to a server and to workers. The server lies in its votes, relays and decisions, "
+        + "differently to each server, and sends them around their deadlines or never. It also requests all vectors, "
+        + "answers requests with wrong ones, and names false memories. A worker reaches only as many servers in time "
+        + "as a decision needs, or one fewer."
+    ) { setting in
+      let share = setting.float("share")
+      return setting.node.role == .server
+        ? FalseVotes(share: share, configuration: setting.configuration, seed: setting.seed)
+        : DisputedMomentums(share: share, setting: setting)
+    },
+    FaultDescription(
+      "shut-out",
+      [.integer("servers", 1, in: 1...1000, "how many honest servers it keeps late")],
+      traits: [.sendsHonestVectors],
+      summary: "tries to keep honest workers out of the steps by timing",
+      details:
+        "Give this fault to a server and to workers. They keep the first honest server late. The server withholds "
+        + "its model from the last f_w honest workers, which then have to wait for the late one."
+    ) { ShutOut($0) },
+  ]
+}

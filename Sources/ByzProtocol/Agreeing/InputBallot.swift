@@ -1,0 +1,203 @@
+import ByzText
+
+/// One agreement of the servers: on the momentums of a step, or on the models of the gather after it.
+public struct InputInstance: Hashable, Comparable, Sendable {
+  /// `momentum` or `gatherModel`.
+  public let kind: VectorKind
+  public let step: Int
+
+  public init(_ kind: VectorKind, step: Int) {
+    precondition(kind == .momentum || kind == .gatherModel, "servers do not agree on vectors of kind \(kind)")
+    self.kind = kind
+    self.step = step
+  }
+
+  static let maxExtraSteps = 64
+
+  /// For how many steps beyond R servers keep inputs for each other: as many as take 4 MB for each sender.
+  package static func extraSteps(dimension: Int) -> Int { min(maxExtraSteps, 1_000_000 / max(1, dimension)) }
+
+  /// Whether a server needs the decision of `left` first.
+  public static func < (left: Self, right: Self) -> Bool {
+    (left.step, left.kind.rawValue) < (right.step, right.kind.rawValue)
+  }
+}
+
+/// What a server knows of one sender's vector.
+public enum InputEntry: Hashable, Sendable {
+  case empty
+  case hash(Statement.Hash)
+  /// The sender is proven to have equivocated, and no vector of it had arrived.
+  case convicted
+
+  var isHash: Bool { if case .hash = self { true } else { false } }
+}
+
+/// An entry for each *slot*. The slots of a step are the positions of the workers, and those of a gather the positions
+/// of the servers. Where servers compare their rules' memories, a further slot for each server follows.
+public typealias InputView = [InputEntry]
+
+/// All that a server has said in one instance so far. So a newer ballot can replace an older one that was not sent yet,
+/// and their order does not matter.
+public struct InputBallot: Hashable, Sendable {
+  /// The sender lacks the decided vector of `slot`, and wants it from the server at the position `holder`.
+  public struct Request: Hashable, Sendable {
+    public let slot: Int
+    public let holder: Int
+
+    public init(slot: Int, holder: Int) {
+      self.slot = slot
+      self.holder = holder
+    }
+  }
+
+  public var instance: InputInstance
+  /// The vectors that the sender holds; nil during its grace period.
+  public var announced: InputView?
+  /// The sender's vote, and then a table of relays for each further round.
+  ///
+  /// `rounds[0]` has one element. `rounds[r][p * n + k]` is what server k has told the sender in `rounds[r - 1][p]`, or
+  /// nil if that did not arrive in time.
+  public var rounds: [[InputView?]] = []
+  public var decision: InputView?
+  /// The hash of the sender's rule memory, where servers compare them.
+  public var memory: Statement.Hash?
+  public var requests: [Request] = []
+  /// Whether the sender may have missed the receiver's ballot, and wants it again.
+  public var isWaiting = false
+
+  /// A ballot that says nothing yet.
+  public init(_ instance: InputInstance) { self.instance = instance }
+
+  public var vote: InputView? { rounds.first?.first ?? nil }
+
+  /// Whether all parts have the sizes that `shape` prescribes.
+  func fits(_ shape: InputShape) -> Bool {
+    func fits(_ view: InputView?) -> Bool { view == nil || view?.count == shape.slots }
+    return fits(announced) && fits(decision) && rounds.count <= shape.rounds && (rounds.isEmpty || vote != nil)
+      && rounds.indices.allSatisfy { rounds[$0].count == shape.relays(inRound: $0) && rounds[$0].allSatisfy(fits) }
+      && (memory == nil || shape.comparesMemory) && requests.count <= shape.maxRequests
+      && requests.allSatisfy { 0..<shape.senders ~= $0.slot && 0..<shape.servers ~= $0.holder }
+  }
+}
+
+extension InputBallot: CustomStringConvertible {
+  /// Such as `ballot momentum 3: votes 1f 09 - x, relays`. A hash shows its first byte, and `x` is a conviction.
+  public var description: String {
+    func text(of view: InputView) -> String {
+      view.map { entry in
+        if case .hash(let hash) = entry { [hash.bytes[0]].hexadecimal } else if entry == .empty { "-" } else { "x" }
+      }.joined(separator: " ")
+    }
+    let parts = [
+      memory.map { "memory \(text(of: [.hash($0)]))" },
+      vote.map { "votes \(text(of: $0))" } ?? announced.map { "announces \(text(of: $0))" },
+      rounds.count > 1 ? "relays" + (rounds.count > 2 ? " twice" : "") : nil,
+      decision.map { "decides \(text(of: $0))" }, isWaiting ? "waits" : nil,
+    ]
+    let asking = requests.map { "asks \($0.holder) for slot \($0.slot)" }
+    return "ballot \(instance.kind) \(instance.step): " + (parts.compactMap(\.self) + asking).joined(separator: ", ")
+  }
+}
+
+// MARK: - As bytes
+
+/// The bytes in a message, whose header has the instance:
+///
+/// | bytes | content |
+/// | --- | --- |
+/// | 1 | 1 if the sender is waiting, else 0 |
+/// | 1 | the number of rounds |
+/// | 1 or 33 | the memory, as an entry |
+/// | | the announced view, the decision, and the views of all rounds |
+/// | 8 each | the requests: slot and holder, little-endian |
+///
+/// A view is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes for a
+/// hash, or 2 for a conviction.
+extension InputBallot {
+  public var bytes: [UInt8] {
+    var bytes: [UInt8] = [isWaiting ? 1 : 0, UInt8(clamping: rounds.count)]
+    func append(_ entry: InputEntry) {
+      switch entry {
+      case .empty: bytes.append(0)
+      case .hash(let hash): bytes += [1] + hash.bytes
+      case .convicted: bytes.append(2)
+      }
+    }
+    append(memory.map(InputEntry.hash) ?? .empty)
+    for view in [announced, decision] + rounds.joined() {
+      bytes.append(view == nil ? 0 : 1)
+      view?.forEach(append)
+    }
+    for number in requests.flatMap({ [$0.slot, $0.holder] }) {
+      withUnsafeBytes(of: UInt32(clamping: number).littleEndian) { bytes += $0 }
+    }
+    return bytes
+  }
+
+  /// The length of `bytes`.
+  var byteCount: Int {
+    let views = [announced, decision] + rounds.joined()
+    let entries = views.compactMap(\.self).joined()
+    let hashes = entries.count(where: \.isHash) + (memory == nil ? 0 : 1)
+    return 3 + views.count + entries.count + 32 * hashes + 8 * requests.count
+  }
+
+  /// Reads a ballot; nil if no server can send these bytes in `instance`.
+  public init?(_ bytes: UnsafeRawBufferPointer, of instance: InputInstance, in configuration: ProtocolConfiguration) {
+    guard let shape = configuration.shape(of: instance) else { return nil }
+    var reader = Reader(rest: bytes[...], slots: shape.slots)
+    self.init(instance)
+    do {
+      isWaiting = try reader.number(upTo: 1) == 1
+      let roundCount = try reader.number(upTo: shape.rounds)
+      switch try reader.entry() {
+      case .empty: break
+      case .hash(let hash): memory = hash
+      case .convicted: return nil
+      }
+      announced = try reader.view()
+      decision = try reader.view()
+      rounds = try (0..<roundCount).map { try (0..<shape.relays(inRound: $0)).map { _ in try reader.view() } }
+      while !reader.rest.isEmpty, requests.count < shape.maxRequests {
+        requests.append(Request(slot: try reader.word(), holder: try reader.word()))
+      }
+    } catch {
+      return nil
+    }
+    guard reader.rest.isEmpty, fits(shape) else { return nil }
+  }
+
+  private struct Reader {
+    struct Malformed: Error {}
+
+    var rest: Slice<UnsafeRawBufferPointer>
+    let slots: Int
+
+    private mutating func take(_ count: Int) throws -> UnsafeRawBufferPointer {
+      guard rest.count >= count else { throw Malformed() }
+      defer { rest = rest.dropFirst(count) }
+      return UnsafeRawBufferPointer(rebasing: rest.prefix(count))
+    }
+
+    mutating func number(upTo limit: Int) throws -> Int {
+      let number = Int(try take(1)[0])
+      guard number <= limit else { throw Malformed() }
+      return number
+    }
+
+    mutating func word() throws -> Int { Int(UInt32(littleEndian: try take(4).loadUnaligned(as: UInt32.self))) }
+
+    mutating func entry() throws -> InputEntry {
+      switch try number(upTo: 2) {
+      case 0: .empty
+      case 1: .hash(Statement.Hash(at: try take(32)))
+      default: .convicted
+      }
+    }
+
+    mutating func view() throws -> InputView? {
+      try number(upTo: 1) == 0 ? nil : try (0..<slots).map { _ in try entry() }
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import ByzMetrics
+import ByzProtocol
+import ByzText
+import ByzTopology
+
+/// What was unusual in a server's agreements on inputs. Each step and each gather has one.
+public struct AgreementCounts: Codable, Equatable, Sendable {
+  /// The votes of another server that have missed their deadline.
+  public struct LateVotes: Codable, Equatable, Sendable {
+    public var count = 0
+    /// The longest time by which one of them followed n - f others; nil if none has arrived.
+    public var maxMilliseconds: Int?
+  }
+
+  /// The agreements that needed relays or a fetched vector.
+  public var disputed = 0
+  /// The vectors that came from other servers instead of from their authors.
+  public var fetched = 0
+  /// The agreements that the server gave up.
+  public var failed = 0
+  /// How often the server fell behind, and adopted the others' model.
+  public var adopted = 0
+  /// By server.
+  public var lateVotes: [String: LateVotes] = [:]
+  /// The steps at which the rule's memory was cleared. Of many, the last ones.
+  public var memoryClearedAt: [Int] = []
+
+  private static let maxClearings = 100
+
+  mutating func count(_ report: InputReport, at step: Int) {
+    switch report {
+    case .disputed(let vectors):
+      disputed += 1
+      fetched += vectors
+    case .gaveUp: failed += 1
+    case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
+    case .lateVote(let server, let milliseconds):
+      let known = lateVotes["\(server)"]?.maxMilliseconds ?? 0
+      lateVotes["\(server)", default: LateVotes()].maxMilliseconds = max(known, milliseconds)
+    case .clearedMemory: memoryClearedAt = memoryClearedAt.suffix(Self.maxClearings - 1) + [step + 1]
+    }
+  }
+
+  func isPossible(in topology: Topology) -> Bool {
+    let numbers =
+      [disputed, fetched, failed, adopted] + lateVotes.values.flatMap { [$0.count, $0.maxMilliseconds ?? 0] }
+    return numbers.allSatisfy(Plausible.isCount)
+      && Set(lateVotes.keys).isSubset(of: topology.quorums.serverIDs.map(\.description))
+      && memoryClearedAt.count <= Self.maxClearings
+      && memoryClearedAt.allSatisfy((0...topology.training.steps).contains)
+  }
+
+  /// The median of each number. A Byzantine server can write anything into its summary.
+  fileprivate init(medianOf servers: [(id: String, counts: AgreementCounts)]) {
+    func median(_ numbers: [Int]) -> Int { numbers.sorted().middle ?? 0 }
+    let all = servers.map(\.counts)
+    disputed = median(all.map(\.disputed))
+    fetched = median(all.map(\.fetched))
+    failed = median(all.map(\.failed))
+    adopted = median(all.map(\.adopted))
+    memoryClearedAt = all.map(\.memoryClearedAt).sorted { $0.count < $1.count }.middle ?? []
+    for late in Set(all.flatMap(\.lateVotes.keys)) {
+      let seen = servers.filter { $0.id != late }.map { $0.counts.lateVotes[late] ?? LateVotes() }
+      let votes = LateVotes(
+        count: median(seen.map(\.count)), maxMilliseconds: median(seen.map { $0.maxMilliseconds ?? 0 }).ifPositive)
+      if votes.count > 0 { lateVotes[late] = votes }
+    }
+  }
+
+  init() {}
+}
+
+/// Whether the servers' agreement on inputs has held (`Documentation/concepts/agreement.md`).
+public struct AgreementSummary: Codable, Equatable, Sendable {
+  /// The steps in which the honest servers' models were compared, since the run was started or resumed: all of a short
+  /// run, and a sample of a long one. 0 if the directory has the files of only one server.
+  public var comparedSteps: Int
+  /// Those in which all honest servers that computed the step had the same model, judging by its projection.
+  public var equalSteps: Int
+  /// The medians of the honest servers' counts, each since its last start.
+  public var counts: AgreementCounts
+  /// The honest servers that have fallen behind, and how often.
+  public var adoptions: [String: Int]
+
+  /// From this share of failures on, a run warns.
+  private static let maxFailures = 0.05
+  private static let maxShownClearings = 5
+
+  /// Nil unless the run agrees on inputs, and has an honest server here.
+  init?(of run: RunHistory, servers: [NodeSummary]) {
+    let all = servers.compactMap { server in server.agreement.map { (server.id, $0) } }
+    guard !all.isEmpty else { return nil }
+    counts = AgreementCounts(medianOf: all)
+    adoptions = Dictionary(uniqueKeysWithValues: all.map { ($0, $1.adopted) }).filter { $0.value > 0 }
+    // Before the run was resumed, it may not have agreed.
+    let firstStep = servers.compactMap(\.firstStep).min() ?? 0
+    let compared = run.honestServers.map(\.history.steps).byStep { $0.projection.isEmpty ? nil : $0.projection }
+      .filter { $0.step >= firstStep }.map(\.values).filter { $0.count > 1 }
+    comparedSteps = compared.count
+    equalSteps = compared.count { Set($0).count == 1 }
+  }
+
+  /// A sentence for each finding, without a full stop.
+  ///
+  /// - Parameter steps: how many steps the run has made.
+  package func sentences(after steps: Int) -> [String] {
+    var sentences: [String] = []
+    if comparedSteps > 0 {
+      let share = equalSteps == comparedSteps ? "all" : "\(equalSteps) of"
+      let noun = (comparedSteps < steps ? "compared " : "") + "steps"
+      sentences.append("the honest servers held the same model in \(share) \(comparedSteps) \(noun)")
+    }
+    if counts.failed > 0 { sentences.append("they gave up \(counts.failed) of their agreements on inputs") }
+    for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
+      let advice = count == 1 ? "" : "; if it is far away, raise quorum.retained_steps"
+      sentences.append(
+        "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and then counts among the f servers until "
+          + "the memories are cleared\(advice)")
+    }
+    for (server, votes) in counts.lateVotes.sorted(by: { $0.key < $1.key }) {
+      let delay = votes.maxMilliseconds.map { "came too late, after up to \($0) ms" } ?? "did not come"
+      sentences.append("\(votes.count) of the votes of \(server) \(delay)")
+    }
+    if !counts.memoryClearedAt.isEmpty {
+      let shown = counts.memoryClearedAt.suffix(Self.maxShownClearings).map(String.init).joined(separator: ", ")
+      let cause = "the servers' rules remembered different things, so they cleared their memories"
+      let isAll = counts.memoryClearedAt.count <= Self.maxShownClearings
+      sentences.append("\(cause)\(isAll ? "" : ", most recently") at step \(shown)")
+    }
+    return sentences
+  }
+
+  /// A warning if the agreement has often failed while votes were often late. Restarts have their own.
+  func warning(after steps: Int, in topology: Topology) -> String? {
+    let hasFailed =
+      Double(counts.failed) > Self.maxFailures * Double(steps)
+      || Double(comparedSteps - equalSteps) > Self.maxFailures * Double(comparedSteps)
+    let oftenLate = counts.lateVotes.filter { server, votes in
+      Double(votes.count) > Self.maxFailures * Double(steps) && NodeID(server).flatMap { topology.faults[$0] } == nil
+    }
+    guard hasFailed, let delay = oftenLate.values.compactMap(\.maxMilliseconds).max() else { return nil }
+    let delta = topology.protocolConfiguration.agreementDeltaMilliseconds
+    // Twice the longest delay, since only half of Delta is for the way.
+    let advised = (2 * delay / 100 + 1) * 100
+    return "the servers have often failed to agree on their inputs, which lets a Byzantine server do more harm. Votes "
+      + "took longer than Delta, which is \(delta) ms; quorum.delta_ms: \(advised) would do, unless they were "
+      + "late on purpose"
+  }
+}

@@ -1,0 +1,118 @@
+import ByzAggregation
+import ByzNumerics
+import ByzProtocol
+import ByzTopology
+
+/// Checks what agreed inputs promise (`Documentation/concepts/agreement.md`).
+///
+/// Whether a run is *timely*, and which workers are *prompt*, follows from its topology alone.
+struct AgreementChecker {
+  private let configuration: ProtocolConfiguration
+  /// Whether the plan has restarts, outages or cuts. The promises then hold only once the memories are repaired.
+  private let hasFailures: Bool
+  private let planEnd: VirtualTime
+  private let promptWorkers: [NodeID]
+  /// The models that only some honest servers have reported so far.
+  private var models: [Int: (model: Vector, reports: Int)] = [:]
+  private let honestServers: Int
+  private var highestStep = 0
+  /// The highest step at the last failure, or at the last thing that a server did because of one.
+  private var disturbedStep = -1
+  private var newestUnequalStep: Int?
+  /// Slow steps can cause one, together with an attacker that claims a restart.
+  private var hasGeneration = false
+
+  /// Nil unless the run is timely, apart from its failures: votes take at most half of Delta, and no server is so far
+  /// away that the others forget a vector before its request arrives.
+  init?(_ topology: Topology, _ configuration: ProtocolConfiguration, planEnd: VirtualTime) {
+    let schedule = topology.schedule
+    let quorums = topology.quorums
+    let settings = configuration.settings
+    let slowServers = schedule.slow.filter { $0.key.role == .server }
+    let hop = schedule.delay.upperBound + (slowServers.values.max() ?? 0)
+    // A fetch takes three hops from the others' decision, and they may need no more than a gradient for a step.
+    // A simulated link also holds only 2 R messages.
+    let stepsInFlight = min(Double(configuration.agreementReach - 2) / 3, Double(2 * settings.retainedSteps - 2))
+    let isWithinReach = slowServers.isEmpty || hop <= stepsInFlight * schedule.gradient
+    let isWithinBounds = Role.allCases.allSatisfy { role in
+      topology.faults.keys.count { $0.role == role } <= quorums.group(of: role).byzantine
+    }
+    guard configuration.agreesOnInputs, isWithinBounds, CustomFunction(topology.aggregation.rule) == nil,
+      schedule.late == nil, schedule.loss == nil, schedule.adversary == nil, schedule.bandwidth == nil,
+      schedule.leaves.isEmpty, schedule.workerGradients.isEmpty, slowServers.count <= 1, isWithinReach,
+      2 * hop <= Double(configuration.agreementDeltaMilliseconds), schedule.delay.upperBound <= schedule.gradient,
+      settings.retainedSteps >= 3
+    else { return nil }
+    self.configuration = configuration
+    self.planEnd = planEnd
+    hasFailures = !schedule.deliversSoon
+    honestServers = quorums.serverIDs.count { topology.faults[$0] == nil }
+    // Prompt workers differ by the delays of a decision, a model and a momentum, and by their wait for the last model.
+    let spread = 4 * hop + schedule.gradient / 8 + 2
+    let isGraceEnough =
+      settings.graceShare * schedule.gradient >= spread && topology.training.localSteps == 1
+      && Double(settings.graceMilliseconds) >= Double(configuration.maxAgreementDelayMilliseconds) + 3
+        * schedule.gradient
+    promptWorkers =
+      isGraceEnough && !hasFailures
+      ? quorums.workerIDs.filter { topology.faults[$0] == nil && schedule.slow[$0] == nil } : []
+  }
+
+  /// Records that a node restarts.
+  mutating func noteRestart() { disturbedStep = max(disturbedStep, highestStep) }
+
+  /// Follows an action of an honest node, and returns the promise that it breaks.
+  mutating func performed(_ action: Action, at time: VirtualTime) -> String? {
+    switch action {
+    case .report(.updated(let step, let model, let contributors, _, _)):
+      if let flaw = note(model, of: step, at: time) { return flaw }
+      // In the first step, a server that withholds its model makes workers wait as long as the servers do.
+      guard step > 1, isUndisturbed, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
+        return nil
+      }
+      return "completed step \(step - 1) without \(missing), which is honest and prompt"
+    case .report(.adopted(let step, let model, _)), .report(.resumed(let step, let model)):
+      disturbedStep = max(disturbedStep, highestStep, step)
+      return note(model, of: step, at: time)
+    case .report(.inputs(let step, .gaveUp)):
+      disturbedStep = max(disturbedStep, highestStep, step)
+      return isUndisturbed ? "gave up the agreement of step \(step)" : nil
+    case .report(.inputs(let step, .clearedMemory)):
+      let isDue = configuration.isFirstGather(after: step, in: configuration.strictMemoryCheckEvery)
+      return isUndisturbed && !isDue ? "cleared its memory after step \(step), although honest ones were equal" : nil
+    case .enter:
+      defer { hasGeneration = true }
+      // Until servers know how long a step takes, their timeout can be too short for one.
+      let isForced = isUndisturbed && highestStep > 2 && promptWorkers.count >= configuration.quorums.workers.quorum
+      return isForced ? "began a generation without a restart" : nil
+    default:
+      return nil
+    }
+  }
+
+  private var isUndisturbed: Bool { !hasFailures && !hasGeneration }
+
+  private mutating func note(_ model: Vector, of step: Int, at time: VirtualTime) -> String? {
+    highestStep = max(highestStep, step)
+    if hasFailures, time <= planEnd { disturbedStep = highestStep }
+    let known = models[step] ?? (model, 0)
+    models[step] = known.reports + 1 < honestServers ? (known.model, known.reports + 1) : nil
+    models[step - Self.maxLag] = nil
+    guard known.model != model else { return nil }
+    newestUnequalStep = max(newestUnequalStep ?? 0, step)
+    return isUndisturbed ? "has another model of step \(step) than an honest server before it" : nil
+  }
+
+  /// A server that lags by more steps has adopted a model.
+  private static let maxLag = 100
+
+  /// At the end of the run: a sentence if models have differed after the memories had to be repaired.
+  var lastingDifference: String? {
+    guard let step = newestUnequalStep, !isUndisturbed else { return nil }
+    let period = configuration.strictMemoryCheckEvery
+    let settled = disturbedStep + configuration.settings.retainedSteps
+    let repaired = configuration.nextGather(from: (settled / period + 1) * period - 1) + 1
+    return step > repaired
+      ? "honest servers differ at step \(step), long after the failure at step \(disturbedStep)" : nil
+  }
+}

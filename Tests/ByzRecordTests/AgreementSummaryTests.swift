@@ -1,0 +1,79 @@
+import ByzNumerics
+import ByzProtocol
+import ByzReport
+import ByzTopology
+import TestSupport
+import Testing
+
+@testable import ByzRecord
+
+/// What the records say about the servers' agreement on inputs.
+@Suite struct AgreementSummaryTests {
+  private let temporary = TemporaryDirectory()
+  private var directory: RunDirectory { RunDirectory(path: temporary["run"]) }
+
+  private static let text = """
+    model: {analytic: quadratic, dimension: 1}
+    training: {steps: 10}
+    servers: {count: 5, byzantine: 1}
+    workers: {count: 4, byzantine: 1}
+    """
+
+  /// Server-0 has another model in the first `unequal` steps.
+  private func summarize(unequal: Int, reports: (_ server: Int) -> [InputReport]) throws -> RunSummary {
+    let topology = try Topology(yaml: Self.text, file: "test.yaml")
+    for server in 0..<5 {
+      let record = try NodeRecord(of: .server(server), in: topology, directory: directory)
+      for step in 1...10 {
+        let model = Vector([server == 0 && step <= unequal ? 2 : 1])
+        record.note(.updated(step: step, parameters: model, contributors: [], selected: []))
+      }
+      for report in reports(server) { record.note(.inputs(step: 4, report)) }
+      _ = try record.finish(.completed, reason: nil, traffic: TrafficCounters())
+    }
+    return try directory.summarize(topology)
+  }
+
+  @Test func failuresAreCountedAndADeltaIsAdvised() throws {
+    let summary = try summarize(unequal: 3) { server in
+      [.gaveUp, .clearedMemory]
+        + (server == 2 ? [] : [.missedDeadline(.server(2)), .lateVote(.server(2), milliseconds: 730)])
+    }
+    let expected = [
+      "the honest servers held the same model in 7 of 10 steps", "they gave up 1 of their agreements on inputs",
+      "1 of the votes of server-2 came too late, after up to 730 ms",
+      "the servers' rules remembered different things, so they cleared their memories at step 5",
+    ]
+    #expect(summary.agreement?.sentences(after: 10) == expected)
+    #expect(summary.warnings.contains { $0.contains("quorum.delta_ms: 1500 would do") })
+    #expect(summary.text(directory: directory).contains(expected[0]))
+    let topology = try Topology(yaml: Self.text, file: "test.yaml")
+    #expect(ReportPage([RunHistory(of: topology, in: directory).updated()]).page.contains(expected[2]))
+  }
+
+  @Test func aServerThatFallsBehindIsNamed() throws {
+    let topology = try Topology(yaml: Self.text, file: "test.yaml")
+    let record = try NodeRecord(of: .server(3), in: topology, directory: directory)
+    for step in [4, 10] { record.note(.adopted(step: step, parameters: Vector([1]), contributors: [])) }
+    _ = try record.finish(.completed, reason: nil, traffic: TrafficCounters())
+    #expect(try directory.summarize(topology).agreement?.adoptions == ["server-3": 2])
+  }
+
+  @Test func oneServerCannotInventFailures() throws {
+    let lies: [InputReport] = [
+      .gaveUp, .clearedMemory, .missedDeadline(.server(2)), .lateVote(.server(2), milliseconds: 9),
+    ]
+    let summary = try summarize(unequal: 0) { $0 == 4 ? lies : [] }
+    #expect(summary.agreement?.sentences(after: 10) == ["the honest servers held the same model in all 10 steps"])
+    #expect(!summary.warnings.contains { $0.contains("delta_ms") })
+  }
+
+  /// The summaries, proofs and signatures of such a run name its digest.
+  @Test func aRecordWithoutTheFieldKeepsItsDigest() throws {
+    let record = try Topology(yaml: Self.text, file: "test.yaml", isRecord: true)
+    let without = try Topology(yaml: Self.text, file: "test.yaml", overriding: ["quorum.agreement=false"])
+    #expect(!record.agreesOnInputs)
+    #expect(record.digestText == without.digestText)
+    #expect(record.digestText == "5b94e8ffc0313bdf7455213e5aa59ab15a1677c9f3f8ced13085fe4e5a55366e")
+  }
+}

@@ -1,0 +1,100 @@
+import ByzProtocol
+import ByzTopology
+import Testing
+
+@testable import ByzSimulation
+
+/// What agreed inputs change for attackers. Each test also shows its attack without them.
+@Suite struct AgreementTests {
+  private struct Outcome {
+    /// The steps in which honest servers had different models.
+    var unequalSteps = 0
+    /// The steps after the first in which server-1 lacked the momentum of an honest worker.
+    var incompleteSteps = 0
+    var violations: [Violation] = []
+  }
+
+  private static let steps = 60
+
+  private static func run(workers: String, server: String, agreeing: Bool, _ fields: String...) throws -> Outcome {
+    let text = """
+      model: {analytic: quadratic, dimension: 3, noise: 1}
+      training: {steps: \(steps), gather_every: 5}
+      servers: {count: 5, byzantine: 1}
+      workers: {count: 7, byzantine: 2}
+      quorum: {agreement: \(agreeing)}
+      simulation: {gradient_ms: 48}
+      """
+    let topology = try Topology(
+      yaml: text, file: "run.yaml", overriding: fields, faults: ["worker-5-6=\(workers)", "server-4=\(server)"])
+    var outcome = Outcome()
+    var models: [Int: Set<[Float]>] = [:]
+    let result = Swarm.run(topology) { event in
+      guard case .reported(.updated(let step, let model, let contributors, _, _)) = event.what, event.node != .server(4)
+      else { return }
+      models[step, default: []].insert(model.elements)
+      if step > 1, event.node == .server(1), contributors.count(where: { $0.index < 5 }) < 5 {
+        outcome.incompleteSteps += 1
+      }
+    }
+    outcome.unequalSteps = models.values.count { $0.count > 1 }
+    outcome.violations = result.violations
+    return outcome
+  }
+
+  @Test(arguments: ["false", "true"]) func attackersCannotSplitTheServers(signatures: String) throws {
+    let field = "quorum.signatures=\(signatures)"
+    let without = try Self.run(workers: "false-votes", server: "false-votes", agreeing: false, field)
+    #expect(without.unequalSteps > Self.steps / 2)
+    let with = try Self.run(workers: "false-votes", server: "false-votes", agreeing: true, field)
+    #expect(with.unequalSteps == 0)
+    #expect(with.violations.isEmpty)
+  }
+
+  @Test(arguments: ["shut-out", "shut-out:servers=2"]) func noHonestWorkerIsShutOut(fault: String) throws {
+    #expect(try Self.run(workers: "shut-out", server: "shut-out", agreeing: false).incompleteSteps > Self.steps / 2)
+    let with = try Self.run(workers: fault, server: fault, agreeing: true)
+    #expect(with.incompleteSteps == 0)
+    #expect(with.violations.isEmpty)
+  }
+
+  /// Server-0 must fetch in every step, and its round trip takes as long as eight steps of the others.
+  @Test func aDistantServerKeepsUp() throws {
+    let outcome = try Self.run(
+      workers: "shut-out", server: "reversed", agreeing: true, "simulation={gradient_ms: 5, slow_ms: {server-0: 30}}")
+    #expect(outcome.unequalSteps == 0)
+    #expect(outcome.violations.isEmpty)
+  }
+
+  /// The server withholds its models from worker-4, which starts two seconds late.
+  @Test func aLateStarterMissesOnlyTheFirstStep() throws {
+    let outcome = try Self.run(
+      workers: "reversed", server: "shut-out", agreeing: true,
+      "simulation.cuts=[{nodes: [worker-4], from_ms: 0, to_ms: 2000}]")
+    #expect(outcome.incompleteSteps == 0)
+  }
+
+  /// The server claims a restart, and disputes a step and its gather, for which honest servers then wait long.
+  @Test func aDisputeForcesNoGeneration() throws {
+    let outcome = try Self.run(
+      workers: "silent:from=19,until=20", server: "complain + slow:ms=200000,from=18,until=20", agreeing: true,
+      "simulation.gradient_ms=10000", "training.steps=25")
+    #expect(outcome.violations.isEmpty)
+  }
+
+  /// That is one fault too many, but a run without agreement survives it, too.
+  @Test func aCrashBesideALyingServerStallsNoGather() throws {
+    let outcome = try Self.run(workers: "reversed", server: "reversed", agreeing: true, "faults.server-0=crash:step=3")
+    #expect(outcome.violations.isEmpty)
+  }
+
+  /// Without such scenarios, the swarm could not find a violation of `agreement`.
+  @Test func aThirdOfTheSwarmIsTimely() {
+    let scenarios = (0..<600).map { Swarm.agreeingScenario(seed: $0) }
+    let timely = scenarios.filter { topology in
+      topology.schedule.deliversSoon
+        && AgreementChecker(topology, topology.protocolConfiguration, planEnd: .start) != nil
+    }
+    #expect(3 * timely.count >= scenarios.count)
+  }
+}
