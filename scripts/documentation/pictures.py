@@ -61,7 +61,11 @@ CHARTS = {
     "lesson-train": [PLAIN],
     "lesson-break": [PLAIN, BROKEN],
     "lesson-defend": [("defended", "ByzSGD, one worker attacks", BLUE), BROKEN],
-    "lesson-attack": [("careful", "two workers attack", BLUE), ("attacked", "a server helps them", ORANGE)],
+    "lesson-attack": [
+        ("careful", "two workers attack", BLUE),
+        ("attacked", "a server helps them", ORANGE),
+        ("split", "the same without agreed inputs", RED),
+    ],
 }
 
 Point = tuple[float, float]
