@@ -164,8 +164,8 @@ let package = Package(
     .testTarget(
       name: "ByzRecordTests",
       dependencies: [
-        "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzTopology",
-        "ByzTransport", "ByzWorkload", "TestSupport",
+        "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzTransport", "ByzWorkload", "TestSupport",
       ]),
     .testTarget(
       name: "ByzReportTests",

@@ -28,7 +28,7 @@ extension Node {
   func perform(_ action: Action) throws {
     switch action {
     case .send(let message, let receivers):
-      if case .vector(let kind, let step, _) = message, kind != .checkpoint, topology.settings.areVectorsSigned {
+      if let step = message.committedStep, topology.settings.areVectorsSigned {
         updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
       if lifecycle.isActive { try links.send(message, nil, to: receivers) }
@@ -57,6 +57,8 @@ extension Node {
       updateRestartRecord { try $0.reserve(below: position) }
     case .forward(let message, let signed, let receivers):
       try links.send(message, signed, to: receivers)
+    case .persist(let signed) where signed.statement.isOfFinalModel:
+      keep(finalSignature: signed)
     case .persist(let statement):
       updateRestartRecord { try $0.persist(statement) }
     case .convict(let evidence):
@@ -106,6 +108,15 @@ extension Node {
   func note(departures: [NodeID: Int]) {
     do { try restartRecord.note(departures: departures) } catch {
       logger.warning("\(error); after a restart, this server may not know which peers have left")
+    }
+  }
+
+  private func keep(finalSignature signed: SignedStatement) {
+    do {
+      try directory.add(signed, toSignaturesOf: id, in: topology)
+      checkpoints.signFiles(at: record.step)
+    } catch {
+      logger.warning("\(error); a model that is exported here may lack the signature of \(signed.statement.author)")
     }
   }
 

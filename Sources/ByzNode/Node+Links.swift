@@ -111,13 +111,16 @@ extension Transport {
 
 extension RestartRecord {
   /// The signer and the records of a node with `secretKey`; nil where vectors are not signed.
-  func signing(with secretKey: SecretKey, in topology: Topology, proofs: [Evidence]) -> Signing? {
+  func signing(with secretKey: SecretKey, of node: NodeID, in topology: Topology, directory: RunDirectory) -> Signing? {
     guard topology.settings.areVectorsSigned else { return nil }
     let keys = LinkKeys(secretKey: secretKey, publicKeys: topology.publicKeys)
     let statements = persistedStatements(in: topology.quorums, steps: topology.protocolConfiguration.modelSteps)
-    return Signing(
+    var signing = Signing(
       by: KeySigner(keys, run: topology.digest), in: previous?.generations.entered ?? 0, reserved: reserved,
-      incarnation: incarnation, persistedStatements: statements, proofs: proofs)
+      incarnation: incarnation, persistedStatements: statements + directory.finalSignatures(of: node, in: topology),
+      proofs: directory.proofs(of: node, in: topology).map(\.evidence))
+    signing.exportedHash = { topology.exportedHash(of: $0) }
+    return signing
   }
 }
 

@@ -127,9 +127,7 @@ public final class Node {
     generation = restartRecord.previous?.generations.entered ?? 0
     links.enter(generation: generation)
     let found = resumption == .none ? nil : try Self.checkpoints(of: id, in: topology, directory, logger: logger)
-    let signing = secretKey.flatMap {
-      restartRecord.signing(with: $0, in: topology, proofs: directory.proofs(of: id, in: topology).map(\.evidence))
-    }
+    let signing = secretKey.flatMap { restartRecord.signing(with: $0, of: id, in: topology, directory: directory) }
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
     if configuration.dimension >= 1 << 18 { configuration.threads = Processors.free }

@@ -30,7 +30,10 @@ extension Topology {
     in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil,
     initialParameters: () throws -> Vector
   ) throws -> any Machine {
-    let honest = try configuration.honestMachine(
+    var own = configuration
+    // Faults change vectors, and would have no effect on most workers otherwise.
+    own.sendsWholeModels = faults[id] != nil
+    let honest = try own.honestMachine(
       of: id, resuming: checkpoints, after: previous, workShare: nodes[id]?.workShare ?? 1, signing: signing,
       initialModel: initialParameters)
     guard let fault = faults[id] else { return honest }

@@ -337,9 +337,9 @@ public struct TopologyReport {
 
   private static let maxShares = 20
 
-  /// The average number of models that gathers add to a step.
+  /// The average number of models that gathers add to a step. Servers with equal models send only hashes.
   private var modelsAmongServers: Double {
-    Double(servers.count * (servers.count - 1)) / Double(topology.training.gatherEvery)
+    topology.agreesOnInputs ? 0 : Double(servers.count * (servers.count - 1)) / Double(topology.training.gatherEvery)
   }
 
   /// What all nodes together send in an average step.
@@ -360,12 +360,16 @@ public struct TopologyReport {
     let models = modelsToWorkers
     let (modelBytes, momentumBytes, gatherBytes) = bytesPerStep
     let total = modelBytes + momentumBytes + gatherBytes
+    let gathers =
+      topology.agreesOnInputs
+      ? "none while they are equal, since hashes stand for them"
+      : "\(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))"
     return """
       a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
         models to workers: \(short(models)) messages\(models == models.rounded() ? "" : " on average"), \
       \(byteSize(modelBytes))
         momentums to servers: \(serverCount * workerCount) messages, \(byteSize(momentumBytes))
-        models among servers: \(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))
+        models among servers: \(gathers)
         all \(topology.training.steps) steps: \(byteSize(total * Double(topology.training.steps)))
       \(linkTimes(bytes: total / Double(serverCount)))
       """
@@ -418,6 +422,7 @@ public struct TopologyReport {
   private var modelsToWorkers: Double {
     let count = Double(servers.count)
     let workers = Double(workers.count)
+    if topology.agreesOnInputs { return workers * Double(servers.byzantine + 1) }
     guard let pull = topology.training.mode.pull else { return workers * count }
     if pull.isCertified { return workers }
     return workers * (1 + (count - 1) / Double(topology.training.gatherEvery) + Double(servers.byzantine) / count)

@@ -1,6 +1,13 @@
 private let digits = Array("0123456789abcdef".utf8)
 
 extension [UInt8] {
+  /// Nil unless `text` has two hexadecimal digits for each byte.
+  package init?(hexadecimal text: some StringProtocol) {
+    let values = text.utf8.compactMap { Character(UnicodeScalar($0)).hexDigitValue }
+    guard values.count == text.utf8.count, values.count.isMultiple(of: 2) else { return nil }
+    self = stride(from: 0, to: values.count, by: 2).map { UInt8(values[$0] << 4 | values[$0 + 1]) }
+  }
+
   /// Two lowercase hexadecimal digits for each byte.
   package var hexadecimal: String {
     String(unsafeUninitializedCapacity: 2 * count) { text in

@@ -91,17 +91,19 @@ extension Topology {
     let otherServers = Double(quorums.servers.count - 1)
     let gathersPerStep = otherServers > 0 ? 1 / Double(training.gatherEvery) : 0
     let remembered = quorums.workers.byzantine > 0 ? workers * Double(rule.memorySize?.vectorsPerSender ?? 0) : 0
+    // Servers with equal models send only their hashes.
+    let gathered = agreesOnInputs ? 0 : otherServers
     // Two stages of the aggregate, and the new model.
     let results = 3 + (training.momentum?.location == .server ? 1.0 : 0)
     var counts = Footprint()
     // The next momentums can arrive while those of a step are measured, and the models of a gather before it.
-    counts.received = 2 * workers * travelling + otherServers
+    counts.received = 2 * workers * travelling + gathered
     counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
     counts.lasting = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
     if protocolConfiguration.forwardsCheckpoints { counts.lasting += Double(Checkpoint.kept) }
     counts.transientPerStep =
-      workers * travelling + results + rounded + remembered + gathersPerStep * (otherServers + 1 + remembered)
+      workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
     counts.lastingPerStep = 1 + rounded + gathersPerStep
     return counts
   }
@@ -112,11 +114,14 @@ extension Topology {
     // The median, the gradient, and the momentum.
     let results = 3 + rounded
     var counts = Footprint()
-    // Signed models are kept until the next ones have arrived.
-    counts.received = settings.areVectorsSigned ? 2 * models : models
+    // Signed models are kept until the next ones have arrived. Equal ones are kept once, and are their own median. All
+    // servers send the first and the last model whole.
+    let kept = agreesOnInputs ? travelling : models
+    counts.received = models + (settings.areVectorsSigned ? kept : 0)
     counts.computed = results + 1
     counts.lasting = retained * travelling
-    counts.transientPerStep = models + results
+    let wholeModels = Double(quorums.servers.byzantine + 1) * travelling
+    counts.transientPerStep = agreesOnInputs ? wholeModels + results - 1 : models + results
     counts.lastingPerStep = travelling
     return counts
   }

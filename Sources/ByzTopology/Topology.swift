@@ -229,7 +229,7 @@ extension Topology {
     let work = GradientPlan(training, on: model)
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
-      dimension: model.dimension, statistics: model.statistics, seed: seed, topologyDigest: digest,
+      dimension: model.dimension, statistics: model.statistics, seed: seed,
       usesFilters: usesFilters, loop: model.loop, work: work.full)
   }
 

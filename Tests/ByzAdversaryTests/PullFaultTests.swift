@@ -210,8 +210,8 @@ import Testing
   @Test func arbitraryDigests() {
     let done = outcomes(of: Array(repeating: digest(50, to: [.worker(1)]), count: 500), by: "arbitrary", ["share": 1])
     let digests = done.map { deliveries($0).map(\.message) }.flatMap(\.self).compactMap {
-      message -> (Int, ModelDigest)? in
-      if case .digest(let step, let digest) = message { (step, digest) } else { nil }
+      message -> (Int, Statement.Hash)? in
+      if case .digest(_, let step, let digest) = message { (step, digest) } else { nil }
     }
     #expect(digests.allSatisfy { $0.1 == trueDigest || ($0.1 == falseDigest && $0.0 == 50) })
     #expect(digests.contains { $0.1 == falseDigest } && digests.contains { $0.0 != 50 && $0.1 == trueDigest })

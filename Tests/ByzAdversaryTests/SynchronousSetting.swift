@@ -39,12 +39,12 @@ func outcomes(
   return actions.map { _ in machine.handle(.timer(.linger)) }
 }
 
-let trueDigest = ModelDigest((0..<32).map { UInt8($0) })!
+let trueDigest = Statement.Hash((0..<32).map { UInt8($0) })
 /// The complement.
-let falseDigest = ModelDigest((0..<32).map { UInt8(255 - $0) })!
+let falseDigest = Statement.Hash((0..<32).map { UInt8(255 - $0) })
 
-func digest(_ step: Int, _ digest: ModelDigest = trueDigest, to receivers: [NodeID]) -> Action {
-  .send(.digest(step: step, digest), to: receivers)
+func digest(_ step: Int, _ digest: Statement.Hash = trueDigest, to receivers: [NodeID]) -> Action {
+  .send(.digest(.model, step: step, digest), to: receivers)
 }
 
 func vector(_ kind: VectorKind, _ step: Int, _ elements: [Float], to receivers: [NodeID]) -> Action {

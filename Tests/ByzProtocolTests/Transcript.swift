@@ -211,7 +211,7 @@ extension Transcript {
     case "left": return .received(.left(step: try words.next { Int($0) }), from: try words.sender())
     case "done": return .received(.done, from: try words.sender())
     case "digest":
-      let message = Message.digest(step: try words.next { Int($0) }, try words.next(digest))
+      let message = Message.digest(.model, step: try words.next { Int($0) }, try words.next(digest))
       return .received(message, from: try words.sender())
     case "saved": return .saved(Checkpoint(step: try words.next { Int($0) }, model: try words.next(vector)))
     case "restored": return .restored([])
@@ -269,11 +269,9 @@ extension Transcript {
     }
   }
 
-  /// `of:5:[1]`, the digest of that model of step 5.
-  private static func digest(_ text: String) -> ModelDigest? {
-    let parts = text.split(separator: ":").map(String.init)
-    guard parts.count == 3, parts[0] == "of", let step = Int(parts[1]), let model = vector(parts[2]) else { return nil }
-    return ModelDigest(of: model, step: step, topologyDigest: [])
+  /// `of:[1]`, the digest of that model.
+  private static func digest(_ text: String) -> Statement.Hash? {
+    text.hasPrefix("of:") ? vector(String(text.dropFirst(3)))?.hash : nil
   }
 
   /// `[1]` or `[1,2]`.
@@ -336,7 +334,7 @@ extension Transcript {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
     case .request(let kind, let step): "request \(kind) \(step)"
-    case .digest(let step, let digest): "digest \(step) \(digest)"
+    case .digest(let kind, let step, let digest): "\(kind == .model ? "digest" : "gatherDigest") \(step) \(digest)"
     case .ballot(let ballot): "\(ballot)"
     case .input(let instance, let vector, let author): "input \(instance.kind) \(instance.step) \(vector) of \(author)"
     case .resumption(let vote):

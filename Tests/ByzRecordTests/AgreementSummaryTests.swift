@@ -59,12 +59,16 @@ import Testing
     #expect(try directory.summarize(topology).agreement?.adoptions == ["server-3": 2])
   }
 
-  @Test func oneServerCannotInventFailures() throws {
+  @Test func oneServerCanBlameOnlyItself() throws {
     let lies: [InputReport] = [
       .gaveUp, .clearedMemory, .missedDeadline(.server(2)), .lateVote(.server(2), milliseconds: 9),
     ]
     let summary = try summarize(unequal: 0) { $0 == 4 ? lies : [] }
-    #expect(summary.agreement?.sentences(after: 10) == ["the honest servers held the same model in all 10 steps"])
+    let expected = [
+      "the honest servers held the same model in all 10 steps",
+      "server-4 gave up 1 of its agreements, since votes or vectors did not reach it in time",
+    ]
+    #expect(summary.agreement?.sentences(after: 10) == expected)
     #expect(!summary.warnings.contains { $0.contains("delta_ms") })
   }
 

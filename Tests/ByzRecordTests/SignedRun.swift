@@ -21,14 +21,16 @@ final class SignedRun {
     return key
   }
 
-  func topology(named name: String = "second-run") throws -> Topology {
+  func topology(named name: String = "second-run", model: String = "{analytic: quadratic, dimension: 4}") throws
+    -> Topology
+  {
     func entry(_ node: NodeID) -> String {
       let address = node.role == .server ? ", address: 'tcp://h:\(7000 + node.index)'" : ""
       return "{id: \(node), public_key: \"\(key(of: node).publicKey)\"\(address)}"
     }
     return try Topology(
       yaml: """
-        model: {analytic: quadratic, dimension: 4}
+        model: \(model)
         training: {steps: 3}
         quorum: {signatures: \(name)}
         servers: {byzantine: 1, nodes: [\((0..<5).map { entry(.server($0)) }.joined(separator: ", "))]}

@@ -8,9 +8,11 @@ import Testing
 @Suite struct AgreementTests {
   private struct Outcome {
     /// The steps in which honest servers had different models.
-    var unequalSteps = 0
+    var unequalSteps: [Int] = []
     /// The steps after the first in which server-1 lacked the momentum of an honest worker.
     var incompleteSteps = 0
+    /// The vectors that honest nodes have sent between the first and the last model, by step.
+    var vectors: [Int: Int] = [:]
     var violations: [Violation] = []
   }
 
@@ -30,6 +32,11 @@ import Testing
     var outcome = Outcome()
     var models: [Int: Set<[Float]>] = [:]
     let result = Swarm.run(topology) { event in
+      if case .sent(let message, let receivers) = event.what, message.vector != nil, let step = message.step,
+        topology.faults[event.node] == nil, 1..<steps ~= step
+      {
+        outcome.vectors[step, default: 0] += receivers.count
+      }
       guard case .reported(.updated(let step, let model, let contributors, _, _)) = event.what, event.node != .server(4)
       else { return }
       models[step, default: []].insert(model.elements)
@@ -37,7 +44,7 @@ import Testing
         outcome.incompleteSteps += 1
       }
     }
-    outcome.unequalSteps = models.values.count { $0.count > 1 }
+    outcome.unequalSteps = models.filter { $0.value.count > 1 }.map(\.key)
     outcome.violations = result.violations
     return outcome
   }
@@ -45,9 +52,9 @@ import Testing
   @Test(arguments: ["false", "true"]) func attackersCannotSplitTheServers(signatures: String) throws {
     let field = "quorum.signatures=\(signatures)"
     let without = try Self.run(workers: "false-votes", server: "false-votes", agreeing: false, field)
-    #expect(without.unequalSteps > Self.steps / 2)
+    #expect(without.unequalSteps.count > Self.steps / 2)
     let with = try Self.run(workers: "false-votes", server: "false-votes", agreeing: true, field)
-    #expect(with.unequalSteps == 0)
+    #expect(with.unequalSteps.isEmpty)
     #expect(with.violations.isEmpty)
   }
 
@@ -59,10 +66,35 @@ import Testing
   }
 
   /// Server-0 must fetch in every step, and its round trip takes as long as eight steps of the others.
+  @Test(arguments: ["false", "true"]) func aStepNeeds49Vectors(signatures: String) throws {
+    let outcome = try Self.run(workers: "none", server: "none", agreeing: true, "quorum.signatures=\(signatures)")
+    // A worker that waits for the last of the first models also requests those of step 1.
+    #expect(outcome.vectors.filter { $0.key > 1 }.values.allSatisfy { $0 == 49 }, "\(outcome.vectors)")
+    #expect(outcome.vectors.count == Self.steps - 1)
+  }
+
+  /// On these links, a model takes as long as a gradient.
+  @Test(arguments: ["0", "1"]) func withheldModelsKeepNoWorkerOut(falseShare: String) throws {
+    let outcome = try Self.run(
+      workers: "none", server: "withheld-models:share=\(falseShare)", agreeing: true, "model.dimension=3000",
+      "simulation.mbit_per_s=2")
+    #expect(outcome.incompleteSteps == 0)
+    #expect(outcome.violations.isEmpty)
+  }
+
+  /// These links are too slow for a fetch, so one server gives up and differs. The last gather fails at it, too.
+  @Test func theFinalModelsAreEqualAlthoughOneServerDiffered() throws {
+    let outcome = try Self.run(
+      workers: "shut-out", server: "random + partial", agreeing: true, "training.steps=20", "model.dimension=5000",
+      "simulation.mbit_per_s=0.2", "quorum.signatures=true")
+    #expect(outcome.unequalSteps.count > 5)
+    #expect(!outcome.unequalSteps.contains(20))
+  }
+
   @Test func aDistantServerKeepsUp() throws {
     let outcome = try Self.run(
       workers: "shut-out", server: "reversed", agreeing: true, "simulation={gradient_ms: 5, slow_ms: {server-0: 30}}")
-    #expect(outcome.unequalSteps == 0)
+    #expect(outcome.unequalSteps.isEmpty)
     #expect(outcome.violations.isEmpty)
   }
 

@@ -51,7 +51,6 @@ import Testing
     let configuration = synchronous.protocolConfiguration
     #expect(configuration.training.mode == .synchronous(.filtered))
     // Digests of models cover it.
-    #expect(configuration.topologyDigest == synchronous.digest)
     #expect(synchronous.digest.count == 32)
   }
 

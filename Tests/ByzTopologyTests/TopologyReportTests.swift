@@ -4,18 +4,17 @@ import Testing
 @testable import ByzTopology
 
 @Suite struct TopologyReportTests {
-  /// 35 models, 35 momentums and two models among servers of 79,510 floats; of these, seven, seven and 0.4 pass a
-  /// server's link.
+  /// 14 models and 35 momentums of 79,510 floats, of which a fifth pass a server's link.
   @Test func theCostOfAStepOnALink() throws {
     let report = TopologyReport(try Examples.read(Examples.documented), file: "t.yaml").text
     let largest = try Examples.read(
       Examples.analytic.replacing("{analytic: quadratic}", with: "{analytic: quadratic, dimension: 100000000}"),
       set: ["training.steps=1000000000"])
     #expect(TopologyReport(largest, file: "t.yaml").text.contains("all 1000000000 steps: "))
-    #expect(report.contains("all 500 steps: 11.4 GB"), "\(report)")
+    #expect(report.contains("all 500 steps: 7.79 GB"), "\(report)")
     #expect(
       report.contains(
-        "on a server's link: at least 1.83 s at 20 Mbit/s, 0.37 s at 100 Mbit/s, 0.0366 s at 1000 Mbit/s"),
+        "on a server's link: at least 1.25 s at 20 Mbit/s, 0.25 s at 100 Mbit/s, 0.0249 s at 1000 Mbit/s"),
       "\(report)")
   }
 

@@ -8,7 +8,7 @@ import Testing
   private static let momentum = frames(
     of: .vector(.momentum, step: 7, Vector([1, 2, 3, 4, 5, 6])), from: .worker(4))
   private static let request = frames(of: .request(.model, step: 7), from: .worker(4))
-  private static let modelDigest = frames(of: .digest(step: 7, ModelDigest(otherDigest)!), from: .server(2))
+  private static let modelDigest = frames(of: .digest(.model, step: 7, Statement.Hash(otherDigest)), from: .server(2))
   private static let done = frames(of: .done, from: .worker(4))
   private static let hello = [codec(.worker(4)).hello]
   private static let refusal = [codec(.worker(4)).refusalHeader, otherDigest]
@@ -53,7 +53,7 @@ import Testing
   }
 
   @Test func kind() {
-    let known: Set<UInt8> = [1, 2, 3, 4, 5, 6, 17, 18, 19, 20, 32, 33, 35, 36, 37, 38, 39, 64]
+    let known: Set<UInt8> = [1, 2, 3, 4, 5, 6, 13, 17, 18, 19, 20, 32, 33, 35, 36, 37, 38, 39, 64]
     for kind in 0...UInt8.max where !known.contains(kind) {
       expect(.kind(kind), Self.changed(Self.request, at: 6, to: kind))
       expect(.kind(kind), Self.changed(Self.momentum, at: 6, to: kind))
@@ -178,7 +178,7 @@ import Testing
     #expect(try decode(Self.changed(foreign, at: 8, to: 7)) == .foreign(claimed: nil, theirs: otherDigest))
     #expect(try decode(Self.changed(foreign, at: 7, to: 2)) == .foreign(claimed: nil, theirs: otherDigest))
     expect(.version(1), Self.changed(foreign, at: 4, to: 1))
-    let digestOfIt = frames(of: .digest(step: 7, ModelDigest(digest)!), from: .server(2), digest: otherDigest)
+    let digestOfIt = frames(of: .digest(.model, step: 7, Statement.Hash(digest)), from: .server(2), digest: otherDigest)
     #expect(try decode(digestOfIt) == .foreign(claimed: .server(2), theirs: otherDigest))
   }
 

@@ -49,7 +49,7 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   switch message {
   case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
     return [header, bytes(of: vector)]
-  case .digest(_, let digest): return [header, digest.bytes]
+  case .digest(_, _, let digest): return [header, digest.bytes]
   case .ballot(let ballot): return [header, ballot.bytes]
   case .resumption(let vote): return [header, vote.bytes]
   case .generation(let vote): return [header, vote.bytes]
@@ -67,8 +67,8 @@ extension SeededGenerator {
     Vector((0..<configuration.dimension).map { _ in Float(bitPattern: UInt32(truncatingIfNeeded: next())) })
   }
 
-  mutating func modelDigest() -> ModelDigest {
-    ModelDigest((0..<32).map { _ in UInt8(truncatingIfNeeded: next()) })!
+  mutating func modelDigest() -> Statement.Hash {
+    Statement.Hash((0..<32).map { _ in UInt8(truncatingIfNeeded: next()) })
   }
 
   mutating func kind() -> VectorKind { VectorKind.allCases[index(below: VectorKind.allCases.count)] }
@@ -94,7 +94,7 @@ extension SeededGenerator {
         ResumeVote(saved: Set(steps), ready: Set(steps.prefix(3)), isWaiting: index(below: 2) == 1))
     case 0, 1: return .vector(kind(), step: step, vector())
     case 2, 3: return .request(kind(), step: step)
-    case 4: return .digest(step: step, modelDigest())
+    case 4: return .digest(.model, step: step, modelDigest())
     default: return .done
     }
   }

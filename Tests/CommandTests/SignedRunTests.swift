@@ -36,6 +36,32 @@ import Testing
     #expect(restarts == ["server-1", "worker-2"])
   }
 
+  /// The partner's server keeps its signature back, and the site has only the files of its worker.
+  @Test(arguments: Precision.allCases) func aWorkerGetsACertificate(precision: Precision) throws {
+    let run = try launch(
+      steps: 20, "--fault", "server-4=random + withheld-models", "--set", "training.precision=\(precision.rawValue)")
+    #expect(try run.wait().status == 0)
+    let model = directory["model.safetensors"]
+    func verified(_ options: String...) throws -> Program.Result {
+      let export = try Running(["export", files.path, model] + options).wait()
+      #expect(export.output.contains("the file has a certificate"), "\(export)")
+      return try Program.run("verify", model, "\(files.path)/topology.yaml")
+    }
+    #expect(try verified().status == 0)
+    for node in try FileManager.default.contentsOfDirectory(atPath: "\(files.path)/nodes") where node != "worker-0" {
+      try FileManager.default.removeItem(atPath: "\(files.path)/nodes/\(node)")
+    }
+    let result = try verified("--node", "worker-0")
+    #expect(result.status == 0 && result.output.hasPrefix("certified: 4 of 5 servers have signed"), "\(result)")
+    #expect(result.output.contains("bfloat16") == (precision == .bfloat16))
+
+    var changed = try Data(contentsOf: URL(filePath: model))
+    changed[changed.count - 2] ^= 1
+    try changed.write(to: URL(filePath: model))
+    let refusal = try Program.run("verify", model, "\(files.path)/topology.yaml", "--json")
+    #expect(refusal.status == 1 && refusal.output.contains("\"outcome\" : \"not-certified\""), "\(refusal)")
+  }
+
   /// A resumed run gets a new name. Earlier proofs stay valid.
   @Test(arguments: Precision.allCases) func anInterruptedRunIsResumed(precision: Precision) throws {
     let run = try launch(

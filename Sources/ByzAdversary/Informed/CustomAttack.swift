@@ -59,8 +59,8 @@ struct CustomAttack: Sendable {
     let attack: CustomAttack
 
     func rewrite(_ action: Action) -> [Action] {
-      if case .send(.digest(let step, let digest), let receivers) = action {
-        return [.send(.digest(step: step, digest.complement), to: receivers)]
+      if case .send(.digest(let kind, let step, let digest), let receivers) = action {
+        return [.send(.digest(kind, step: step, digest.complement), to: receivers)]
       }
       guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
       let statistics = attack.setting.configuration.statistics

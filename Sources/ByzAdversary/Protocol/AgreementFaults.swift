@@ -201,6 +201,27 @@ struct ShutOut: Fault {
   }
 }
 
+/// A server that sends only hashes, also on request and in its turn, and keeps back its signature of the final model.
+struct WithheldModels: Fault {
+  /// How often the hash is that of no model.
+  let falseShare: Float
+  let seed: UInt64
+
+  func rewrite(_ action: Action) -> [Action] {
+    switch action {
+    case .send(.vector(let kind, let step, let model), let receivers):
+      var generator = SeededGenerator(seed: seed, path: [RandomPurpose.equivocation, UInt64(step)])
+      let hash = generator.uniform() < falseShare ? model.hash.complement : model.hash
+      let naming = Action.send(.digest(kind, step: step, hash), to: receivers)
+      return naming.restricted { kind == ($0.role == .worker ? .model : .gatherModel) }
+    case .send(.input, _), .send(.statements(.finalModel, _), _), .persist:
+      return []
+    default:
+      return [action]
+    }
+  }
+}
+
 extension FaultSetting {
   var honestServers: [NodeID] { configuration.quorums.serverIDs.filter { faultPlan.faults[$0] == nil } }
 }
@@ -231,5 +252,13 @@ extension FaultCatalogue {
         "Give this fault to a server and to workers. They keep the first honest server late. The server withholds "
         + "its model from the last f_w honest workers, which then have to wait for the late one."
     ) { ShutOut($0) },
+    FaultDescription(
+      "withheld-models", of: [.server],
+      [Parameter(name: "share", defaultValue: 0.5, explanation: "how often the hash is false", range: 0...1)],
+      traits: [.sendsHonestVectors],
+      summary: "sends hashes, but never the models behind them",
+      details: "Where servers agree on inputs, most of them send a worker only the hash of their model. This one does "
+        + "so also in its turn and on request, and in gathers. It does not hand out its signature of the final model."
+    ) { WithheldModels(falseShare: $0.float("share"), seed: $0.seed) },
   ]
 }

@@ -42,7 +42,7 @@ struct Arbitrary: Fault {
     case .vector(let kind, let step, let vector): .vector(kind, step: step, distorted(vector))
     case .forwarded(let kind, let step, let vector, let author):
       .forwarded(kind, step: step, distorted(vector), of: author)
-    case .digest(let step, let digest): .digest(step: step, digest.complement)
+    case .digest(let kind, let step, let digest): .digest(kind, step: step, digest.complement)
     case .ballot(let ballot): .ballot(ballot.falsified(using: &generator))
     case .input(let instance, let vector, let author): .input(instance, distorted(vector), of: author)
     case .resumption(let vote):
@@ -84,7 +84,7 @@ struct Arbitrary: Fault {
       return .forwarded(kind, step: max(step + shift, 0), vector, of: author)
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
     case .left(let step): return .left(step: max(step + shift, 0))
-    case .digest(let step, let digest): return .digest(step: max(step + shift, 0), digest)
+    case .digest(let kind, let step, let digest): return .digest(kind, step: max(step + shift, 0), digest)
     case .ballot(let ballot):
       var moved = ballot
       moved.instance = InputInstance(ballot.instance.kind, step: max(ballot.instance.step + shift, 0))

@@ -10,7 +10,7 @@ struct StepInputs {
   var memories: InputView = []
 }
 
-/// What a server reports of its agreements on inputs. It reports nothing of one in which all goes well.
+/// What a node reports where servers agree on inputs.
 public enum InputReport: Hashable, Sendable {
   /// The votes alone did not decide, or the server had to request this many vectors.
   case disputed(fetched: Int)
@@ -20,6 +20,10 @@ public enum InputReport: Hashable, Sendable {
   /// A vote that has missed its deadline arrived this long after n - f others.
   case lateVote(NodeID, milliseconds: Int)
   case clearedMemory
+  /// The node has requested this many models, because it had none with the hash that a server had sent.
+  case requested(Int)
+  /// The server's own input to a gather, of which it has sent only the hash.
+  case named(Vector)
 }
 
 /// A wait within an agreement on inputs.
@@ -276,7 +280,7 @@ extension InputRounds {
   /// f = 1 covers, but need not stall the run: honest models are not late for long, so the server then votes anyway.
   /// Honest momentums can be late for any time, and attackers could use such a vote to split the servers.
   mutating func endGrace(of instance: InputInstance, at time: Duration) -> [Action] {
-    let milliseconds = configuration.disputeMilliseconds
+    let milliseconds = configuration.supportMilliseconds
     return update(instance, at: time) { round in
       round.agreement.endGrace()
       return instance.kind == .gatherModel ? round.begin(.support, milliseconds: milliseconds) : []

@@ -76,6 +76,12 @@ extension ProtocolConfiguration {
   /// then be late by the deadlines of all rounds, and by a request and its reply.
   var disputeMilliseconds: Int { 2 * quorums.servers.byzantine * agreementDeltaMilliseconds }
 
+  /// How long a server in a gather waits for support before it votes anyway. At 8 Mbit/s, that is enough for a server
+  /// whose model differs to send it to all others.
+  var supportMilliseconds: Int {
+    disputeMilliseconds + milliseconds(ofVectors: quorums.servers.count, atBytesPerSecond: 1e6)
+  }
+
   /// W: how long a server with n - f votes waits for the decision.
   var decisionMilliseconds: Int { disputeMilliseconds + 2 * agreementDeltaMilliseconds }
 

@@ -34,6 +34,26 @@ extension ServerMachine {
     return agreement?.hold(vector, of: sender, in: instance, at: now) ?? []
   }
 
+  /// Takes the own model, or another one that is here, for each server that has sent its hash. Requests the rest.
+  mutating func resolveGatherModels() -> [Action] {
+    guard case .gathering(let own) = phase else { return [] }
+    var actions: [Action] = []
+    for (sender, step, model) in gatherModels.inbox.resolveNames(own: own) {
+      actions += offer(model, as: .gatherModel, of: step, by: sender)
+    }
+    return actions + gatherModels.requestNamed()
+  }
+
+  /// In the last gather, the model of more than half of all servers, which is an honest one's. Servers then end with
+  /// the same model, and can all sign it, even if one of them differed before and this agreement fails.
+  ///
+  /// Earlier gathers must contract: a Byzantine server could give each half of the honest ones its own majority.
+  func finalMajority(of models: [Vector]) -> Vector? {
+    guard agreement != nil, step == configuration.training.steps - 1 else { return nil }
+    let servers = configuration.quorums.servers.count
+    return models.first { one in 2 * models.count { $0 == one } > servers }?.decoded
+  }
+
   /// Tells the others the hash of the rule's memory, if the gather of this step compares them.
   mutating func announceMemory() -> [Action] {
     let instance = InputInstance(.gatherModel, step: step)
@@ -68,9 +88,11 @@ extension ServerMachine {
   }
 
   /// Whether the server may replace its model by the others'. That leaves its rule's memory different from theirs, so
-  /// it does not while a decision can still come.
+  /// it does not while a decision can still come, unless it would repeat steps that it had saved before a restart.
   var isPastAgreement: Bool {
-    guard let agreement, !agreement.hasFailed(currentInstance) else { return true }
+    guard let agreement, configuration.awaitsDecisions, !agreement.hasFailed(currentInstance),
+      step >= resumption.newestOnDisk
+    else { return true }
     let reach =
       agreement.isFetching(currentInstance) ? configuration.agreementReach : configuration.settings.retainedSteps
     return isHonestWorker(past: step + reach - 1)

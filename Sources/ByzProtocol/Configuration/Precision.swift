@@ -67,7 +67,7 @@ public struct VectorEncoding: Sendable {
     case .input(_, let vector, _):
       precision == .bfloat16 && vector.count > statistics && vector.isRoundedToHalf(keeping: statistics)
         ? halvedByteCount(elements: vector.count) : 4 * vector.count
-    case .digest: ModelDigest.length
+    case .digest: Statement.Hash.length
     case .ballot(let ballot): ballot.byteCount
     case .resumption(let vote): vote.bytes.count
     case .generation: GenerationVote.length

@@ -15,8 +15,6 @@ public struct ProtocolConfiguration: Sendable {
   public let statistics: Int
   /// The run's seed, for randomized rules.
   public let seed: UInt64
-  /// The digest of the run's topology, which is part of the digests of models.
-  public let topologyDigest: [UInt8]
   /// Whether workers of a synchronous run can check pulled models with filters. These rely on the learning rate and the
   /// trained parameters, so they do not work where workers have their own optimizers or send buffers of the model.
   public let usesFilters: Bool
@@ -31,17 +29,24 @@ public struct ProtocolConfiguration: Sendable {
   package var generationQuorum: Int
   /// How many steps a server may be behind before it adopts the others' models.
   package var toleratedLag = 0
+  /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
+  package var awaitsDecisions = true
   /// How many threads an aggregation may use now. Results do not depend on it.
   package var threads: @Sendable () -> Int = { 1 }
   /// Nil if the process never compares vectors twice. Results do not depend on it.
   package var distanceCache: DistanceCache?
+  /// Returns an equal model that another server of this process has, so that it is hashed once. Results do not depend
+  /// on it.
+  package var sharedModel: @Sendable (Vector) -> Vector = { $0 }
   /// Where steps are quick, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
   package var maxRetryFactor = 4
+  /// Whether this server sends all models whole, as Byzantine ones may.
+  package var sendsWholeModels = false
 
   public init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
     dimension: Int,
-    statistics: Int = 0, seed: UInt64 = 0, topologyDigest: [UInt8] = [], usesFilters: Bool = true,
+    statistics: Int = 0, seed: UInt64 = 0, usesFilters: Bool = true,
     loop: TrainingLoop = .node, work: WorkSize? = nil
   ) {
     self.quorums = quorums
@@ -58,7 +63,6 @@ public struct ProtocolConfiguration: Sendable {
     self.dimension = dimension
     self.statistics = statistics
     self.seed = seed
-    self.topologyDigest = topologyDigest
     self.usesFilters = usesFilters
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
@@ -146,13 +150,17 @@ public struct ProtocolConfiguration: Sendable {
 
   private var countingInterval: Int { (10 + training.gatherEvery - 1) / training.gatherEvery * training.gatherEvery }
 
+  private func takesDigests(of kind: VectorKind) -> Bool {
+    kind == .model ? agreesOnInputs || training.mode.pull?.isCertified == true : agreesOnInputs && kind == .gatherModel
+  }
+
   /// Why `receiver` can never use `message`; nil if it may. This does not check whether a vector is finite, which takes
   /// a pass over it.
   func rejection(of message: Message, from sender: NodeID, to receiver: NodeID) -> Rejection? {
     guard quorums.contains(sender), sender != receiver, message.senders.contains(sender.role),
       message.receivers.contains(receiver.role)
     else { return .unexpected }
-    if case .digest = message, training.mode.pull?.isCertified != true { return .unexpected }
+    if case .digest(let kind, _, _) = message, !takesDigests(of: kind) { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
     if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }

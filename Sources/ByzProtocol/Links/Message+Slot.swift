@@ -9,21 +9,23 @@ extension Message {
   /// The slot in the send queue where this message waits for a peer that does not read. A newer message replaces an
   /// older one in the same slot.
   ///
-  /// Vectors of one kind have R slots, for consecutive steps. In a single slot, older vectors for a lagging server
-  /// would replace the newest, which is sent first and would never arrive over a slow link. Of other messages, except
-  /// reported statements, only the newest matters.
+  /// Vectors of one kind have R slots, for consecutive steps, and so have their digests. In a single slot, older
+  /// vectors for a lagging server would replace the newest, which is sent first and would never arrive over a slow
+  /// link. Of other messages, except reported statements, only the newest matters.
   ///
   /// A slot must not depend on anything that another node than the sender chooses. Otherwise a faulty node could make
   /// the sender replace a message that is still needed.
   public func slot(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorSlots(retaining: retainedSteps)
-    let others = vectors + VectorKind.allCases.count + 10
+    let digests = vectors + VectorKind.allCases.count + 10
+    let others = digests + vectors
     let ballotSteps = 2 * (retainedSteps + InputInstance.maxExtraSteps)
     switch self {
     case .vector(let kind, let step, _): return kind.slot(ofStep: step, retaining: retainedSteps)
     case .request(let kind, _): return vectors + Int(kind.rawValue - 1)
     case .done: return vectors + VectorKind.allCases.count
-    case .digest: return vectors + VectorKind.allCases.count + 1
+    case .digest(let kind, let step, _): return digests + kind.slot(ofStep: step, retaining: retainedSteps)
+    case .statements(.finalModel, _): return vectors + VectorKind.allCases.count + 1
     case .resumption: return vectors + VectorKind.allCases.count + 2
     case .statements(.incarnation, _): return vectors + VectorKind.allCases.count + 3
     case .statements(.firstStatement, _): return vectors + VectorKind.allCases.count + 4

@@ -19,7 +19,7 @@ public struct Envelope: Hashable, Sendable {
 
   /// A message from `peer`. An empty `signature` means none.
   public init(_ message: Message, signature: [UInt8], sentBy peer: NodeID, number: UInt32, generation: Int) {
-    let hash = signature.isEmpty ? nil : message.vector?.hash
+    let hash = signature.isEmpty ? nil : message.vectorHash
     let statement = Statement(
       by: message.author(sentBy: peer), of: message.subject ?? .incarnation, in: generation,
       hash ?? Statement.Hash(.zero))
@@ -37,7 +37,7 @@ public struct Envelope: Hashable, Sendable {
 public struct Session: Sendable {
   /// Why a message does not reach the machine.
   public enum ReceiveError: String, Error {
-    /// A vector has no valid signature of its author, or has one where vectors are not signed.
+    /// A vector or digest has no valid signature of its author, or has one where vectors are not signed.
     case signature
     /// Workers do not accept forwarded vectors.
     case unexpected
@@ -101,12 +101,12 @@ public struct Session: Sendable {
   }
 
   private mutating func signature(under message: Message, _ given: SignedStatement?) -> SignedStatement? {
-    guard let signer, let vector = message.vector, let subject = message.subject else { return nil }
+    guard let signer, let subject = message.subject else { return nil }
     let author = message.author(sentBy: node)
     if isHonest, author != node { return given }
     if let previous = ownSignatures.last(where: { $0.statement.subject == subject }) { return previous }
     let generation = given?.statement.generation ?? generation
-    let statement = Statement(by: author, of: subject, in: generation, signer.hash(of: vector))
+    let statement = Statement(by: author, of: subject, in: generation, message.vectorHash ?? Statement.Hash(.zero))
     // A fault may forward a vector that its author did not sign.
     guard author == node || signer.canSign(for: author) else {
       return SignedStatement(statement, signature: given?.signature ?? [])
@@ -138,12 +138,11 @@ public struct Session: Sendable {
     inFlight.receive(message, number: envelope.number, from: peer)
     let isInherited = if case .forwarded = message { envelope.generation < generation } else { false }
     if message.isBoundToGeneration, envelope.generation != generation, !isInherited { return .failure(.generation) }
-    if let signer, case .vector(let kind, _)? = message.subject, let vector = message.vector {
+    if let signer, case .vector(let kind, _)? = message.subject {
       // A forwarding node rounds the vector. If that changed the vector, its signature would be invalid, and the honest
       // forwarder would seem faulty.
-      guard let signed, encoding.isSignable(vector, as: kind), signer.isGenuine(signed) else {
-        return .failure(.signature)
-      }
+      let isSignable = message.vector.map { encoding.isSignable($0, as: kind) } ?? true
+      guard let signed, isSignable, signer.isGenuine(signed) else { return .failure(.signature) }
     } else if signed != nil {
       return .failure(.signature)
     }

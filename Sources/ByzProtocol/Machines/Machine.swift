@@ -138,7 +138,7 @@ public enum Action: Sendable {
   case enter(generation: Int, saving: [Checkpoint], claimants: [NodeID])
   /// Persist that this node may have signed vectors of all positions below the given one.
   case reserve(below: SigningPosition)
-  /// Persist the first signed statement that this node knows of the statement's author.
+  /// Persist the first signed statement that this node knows of the statement's author, or one of a final model.
   case persist(SignedStatement)
   /// Persist this proof that a node has equivocated.
   case convict(Evidence)
@@ -197,7 +197,7 @@ public enum Report: Sendable {
   /// How many momentums up to `step` arrived in time and were used: of all workers by a server's counts, or of the
   /// reporting worker by the median of the servers' counts.
   case counted(step: Int, [NodeID: MomentumCounts])
-  /// Something unusual in a server's agreement on the inputs of `step`, or of the gather after it.
+  /// Something about the agreement on the inputs of `step`, or of the gather after it.
   case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the

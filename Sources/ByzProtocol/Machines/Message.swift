@@ -36,6 +36,8 @@ public enum StatementTopic: UInt8, CaseIterable, Sendable {
   /// The reply to `incarnation`: the first statement that the sender knows of the receiver, or the sender's own
   /// incarnation if it lost its records.
   case firstStatement = 3
+  /// A server's signatures of its final model (`FinalSignatures`).
+  case finalModel = 4
 }
 
 /// A message between nodes.
@@ -45,8 +47,8 @@ public enum Message: Hashable, Sendable {
   /// A vector of one step.
   ///
   /// A momentum also requests what the worker needs for the next step, so a normal step needs no other messages. In an
-  /// asynchronous run, that is a model of the next step or a newer one. In a synchronous run, see
-  /// `ProtocolConfiguration.reply`.
+  /// asynchronous run, that is a model of the next step or a newer one, or its digest (`ProtocolConfiguration.names`).
+  /// In a synchronous run, see `ProtocolConfiguration.reply`.
   case vector(VectorKind, step: Int, Vector)
   /// A model or checkpoint of another server, with that server's signature. It counts as sent by that server.
   indirect case forwarded(VectorKind, step: Int, Vector, of: NodeID)
@@ -60,8 +62,9 @@ public enum Message: Hashable, Sendable {
   /// A server's request for momentums also shows that it has reached `step`. Servers in `Lockstep` send it to each
   /// other for that purpose.
   case request(VectorKind, step: Int)
-  /// The digest of the sender's model of `step`, for a worker that pulls this model from another server.
-  case digest(step: Int, ModelDigest)
+  /// The hash of the sender's model or gather model, for a receiver that gets the same vector elsewhere. The sender
+  /// signs it as it would sign the vector.
+  indirect case digest(VectorKind, step: Int, Statement.Hash)
   /// What the sender, a server, has said in an agreement on inputs.
   indirect case ballot(InputBallot)
   /// A decided vector that the receiver has requested in its ballot. Only its hash shows that the given node made it.
@@ -85,7 +88,7 @@ public enum Message: Hashable, Sendable {
   /// The step of the vector or digest that is sent or requested, or at which the sender left.
   package var step: Int? {
     switch self {
-    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(let step, _),
+    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(_, let step, _),
       .left(let step):
       step
     case .ballot(let ballot): ballot.instance.step
@@ -102,11 +105,23 @@ public enum Message: Hashable, Sendable {
     }
   }
 
-  /// What the author of the message's vector signs; nil unless it has a vector that is signed in signed runs.
+  /// The hash of the vector that the message has or names.
+  var vectorHash: Statement.Hash? { if case .digest(_, _, let hash) = self { hash } else { vector?.hash } }
+
+  /// The step of the sender's own vector, which the message has or names, if it may sign only one such vector.
+  package var committedStep: Int? {
+    switch self {
+    case .vector(let kind, let step, _), .digest(let kind, let step, _): kind == .checkpoint ? nil : step
+    default: nil
+    }
+  }
+
+  /// What the author of the message's vector or digest signs; nil for messages that are never signed.
   public var subject: Statement.Subject? {
     switch self {
-    case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _): .vector(kind, step: step)
-    case .request, .digest, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .digest(let kind, let step, _):
+      .vector(kind, step: step)
+    case .request, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -150,7 +165,8 @@ public enum Message: Hashable, Sendable {
     case .forwarded: [.server]
     case .request(.model, _), .request(.momentum, _): Role.allCases
     case .request(let kind, _): [kind.sender]
-    case .digest, .counts, .arrival: [.worker]
+    case .digest(let kind, _, _): [kind == .model ? .worker : .server]
+    case .counts, .arrival: [.worker]
     case .ballot, .input, .resumption: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }

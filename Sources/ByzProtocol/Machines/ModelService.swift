@@ -18,16 +18,13 @@ struct ModelService {
   private var replies: ReplyThrottle
   /// Made when a worker needs them, and only for steps in `models`.
   private var roundedModels: [Int: Vector] = [:]
-  private var digests: [Int: ModelDigest] = [:]
   private let encoding: VectorEncoding
-  private let topologyDigest: [UInt8]
 
   init(_ configuration: ProtocolConfiguration) {
     models = Retention(steps: configuration.settings.retainedSteps)
     gatherModels = Retention(steps: configuration.settings.retainedSteps)
     replies = ReplyThrottle(configuration.settings, dimension: configuration.dimension)
     encoding = configuration.encoding
-    topologyDigest = configuration.topologyDigest
   }
 
   /// Forgets all but the R steps in `kept`.
@@ -37,7 +34,6 @@ struct ModelService {
     models.advance(to: kept.upperBound)
     gatherModels.advance(to: kept.upperBound)
     roundedModels = roundedModels.filter { models[$0.key] != nil }
-    digests = digests.filter { models[$0.key] != nil }
     replies.forget(before: kept.lowerBound, except: checkpoints)
   }
 
@@ -61,14 +57,14 @@ struct ModelService {
 
   /// Offers the `model` of a new step, and answers the workers that have waited for it.
   ///
-  /// - Returns: the answers, and the workers that get the whole model.
+  /// - Returns: the answers, and the workers that get one.
   mutating func publish(_ model: Vector, of step: Int) -> (actions: [Action], receivers: [NodeID]) {
     models.keep(model, of: step)
     let due = waiting.filter { $0.value.step <= step }
     for worker in due.keys { waiting[worker] = nil }
     let receivers = due.filter { !$0.value.isDigest }.keys.sorted()
     let others = due.filter { $0.value.isDigest }.keys.sorted()
-    return (send(model, of: step, to: receivers) + send(digestOf: model, of: step, to: others), receivers)
+    return (send(model, of: step, to: receivers) + send(digestOf: model, of: step, to: others), receivers + others)
   }
 
   // MARK: Answers
@@ -110,9 +106,6 @@ struct ModelService {
   }
 
   private mutating func send(digestOf model: Vector, of step: Int, to workers: [NodeID]) -> [Action] {
-    if workers.isEmpty { return [] }
-    let digest = digests[step] ?? ModelDigest(of: rounded(model, of: step), step: step, topologyDigest: topologyDigest)
-    digests[step] = digest
-    return [.send(.digest(step: step, digest), to: workers)]
+    workers.isEmpty ? [] : [.send(.digest(.model, step: step, rounded(model, of: step).hash), to: workers)]
   }
 }

@@ -5,17 +5,21 @@ extension ServerMachine {
   /// Sends `worker` a model of step `first` or newer.
   ///
   /// - Parameter exactly: whether to prefer the model of `first`, so that a worker that asks several servers gets
-  ///   models of one step. A momentum requests the newest model.
+  ///   models of one step. A momentum requests the newest model, and may get only its digest.
   mutating func serve(_ worker: NodeID, modelFrom first: Int, exactly: Bool) -> [Action] {
     guard first <= step, !isResuming else {
       // The worker may have restarted, and its explicit request replaces earlier ones.
       if exactly { service.dropRequest(of: worker) }
-      service.postpone(ModelService.Request(step: first), of: worker)
+      let isDigest = !exactly && configuration.names(modelOf: id, to: worker, at: first)
+      service.postpone(ModelService.Request(step: first, isDigest: isDigest), of: worker)
       return []
     }
     guard let kept = exactly ? service.models.vector(of: first) : service.models.newest else { return [] }
     service.dropRequest(of: worker, upTo: kept.step)
     arrivals.modelSent(of: kept.step, to: worker, at: now)
+    if !exactly, configuration.names(modelOf: id, to: worker, at: kept.step) {
+      return service.serve(worker, digestOf: kept.step) + lingering.resendDone(to: worker)
+    }
     let model = Message.vector(.model, step: kept.step, service.rounded(kept.vector, of: kept.step))
     return service.answer(worker, with: [model], at: now) + lingering.resendDone(to: worker)
   }

@@ -111,7 +111,7 @@ public struct ServerMachine: Machine {
     if catchUp.keptQuorum.holds(kind, step, from: author) { return true }
     return switch kind {
     case .momentum: momentums.inbox.holds(step, from: author)
-    case .gatherModel: gatherModels.inbox.holds(step, from: author)
+    case .gatherModel: gatherModels.inbox.hasAnswer(step, from: author)
     case .model: catchUp.models.holds(step, from: author)
     case .checkpoint: resumption.fetched.holds(step, from: author)
     }
@@ -202,7 +202,8 @@ public struct ServerMachine: Machine {
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
     switch message {
     case .vector(.momentum, _, _) where momentums.convicted.contains(sender),
-      .vector(.gatherModel, _, _) where gatherModels.convicted.contains(sender):
+      .vector(.gatherModel, _, _) where gatherModels.convicted.contains(sender),
+      .digest where gatherModels.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(.momentum, let step, let momentum):
       return receive(momentum: momentum, of: step, from: sender)
@@ -227,8 +228,13 @@ public struct ServerMachine: Machine {
     case .input(let instance, let vector, let author):
       if let rejection = agreement?.take(vector, of: author, in: instance) { return [.reject(from: sender, rejection)] }
       return advance()
-    case .digest, .counts, .arrival, .forwarded, .statements, .generation:
-      // `rejection` drops digests, counts and arrivals, which only workers get. The wrappers handle the rest.
+    case .digest(_, let step, let hash):
+      if let rejection = gatherModels.inbox.take(name: hash, step: step, from: sender) {
+        return [.reject(from: sender, rejection)]
+      }
+      return resolveGatherModels() + advance()
+    case .counts, .arrival, .forwarded, .statements, .generation:
+      // `rejection` drops counts and arrivals, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)
@@ -268,7 +274,7 @@ public struct ServerMachine: Machine {
     case let rejection?:
       return [.reject(from: sender, rejection)]
     case nil:
-      return offer(gatherModel, as: .gatherModel, of: step, by: sender) + advance()
+      return offer(gatherModel, as: .gatherModel, of: step, by: sender) + resolveGatherModels() + advance()
     }
   }
 }
@@ -433,7 +439,7 @@ extension ServerMachine {
   }
 
   mutating func move(to step: Int, with model: Vector) -> [Action] {
-    let model = model.lasting
+    let model = configuration.sharedModel(model).lasting
     self.step = step
     self.model = model
     aggregated?.sample = nil
@@ -481,16 +487,23 @@ extension ServerMachine {
 
 extension ServerMachine {
   mutating func gather(_ updated: Vector) -> [Action] {
-    let updated = updated.lasting
+    let updated = configuration.sharedModel(updated).lasting
     phase = .gathering(own: updated)
     // The momentums of this step are no longer needed.
     momentums.inbox.want(step + 1)
     service.gatherModels.keep(updated, of: step)
-    let sending = Action.send(.vector(.gatherModel, step: step, updated), to: others)
+    let sending: [Action] =
+      configuration.namesModels
+      ? [
+        .report(.inputs(step: step, .named(updated))),
+        .send(.digest(.gatherModel, step: step, updated.hash), to: others),
+      ]
+      : [.send(.vector(.gatherModel, step: step, updated), to: others)]
     let waiting = awaitQuorum(of: .gatherModel)
-    if agreement == nil { return [sending] + waiting + advance() }
+    if agreement == nil { return sending + waiting + advance() }
     // The hash of the memory leaves first, so that each server which has the model has that, too.
-    return waiting + announceMemory() + [sending] + offer(updated, as: .gatherModel, of: step, by: id) + advance()
+    let own = announceMemory() + sending + offer(updated, as: .gatherModel, of: step, by: id)
+    return waiting + own + resolveGatherModels() + advance()
   }
 
   /// Distributed Median Contraction: in every coordinate, an honest server's result is between the smallest and the
@@ -499,8 +512,11 @@ extension ServerMachine {
     let ordered = inputs.vectors
     gatherModels.failureDetector.record(present: gatherModels.inbox.senders(of: step))
     waitPolicy.close(wait)
-    let median = widenedMedian(
-      of: ordered.map(\.vector), tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
+    let models = ordered.map(\.vector)
+    let median =
+      finalMajority(of: models)
+      ?? widenedMedian(
+        of: models, tolerating: configuration.quorums.servers.byzantine, threads: configuration.threads())
     ruleMemory.noteGather(gatherMove(from: own, to: median))
     return clearMemory(ifNeededBy: inputs.memories) + [report(median, gatheredFrom: ordered.map(\.sender))]
       + move(to: step + 1, with: median)

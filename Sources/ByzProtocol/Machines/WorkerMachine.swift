@@ -3,7 +3,8 @@ import ByzNumerics
 
 /// The state machine of a worker: get a model, compute the gradient there, and send the momentum to all servers.
 ///
-/// The model is the coordinate-wise median of a quorum of servers' models. In a synchronous run, it is one server's
+/// The model is the coordinate-wise median of a quorum of servers' models. Where servers agree on inputs, most of them
+/// send only a hash, which stands for an equal model of another server. In a synchronous run, it is one server's
 /// model if filters or digests accept it (`WorkerMachine+Pulling.swift`). The worker completes the run only with the
 /// final model, the one after the last step, which is always a median.
 ///
@@ -62,7 +63,6 @@ public struct WorkerMachine: Machine {
   private var lingering: Lingering
   private var departures: Departures
   var filters: PullFilters
-  var digests: [NodeID: (step: Int, digest: ModelDigest)] = [:]
   private var counts: [NodeID: MomentumCounts] = [:]
   /// `MomentumCounts.steps` in the last report.
   private var countedSteps = 0
@@ -104,7 +104,7 @@ public struct WorkerMachine: Machine {
   public var keptVectors: [Message] { keptQuorum.forwarded }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
-    kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.holds(step, from: author))
+    kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.hasAnswer(step, from: author))
   }
 
   /// Empty, since a worker applies no rule.
@@ -155,7 +155,9 @@ public struct WorkerMachine: Machine {
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
-      return ask(missing) + askForNewer() + [waitPolicy.scheduleRetry(of: wait, at: now)]
+      // Each request is answered by a whole model, where a hash may be on its way.
+      let isPatient = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
+      return (isPatient ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
       return endPullPart()
     case (.lingering, .timer(.linger)):
@@ -185,20 +187,19 @@ public struct WorkerMachine: Machine {
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
     switch message {
-    case .vector where models.convicted.contains(sender):
+    case .vector where models.convicted.contains(sender), .digest where models.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(_, let step, let model):
       waitPolicy.vectorArrived(.model, step: step, during: wait)
+      let model = configuration.agreesOnInputs ? models.inbox.shared(model, of: step) : model
       if let rejection = models.inbox.take(model, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
       }
       return proceed()
-    case .digest(let step, let digest):
-      if step < models.wanted { return [.reject(from: sender, .late)] }
-      if let known = digests[sender], known.step >= step {
-        return [.reject(from: sender, known.step == step ? .duplicate : .superseded)]
+    case .digest(_, let step, let hash):
+      if let rejection = models.inbox.take(name: hash, step: step, from: sender) {
+        return [.reject(from: sender, rejection)]
       }
-      digests[sender] = (step, digest)
       return proceed()
     case .request(.model, let step):
       return forwardModels(from: step, to: sender)
@@ -282,6 +283,7 @@ extension WorkerMachine {
 
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
+    if configuration.agreesOnInputs { models.inbox.resolveNames() }
     let quorum = models.quorum(of: models.wanted)
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
@@ -289,25 +291,38 @@ extension WorkerMachine {
     }
     guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
     let failureDetector = wait.followsPull ? pullFailureDetector : models.failureDetector
-    let senders = models.inbox.senders(of: models.wanted)
+    let senders = servers.filter { hasAnswered($0, at: models.wanted) }
     guard let timers = wait.awaitOthers(than: senders, by: failureDetector, at: now) else {
       return estimate(at: models.wanted)
     }
     // A server that withholds its first model makes a late worker wait for longer than the others wait for that worker.
     // The next models end this wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
-    return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders.sorted())] : timers
+    return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders)] : timers
+  }
+
+  /// Whether the worker no longer waits for the model of `server`. An unknown hash is requested only for the quorum.
+  private func hasAnswered(_ server: NodeID, at step: Int) -> Bool {
+    configuration.agreesOnInputs ? models.inbox.hasAnswer(step, from: server) : models.inbox.holds(step, from: server)
+  }
+
+  /// The newest step for which `server` has answered.
+  private func newestStep(of server: NodeID) -> Int? {
+    let named = configuration.agreesOnInputs ? models.inbox.newestNamedStep(by: server) : nil
+    return [models.inbox.newestStep(from: server), named].compactMap(\.self).max()
   }
 
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
     let contributors = vectors.map(\.sender)
-    // One model is its own median, without a copy.
-    let parameters = vectors.count == 1 ? vectors[0].vector : coordinatewiseMedian(of: vectors.map(\.vector))
+    let all = vectors.map(\.vector)
+    // A model of more than half of these servers is their median, without a copy.
+    let parameters = all.first { one in 2 * all.count { $0 === one } > all.count } ?? coordinatewiseMedian(of: all)
     // Honest models are closest after a gather, so Byzantine ones stand out most.
     let measuresDistances = step % configuration.training.gatherEvery == 0
     let distances = measuresDistances ? vectors.map { $0.vector.distance(to: parameters) / parameters.norm } : []
-    if !wait.followsPull { models.failureDetector.record(present: contributors) }
+    let present = servers.filter { hasAnswered($0, at: step) }
+    if !wait.followsPull { models.failureDetector.record(present: present) }
     for server in servers where !contributors.contains(server) { noteAbsent(server) }
     for server in contributors { notePresent(server) }
     waitPolicy.close(wait)
@@ -353,7 +368,7 @@ extension WorkerMachine {
   /// several steps ahead of all others. These are too few to catch up from, so the others need this worker's momentums
   /// of the steps between.
   private mutating func catchUp() -> [Action] {
-    let newest = servers.compactMap(models.inbox.newestStep).sorted(by: >)
+    let newest = servers.compactMap(newestStep(of:)).sorted(by: >)
     let byzantine = configuration.quorums.servers.byzantine
     let quorum = models.quorum(of: models.wanted)
     let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
@@ -363,12 +378,13 @@ extension WorkerMachine {
       waitPolicy.beginStep(at: now)
       return collectFromAll(afterPulling: false)
     }
+    guard newest.count >= quorum else { return [] }
+    // One of these servers had to send its whole model. So it is Byzantine, or the servers' models differ.
+    let requests = configuration.agreesOnInputs ? models.requestNamed() : []
+    guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
-    if newest.count >= quorum && !wait.hasRequestedEarly {
-      wait.hasRequestedEarly = true
-      return ask(missing)
-    }
-    return []
+    wait.hasRequestedEarly = true
+    return requests + ask(missing.filter { !hasAnswered($0, at: models.wanted) })
   }
 
   private var missing: [NodeID] { models.missing(models.wanted) }
@@ -382,7 +398,7 @@ extension WorkerMachine {
   /// of a run, they would not send them otherwise.
   private func askForNewer() -> [Action] {
     let holders = servers.filter { models.inbox.holds(models.wanted, from: $0) }
-    let newest = servers.map { models.inbox.newestStep(from: $0) ?? 0 }
+    let newest = servers.map { newestStep(of: $0) ?? 0 }
     guard newest.contains(where: { $0 > models.wanted }) else { return [] }
     let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
     return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }

@@ -175,7 +175,7 @@ public struct GenerationMachine: Machine {
       case .warn(.waits):
         // Without a claim no server would complain, and this generation would never end.
         preceding += claimRestart()
-      case .send(.vector(let kind, _, _), _) where kind != .checkpoint:
+      case .send(let message, _) where message.committedStep != nil:
         if case .uncertain = standing { standing = .intact }
       case .send(let message, _) where message.isFarewell && completion.stage == .training:
         preceding += completion.noteFarewell(of: machine, in: actions, &lasting)
@@ -246,7 +246,8 @@ extension GenerationMachine {
   /// Whether a node without a record now knows from an honest peer that the run is under way. A Byzantine one alone
   /// could otherwise make it claim a restart, and so take the blame for a generation.
   private mutating func showsLostRecord(_ message: Message, from sender: NodeID) -> Bool {
-    guard case .uncertain(var witnesses) = standing, message.vector != nil, message.step != 0 else { return false }
+    guard case .uncertain(var witnesses) = standing, message.vector != nil || message.subject != nil, message.step != 0
+    else { return false }
     witnesses.insert(sender)
     standing = .uncertain(witnesses: witnesses)
     let group = sender.role == .server ? configuration.quorums.servers : configuration.quorums.workers

@@ -1,3 +1,5 @@
+import ByzNumerics
+
 /// A generation and a step. The positions of a node's signatures never fall, in lexicographic order.
 public struct SigningPosition: Hashable, Comparable, Sendable {
   public var generation: Int
@@ -19,7 +21,8 @@ public struct Signing: Sendable {
   public let generation: Int
   /// The node may have signed vectors below this position; nil if it has no records of this run.
   public let reserved: SigningPosition?
-  /// The first statement of each partner (a node of the other role) that the node has received.
+  /// The first statement of each partner (a node of the other role) that the node has received, and the known
+  /// signatures of final models.
   public let persistedStatements: [SignedStatement]
   /// The proofs of equivocation that the node has from its earlier processes, with valid signatures.
   public let proofs: [Evidence]
@@ -27,6 +30,8 @@ public struct Signing: Sendable {
   public let incarnation: Statement.Hash
   /// How long the steps that a node reserves for signing at once should last.
   public let reservationInterval: Duration
+  /// The hash that an exported file with a model has. A simulated run exports nothing.
+  package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
 
   public init(
     by signer: any Signer, in generation: Int = 0, reserved: SigningPosition?, incarnation: Statement.Hash,

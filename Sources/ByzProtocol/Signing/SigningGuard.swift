@@ -97,7 +97,7 @@ struct SigningGuard {
 
   /// Appends `action`, or what the node does instead if it may not sign the vector in it.
   mutating func perform(_ action: Action, at time: Duration, in actions: inout [Action]) {
-    guard case .send(.vector(let kind, let step, _), let receivers) = action, kind != .checkpoint else {
+    guard case .send(let message, let receivers) = action, let step = message.committedStep else {
       return actions.append(action)
     }
     let position = SigningPosition(generation: generation, step: step)
@@ -115,7 +115,7 @@ struct SigningGuard {
     case .signing, .lost:
       // The momentum would also have been the request for the next model.
       let next = step + 1
-      guard kind == .momentum else { return }
+      guard case .vector(.momentum, _, _) = message else { return }
       actions.append(.send(.request(.model, step: next), to: receivers))
     }
   }

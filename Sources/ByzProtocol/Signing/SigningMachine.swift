@@ -23,6 +23,8 @@ public struct SigningMachine: Machine {
   /// would not keep them earlier.
   private var early: [NodeID: [SignedStatement]] = [:]
   private var inherited: InheritedQuorum
+  /// Nil unless servers agree on inputs.
+  private var finalSignatures: FinalSignatures?
   private var generation: Int
   /// The peers that have sent a message, and so can be reached.
   private var contacted: Set<NodeID> = []
@@ -39,7 +41,8 @@ public struct SigningMachine: Machine {
     servers = configuration.quorums.serverIDs.filter { $0 != machine.id }
     peers = configuration.quorums.peers(of: machine.id)
     signingGuard = SigningGuard(of: machine.id, configuration, signing)
-    let persisted = signing.persistedStatements.filter(signing.signer.isGenuine)
+    finalSignatures = FinalSignatures(of: machine.id, configuration, signing)
+    let persisted = signing.persistedStatements.filter { !$0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
     firstStatements = Dictionary(persisted.map { ($0.statement.author, $0) }) { first, _ in first }
     equivocationDetector = EquivocationDetector(configuration, signing)
   }
@@ -61,6 +64,11 @@ public struct SigningMachine: Machine {
   public func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+    let actions = react(to: event, at: time)
+    return finalSignatures?.add(to: actions, of: machine, in: generation) ?? actions
+  }
+
+  private mutating func react(to event: Event, at time: Duration) -> [Action] {
     switch event {
     case .start:
       let convicted = equivocationDetector.proofs.keys.filter { $0 != id }.sorted()
@@ -92,7 +100,7 @@ public struct SigningMachine: Machine {
     case .reconnected(let peer):
       let proofs = equivocationDetector.proofs.values.sorted { $0.author < $1.author }
       let messages = proofs.map { Action.send(.statements(.proof, $0.statements), to: [peer]) }
-      return process(event, at: time, after: introduce(to: [peer]) + messages)
+      return process(event, at: time, after: introduce(to: [peer]) + messages + resendFinal(to: peer))
     case .gradient, .left, .ignoresWork, .timer, .overheard, .convicted, .cannotSign, .saved:
       return process(event, at: time)
     }
@@ -109,8 +117,10 @@ public struct SigningMachine: Machine {
 
   /// A peer that connected later has missed the first introduction.
   private mutating func noteContact(with peer: NodeID) -> [Action] {
-    contacted.insert(peer).inserted ? introduce(to: [peer]) : []
+    contacted.insert(peer).inserted ? introduce(to: [peer]) + resendFinal(to: peer) : []
   }
+
+  private func resendFinal(to peer: NodeID) -> [Action] { finalSignatures?.send(to: [peer], in: generation) ?? [] }
 
   /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
   private mutating func reportSilence(at time: Duration) -> [Action] {
@@ -238,6 +248,8 @@ public struct SigningMachine: Machine {
         signingGuard.noteUnable(sender)
       }
       return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + reportSilence(at: time)
+    case .finalModel:
+      return finalSignatures?.receive(statements, from: sender, in: generation) ?? [.reject(from: sender, .unexpected)]
     case .news, .proof:
       let (proofs, isFalseAccusation) = equivocationDetector.receive(statements, from: sender, at: step)
       return convict(proofs, at: time) + (isFalseAccusation ? [.reject(from: sender, .falseAccusation)] : [])
@@ -288,7 +300,7 @@ extension Action {
   /// The step that the machine has reached, if the action shows it.
   fileprivate var reachedStep: Int? {
     switch self {
-    case .send(.vector(let kind, let step, _), _) where kind != .checkpoint: step
+    case .send(let message, _): message.committedStep
     case .computeGradient(let step, _, _, _, _), .report(.adopted(let step, _, _)), .report(.resumed(let step, _)): step
     default: nil
     }

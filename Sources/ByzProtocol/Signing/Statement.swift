@@ -1,6 +1,6 @@
-import ByzNumerics
+import ByzText
 
-/// What a node signs: the hash of one of its vectors, or its incarnation.
+/// What a node signs: the hash of one of its vectors or of its final model, or its incarnation.
 public struct Statement: Hashable, Sendable {
   /// What a statement is about.
   public enum Subject: Hashable, Sendable {
@@ -8,10 +8,15 @@ public struct Statement: Hashable, Sendable {
     case vector(VectorKind, step: Int)
     /// The author's incarnation: a random number, which is new when the node is started without its records.
     case incarnation
+    /// A server's model after the last step, as a file with it is hashed. Workers get it in the run's precision.
+    case finalModel(Precision)
   }
 
-  /// The hash of a vector (`Vector.hash`), or the random number of an incarnation.
+  /// The hash of a vector (`Vector.hash`) or of an exported model, or the random number of an incarnation.
   public struct Hash: Hashable, Sendable {
+    /// The length of a hash in bytes.
+    public static let length = 32
+
     public var words: SIMD4<UInt64>
 
     public init(_ words: SIMD4<UInt64>) { self.words = words }
@@ -63,13 +68,6 @@ public protocol Signer: Sendable {
 
   /// Whether this signer can also sign for `author`.
   func canSign(for author: NodeID) -> Bool
-
-  /// The hash of `vector` in statements.
-  func hash(of vector: Vector) -> Statement.Hash
-}
-
-extension Signer {
-  public func hash(of vector: Vector) -> Statement.Hash { vector.hash }
 }
 
 /// The proof that a node has equivocated: its signatures under two different vectors of one kind, step and
@@ -95,8 +93,11 @@ public struct Evidence: Hashable, Sendable {
 }
 
 extension Statement {
-  /// The step of the vector; 0 for an incarnation.
+  /// The step of the vector; 0 for other subjects.
   public var step: Int { if case .vector(_, let step) = subject { step } else { 0 } }
+
+  /// Whether the statement is about a final model.
+  public var isOfFinalModel: Bool { if case .finalModel = subject { true } else { false } }
 
   /// Whether a second, different statement proves equivocation. A checkpoint does not: an honest server may repeat a
   /// step after a restart, with another result.
@@ -106,7 +107,13 @@ extension Statement {
   }
 }
 
-extension Statement.Hash {
+extension Statement.Hash: CustomStringConvertible {
+  /// The first 8 hexadecimal digits.
+  public var description: String { Array(bytes.prefix(4)).hexadecimal }
+
+  /// A false hash, for faulty servers.
+  public var complement: Self { Self(~words) }
+
   func isBefore(_ other: Self) -> Bool {
     for index in words.indices where words[index] != other.words[index] { return words[index] < other.words[index] }
     return false
@@ -131,8 +138,8 @@ extension Statement.Hash {
 }
 
 /// The bytes in a message: the author's role (0 for a server, 1 for a worker), the kind of vector (0 for an
-/// incarnation), two zeros, the author's index (4 bytes, little-endian), the step and the generation (4 bytes each),
-/// the hash (32) and the signature (64).
+/// incarnation, 32 or 16 for a final model with that many bits), two zeros, the author's index (4 bytes,
+/// little-endian), the step and the generation (4 bytes each), the hash (32) and the signature (64).
 extension SignedStatement {
   public static let length = 112
 
@@ -143,6 +150,7 @@ extension SignedStatement {
       kind = ownKind.rawValue
       step = ownStep
     }
+    if case .finalModel(let precision) = statement.subject { kind = precision.bits }
     let role: UInt8 = statement.author.role == .server ? 0 : 1
     let numbers = [statement.author.index, step, statement.generation]
     return [role, kind, 0, 0] + numbers.flatMap { withUnsafeBytes(of: UInt32(clamping: $0).littleEndian, Array.init) }
@@ -161,6 +169,9 @@ extension SignedStatement {
     if let kind = VectorKind(rawValue: bytes[1]) {
       guard kind.sender == author.role else { return nil }
       subject = .vector(kind, step: Int(step))
+    } else if let precision = Precision.allCases.first(where: { $0.bits == bytes[1] }) {
+      guard author.role == .server, step == 0 else { return nil }
+      subject = .finalModel(precision)
     } else {
       guard bytes[1] == 0, step == 0, generation == 0 else { return nil }
       subject = .incarnation
@@ -168,6 +179,10 @@ extension SignedStatement {
     let hash = Statement.Hash(at: UnsafeRawBufferPointer(rebasing: bytes[16..<48]))
     self.init(Statement(by: author, of: subject, in: Int(generation), hash), signature: Array(bytes[48...]))
   }
+}
+
+extension Precision {
+  fileprivate var bits: UInt8 { self == .float32 ? 32 : 16 }
 }
 
 extension UnsafeRawBufferPointer {

@@ -17,13 +17,13 @@ extension Vector {
 }
 
 extension Statement.Hash {
-  /// The BLAKE2b-256 hash (RFC 7693) of the elements of all `vectors`. `key` has at most 64 bytes.
-  init(of vectors: [Vector], key: [UInt8] = []) {
+  /// The BLAKE2b-256 hash (RFC 7693) of the elements of all `vectors`.
+  init(of vectors: [Vector]) {
     _ = sodiumStatus
     let memory = UnsafeMutableRawPointer.allocate(byteCount: crypto_generichash_blake2b_statebytes(), alignment: 64)
     defer { memory.deallocate() }
     let state = OpaquePointer(memory)
-    precondition(crypto_generichash_blake2b_init(state, key, key.count, 32) == 0, "the key is too long")
+    crypto_generichash_blake2b_init(state, nil, 0, Self.length)
     // In parts, since a vector in half precision must be decoded.
     let partLength = 1 << 16
     for vector in vectors {

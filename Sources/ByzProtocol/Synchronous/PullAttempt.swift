@@ -39,7 +39,7 @@ struct PullAttempt {
   private var late: Set<NodeID> = []
   private var rejected: [Rejected] = []
   /// The digests of models that have arrived.
-  private var computed: [NodeID: ModelDigest] = [:]
+  private var computed: [NodeID: Statement.Hash] = [:]
 
   init(step: Int, order: [NodeID], waitingInParts parts: [Int], at time: Duration) {
     self.step = step
@@ -133,13 +133,12 @@ struct PullAttempt {
 
   /// Compares the `model` of `server` with others' digests. Those of `convicted` servers are not waited for.
   mutating func agreement(
-    on model: Vector, _ digests: [NodeID: (step: Int, digest: ModelDigest)], besides convicted: Set<NodeID>,
+    on model: Vector, _ digests: [NodeID: Statement.Hash], besides convicted: Set<NodeID>,
     in configuration: ProtocolConfiguration
   ) -> Agreement {
     let needed = configuration.quorums.servers.byzantine + 1
     if needed == 1 { return .certified }
-    let own =
-      computed[server] ?? ModelDigest(of: model, step: step, topologyDigest: configuration.topologyDigest)
+    let own = model.hash
     computed[server] = own
     let holders = holders(digests)
     if holders[own, default: []].count >= needed { return .certified }
@@ -150,15 +149,14 @@ struct PullAttempt {
   }
 
   func certifiedHolders(
-    _ digests: [NodeID: (step: Int, digest: ModelDigest)], in configuration: ProtocolConfiguration
+    _ digests: [NodeID: Statement.Hash], in configuration: ProtocolConfiguration
   ) -> Set<NodeID> {
     let needed = configuration.quorums.servers.byzantine + 1
     return holders(digests).values.filter { $0.count >= needed }.reduce(into: []) { $0.formUnion($1) }
   }
 
   /// The servers that have each model. A computed digest replaces the one that the server claims.
-  private func holders(_ digests: [NodeID: (step: Int, digest: ModelDigest)]) -> [ModelDigest: Set<NodeID>] {
-    let claimed = digests.filter { $0.value.step == step }.mapValues(\.digest)
-    return claimed.merging(computed) { $1 }.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
+  private func holders(_ digests: [NodeID: Statement.Hash]) -> [Statement.Hash: Set<NodeID>] {
+    digests.merging(computed) { $1 }.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
   }
 }

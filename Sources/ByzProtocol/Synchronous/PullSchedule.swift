@@ -1,4 +1,4 @@
-/// The schedule by which workers of a synchronous run pull models.
+/// Which servers send a worker their models.
 extension ProtocolConfiguration {
   /// Whether `step` is the first one or comes right after a gather. At such steps the outliers filter takes its
   /// reference.
@@ -19,6 +19,20 @@ extension ProtocolConfiguration {
   /// The servers that send `worker` their model of `step` in reply to its momentum of the step before.
   public func modelSenders(to worker: Int, at step: Int) -> [NodeID] {
     quorums.serverIDs.filter { reply(of: $0.index, to: worker, at: step) == .model }
+  }
+
+  /// Whether a server sends hashes in place of models. Where servers agree on inputs, honest ones have the same model.
+  var namesModels: Bool { agreesOnInputs && !sendsWholeModels }
+
+  /// Whether `server` of an asynchronous run replies to a momentum with only the digest of its model of `step`.
+  ///
+  /// For each worker, f_ps + 1 servers send the model itself, in turns. So any n_ps - f_ps replies include one of them.
+  func names(modelOf server: NodeID, to worker: NodeID, at step: Int) -> Bool {
+    guard namesModels, step < training.steps, let sender = quorums.position(of: server),
+      let receiver = quorums.position(of: worker)
+    else { return false }
+    let senders = quorums.servers.byzantine + 1
+    return (sender + senders * receiver + step) % quorums.servers.count >= senders
   }
 
   enum MomentumReply: Equatable { case model, digest, nothing }

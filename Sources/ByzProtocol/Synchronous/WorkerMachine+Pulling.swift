@@ -35,7 +35,8 @@ extension WorkerMachine {
   /// Whether f_ps + 1 servers, and so an honest one, are known to have reached `step`.
   private func isKnownToExist(_ step: Int) -> Bool {
     servers.count { server in
-      max(models.inbox.newestStep(from: server) ?? -1, digests[server]?.step ?? -1, reached[server] ?? -1) >= step
+      [models.inbox.newestStep(from: server), models.inbox.newestNamedStep(by: server), reached[server]]
+        .contains { $0 ?? -1 >= step }
     } > configuration.quorums.servers.byzantine
   }
 
@@ -68,6 +69,7 @@ extension WorkerMachine {
 
   private mutating func check(_ model: Vector, of pull: inout PullAttempt) -> [Action] {
     if configuration.training.mode.pull?.isCertified == true {
+      let digests = models.inbox.names(of: pull.step)
       switch pull.agreement(on: model, digests, besides: models.convicted, in: configuration) {
       case .certified: return accept(model, of: pull, as: .certified)
       case .contradicted: return tryNextServer(of: &pull, after: .digest)
@@ -127,6 +129,7 @@ extension WorkerMachine {
     if isNew { filters.observe(reason) }
     if reason != .absent { notePresent(rejected) }
     let report = Action.report(.rejected(step: pull.step, server: rejected, reason))
+    let digests = models.inbox.names(of: pull.step)
     let isLeft = pull.moveToNext(
       preferring: pull.certifiedHolders(digests, in: configuration), excluding: suspected(at: pull.step), at: now,
       isModelKnown: isKnownToExist(pull.step))

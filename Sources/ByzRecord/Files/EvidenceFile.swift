@@ -67,9 +67,9 @@ public struct EvidenceFile: Codable, Sendable {
       throw fail("it does not name two vectors of one kind")
     }
     let statements = vectors.compactMap { vector -> SignedStatement? in
-      guard let hash = Self.bytes(vector.hash), hash.count == 32, let signature = Self.bytes(vector.signature) else {
-        return nil
-      }
+      guard let hash = [UInt8](hexadecimal: vector.hash), hash.count == Statement.Hash.length,
+        let signature = [UInt8](hexadecimal: vector.signature)
+      else { return nil }
       return SignedStatement(
         Statement(by: node, of: .vector(kind, step: step), in: generation, Statement.Hash(hash)), signature: signature)
     }
@@ -79,12 +79,6 @@ public struct EvidenceFile: Codable, Sendable {
     let isGenuine = evidence.statements.allSatisfy { $0.isGenuine(under: topology.publicKeys, run: topology.digest) }
     guard isGenuine else { throw fail("\(node) has not signed both vectors") }
     return evidence
-  }
-
-  private static func bytes(_ text: String) -> [UInt8]? {
-    let digits = text.utf8.compactMap { Character(UnicodeScalar($0)).hexDigitValue }
-    guard digits.count == text.utf8.count, digits.count % 2 == 0 else { return nil }
-    return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
   }
 }
 

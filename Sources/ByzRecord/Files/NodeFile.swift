@@ -62,6 +62,8 @@ package struct NodeFile: Sendable {
   /// A `NodeExit`, written by the process that watches the node.
   package static let exitStatus = NodeFile(name: "ending") { _ in NodeExit.maxBytes }
   package static let evidence = NodeFile(name: "evidence-*.json") { _ in EvidenceFile.maxBytes }
+  /// The servers' signatures of their final models in the last generations, each as a line of hexadecimal digits.
+  package static let signatures = NodeFile(name: "model-signatures.txt") { 4096 * $0.quorums.servers.count }
   /// The `FileList` of a node with a key. It may name a proof against each node.
   package static let list = NodeFile(name: "signed-files.txt") {
     512 * ($0.quorums.nodeIDs.count + $0.settings.keptBestModels) + 1 << 16
@@ -74,7 +76,7 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    evidence, summary, list, lock, busy, exitStatus,
+    evidence, signatures, summary, list, lock, busy, exitStatus,
   ]
 }
 
@@ -122,7 +124,7 @@ extension NodeFile {
   /// A site can withhold what follows from its validation data, so no list names it: a partner could guess a result or
   /// a worker's best model, and compare the hash.
   static func signed(of names: [String], in topology: Topology) -> [(name: String, file: NodeFile)] {
-    let kinds = [metrics, recent, log, checkpoint, best, evidence, summary]
+    let kinds = [metrics, recent, log, checkpoint, best, evidence, signatures, summary]
     return kept(of: names, in: topology).filter { kinds.map(\.name).contains($0.file.name) }
   }
 }

@@ -84,7 +84,7 @@ package final class NodeRecord {
       pulled: isPulling ? Dictionary(uniqueKeysWithValues: ModelSource.allCases.map { ($0.rawValue, 0) }) : nil,
       rejected: isPulling ? [:] : nil, sent: [:], dropped: [:], usage: [], seed: topology.seed,
       topologyDigest: topology.digestText, version: Version.current)
-    if id.role == .server, topology.agreesOnInputs { known.agreement = AgreementCounts() }
+    if topology.agreesOnInputs { known.agreement = AgreementCounts() }
     var earlier = directory.metricsFollower(of: id, in: topology)
     earlier.update()
     earlierProcesses = earlier.processes

@@ -8,6 +8,7 @@ struct ExportNotes {
   static let version = "2"
   static let versionKey: ExactText = "export_version"
   static let addedKey: ExactText = "added"
+  static let certificateKey: ExactText = "certificate"
 
   /// Whether the file has no version, and so neither names nor a list of its tensors. Anybody can write such a file.
   let isOld: Bool
@@ -20,6 +21,8 @@ struct ExportNotes {
   /// The samples of each frozen tensor of the run.
   private(set) var frozen: [ExactText: [Double]] = [:]
   private(set) var local: Set<ExactText> = []
+  /// The text of a `Certificate`, which is not checked.
+  private(set) var certificate: String?
 
   /// - Throws: what is wrong, as a sentence about the file.
   init(_ header: Safetensors.Header) throws(Failure) {
@@ -39,6 +42,7 @@ struct ExportNotes {
     isOld = version == nil
     common = Set(header.tensors.keys)
     if !isOld {
+      certificate = notes.removeValue(forKey: Self.certificateKey)
       common = Set(try Self.take("common", from: &notes, Self.distinctTexts))
       added = Set(try Self.take(Self.addedKey, from: &notes, Self.distinctTexts))
       names.classes = try Self.take("classes", from: &notes, Self.distinctTexts).map(\.text)

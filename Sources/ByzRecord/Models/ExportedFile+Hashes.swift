@@ -1,18 +1,22 @@
 import ByzKeys
 import ByzNumerics
+import ByzProtocol
 import ByzText
 import ByzTopology
 import ByzWorkload
 
 extension ExportedFile {
+  package static let certificateHint =
+    "the file has a certificate; check it with byzsgd verify FILE TOPOLOGY, with the topology of its run"
+
   /// The hash of the common model in hexadecimal; nil for a file of the old format.
-  package func modelHash() throws -> String? {
-    try notes.isOld ? nil : hash(of: notes.common)
-  }
+  package func modelHash() throws -> String? { try commonHash()?.bytes.hexadecimal }
+
+  func commonHash() throws -> Statement.Hash? { try notes.isOld ? nil : hash(of: notes.common) }
 
   /// The hash that also covers the added tensors, in hexadecimal; nil if there are none.
   package func hashOfAllTensors() throws -> String? {
-    try notes.added.isEmpty ? nil : hash(of: notes.common.union(notes.added))
+    try notes.added.isEmpty ? nil : hash(of: notes.common.union(notes.added)).bytes.hexadecimal
   }
 
   /// The hash of a file of the old format in hexadecimal; nil for other files.
@@ -27,7 +31,7 @@ extension ExportedFile {
     return hash.value.hexadecimal
   }
 
-  private func hash(of names: Set<ExactText>) throws -> String {
+  private func hash(of names: Set<ExactText>) throws -> Statement.Hash {
     try Self.hash(of: names.compactMap { file.header.tensors[$0] }, notes: file.header.notes) {
       try file.readPieces(of: $0, $1.append)
     }
@@ -37,20 +41,22 @@ extension ExportedFile {
   static func hash<Elements>(
     of tensors: [Safetensors.Tensor<Elements>], notes: [ExactText: String],
     appending: (Elements, IncrementalHash) throws -> Void
-  ) rethrows -> String {
+  ) rethrows -> Statement.Hash {
     let hash = IncrementalHash()
     func append(_ texts: String...) {
       for text in texts { Array("\(text.utf8.count):\(text)".utf8).withUnsafeBytes(hash.append) }
     }
     // These bytes are a NaN. A file of the old format has none, so it cannot be made to have this hash.
     withUnsafeBytes(of: UInt32.max, hash.append)
-    let covered = notes.filter { $0.key != Safetensors.checksumKey && $0.key != ExportNotes.addedKey }
+    let covered = notes.filter {
+      ![Safetensors.checksumKey, ExportNotes.addedKey, ExportNotes.certificateKey].contains($0.key)
+    }
     for (key, text) in covered.sorted(by: { $0.key < $1.key }) { append("metadata", key.text, text) }
     for tensor in tensors.sorted(by: { $0.name < $1.name }) {
       append("tensor", tensor.name.text, tensor.type.rawValue, "\(tensor.shape)")
       try appending(tensor.elements, hash)
     }
-    return hash.value.hexadecimal
+    return Statement.Hash(hash.value)
   }
 
   /// Lines for a terminal: the file's columns and classes, the tensors that it lacks, and its hashes.
@@ -73,6 +79,7 @@ extension ExportedFile {
           + "For a hash that covers them, export the run again.")
     }
     if let hash = try modelHash() { lines.append("model hash: \(hash)") }
+    if notes.certificate != nil { lines.append(Self.certificateHint) }
     if let hash = try hashOfAllTensors() {
       lines.append("hash of all tensors: \(hash)")
       lines.append(

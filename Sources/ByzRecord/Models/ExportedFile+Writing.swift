@@ -1,4 +1,6 @@
 import ByzNumerics
+import ByzProtocol
+import ByzText
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -6,9 +8,12 @@ import Foundation
 extension ExportedFile {
   /// Writes `parameters` of the model of `topology` atomically.
   ///
-  /// - Parameter additions: the path of a safetensors file with tensors to add, from the user's program.
+  /// - Parameters:
+  ///   - additions: the path of a safetensors file with tensors to add, from the user's program.
+  ///   - certificate: the servers' signatures of this model.
   package static func write(
-    _ parameters: Vector, of topology: Topology, adding additions: String? = nil, to path: String
+    _ parameters: Vector, of topology: Topology, adding additions: String? = nil, certificate: Certificate? = nil,
+    to path: String
   ) throws {
     let data = try additions.map { try Data(contentsOf: URL(filePath: $0), options: .alwaysMapped) } ?? Data()
     let header = try additions.map { try Safetensors.File(data, path: $0).header }
@@ -16,6 +21,7 @@ extension ExportedFile {
     try withCommonModel(parameters, of: topology) { common, notes in
       var notes = notes
       notes[ExportNotes.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
+      notes[ExportNotes.certificateKey] = certificate?.text
       try data.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
         let others = added.map { $0.with(UnsafeRawBufferPointer(rebasing: bytes[$0.elements])) }
         try Safetensors.write(tensors: common + others, notes: notes, to: path)
@@ -47,8 +53,11 @@ extension ExportedFile {
 
 extension Topology {
   /// The model hash that an export of `parameters` has, in hexadecimal, whichever node or site they come from.
-  package func hash(ofModel parameters: Vector) -> String {
-    ExportedFile.withCommonModel(parameters, of: self) { tensors, notes in
+  package func hash(ofModel parameters: Vector) -> String { exportedHash(of: parameters).bytes.hexadecimal }
+
+  /// The same hash, as servers sign it.
+  package func exportedHash(of parameters: Vector) -> Statement.Hash {
+    ExportedFile.withCommonModel(parameters.decoded, of: self) { tensors, notes in
       ExportedFile.hash(of: tensors, notes: notes) { $1.append($0) }
     }
   }

@@ -28,6 +28,9 @@ package struct InitialModel {
   /// The columns and classes of the file; nil if there is none, or it cannot be read here, which `check` reports.
   package func names() -> DataNames? { try? readingFile(\.names) }
 
+  /// Whether the file has a certificate, which only the topology of its own run can check.
+  package var hasCertificate: Bool { (try? readingFile { $0.notes.certificate != nil }) == true }
+
   /// The SHA-256 of the file in hexadecimal; nil if the topology names none.
   ///
   /// - Throws: unless it has this model's tensors. A partner must not learn the hash of any file that it names.

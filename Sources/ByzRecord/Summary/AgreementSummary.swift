@@ -3,7 +3,8 @@ import ByzProtocol
 import ByzText
 import ByzTopology
 
-/// What was unusual in a server's agreements on inputs. Each step and each gather has one.
+/// What was unusual in a server's agreements on inputs. Each step and each gather has one. A worker has only
+/// `requested`.
 public struct AgreementCounts: Codable, Equatable, Sendable {
   /// The votes of another server that have missed their deadline.
   public struct LateVotes: Codable, Equatable, Sendable {
@@ -16,6 +17,8 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
   public var disputed = 0
   /// The vectors that came from other servers instead of from their authors.
   public var fetched = 0
+  /// The models that the node has requested, because it had none with the hash that a server had sent.
+  public var requested = 0
   /// The agreements that the server gave up.
   public var failed = 0
   /// How often the server fell behind, and adopted the others' model.
@@ -32,6 +35,8 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     case .disputed(let vectors):
       disputed += 1
       fetched += vectors
+    case .requested(let models): requested += models
+    case .named: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):
@@ -43,7 +48,8 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
 
   func isPossible(in topology: Topology) -> Bool {
     let numbers =
-      [disputed, fetched, failed, adopted] + lateVotes.values.flatMap { [$0.count, $0.maxMilliseconds ?? 0] }
+      [disputed, fetched, requested, failed, adopted]
+      + lateVotes.values.flatMap { [$0.count, $0.maxMilliseconds ?? 0] }
     return numbers.allSatisfy(Plausible.isCount)
       && Set(lateVotes.keys).isSubset(of: topology.quorums.serverIDs.map(\.description))
       && memoryClearedAt.count <= Self.maxClearings
@@ -56,6 +62,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     let all = servers.map(\.counts)
     disputed = median(all.map(\.disputed))
     fetched = median(all.map(\.fetched))
+    requested = median(all.map(\.requested))
     failed = median(all.map(\.failed))
     adopted = median(all.map(\.adopted))
     memoryClearedAt = all.map(\.memoryClearedAt).sorted { $0.count < $1.count }.middle ?? []
@@ -79,19 +86,29 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
   public var equalSteps: Int
   /// The medians of the honest servers' counts, each since its last start.
   public var counts: AgreementCounts
+  /// The vectors that all honest servers here have sent in place of their authors.
+  public var fetchedVectors: Int
+  /// The sum of `AgreementCounts.requested` of all honest nodes here.
+  public var requestedModels: Int
   /// The honest servers that have fallen behind, and how often.
   public var adoptions: [String: Int]
+  /// The honest servers that have given up more agreements than most, and how many.
+  public var failures: [String: Int]
 
   /// From this share of failures on, a run warns.
   private static let maxFailures = 0.05
   private static let maxShownClearings = 5
 
   /// Nil unless the run agrees on inputs, and has an honest server here.
-  init?(of run: RunHistory, servers: [NodeSummary]) {
+  init?(of run: RunHistory, servers: [NodeSummary], workers: [NodeSummary]) {
     let all = servers.compactMap { server in server.agreement.map { (server.id, $0) } }
     guard !all.isEmpty else { return nil }
     counts = AgreementCounts(medianOf: all)
+    fetchedVectors = servers.compactMap { $0.sent["input"]?.messages }.reduce(0, +)
+    requestedModels = (servers + workers).compactMap(\.agreement?.requested).reduce(0, +)
     adoptions = Dictionary(uniqueKeysWithValues: all.map { ($0, $1.adopted) }).filter { $0.value > 0 }
+    let usual = counts.failed
+    failures = Dictionary(uniqueKeysWithValues: all.map { ($0, $1.failed) }).filter { $0.value > usual }
     // Before the run was resumed, it may not have agreed.
     let firstStep = servers.compactMap(\.firstStep).min() ?? 0
     let compared = run.honestServers.map(\.history.steps).byStep { $0.projection.isEmpty ? nil : $0.projection }
@@ -111,6 +128,14 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
       sentences.append("the honest servers held the same model in \(share) \(comparedSteps) \(noun)")
     }
     if counts.failed > 0 { sentences.append("they gave up \(counts.failed) of their agreements on inputs") }
+    for (server, count) in failures.sorted(by: { $0.key < $1.key }) {
+      sentences.append("\(server) gave up \(count) of its agreements, since votes or vectors did not reach it in time")
+    }
+    if fetchedVectors + requestedModels > 0 {
+      sentences.append(
+        "beside the usual traffic, honest nodes passed on \(fetchedVectors) vectors that a server lacked, and "
+          + "requested \(requestedModels) models of which they had only the hash")
+    }
     for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
       let advice = count == 1 ? "" : "; if it is far away, raise quorum.retained_steps"
       sentences.append(

@@ -272,7 +272,7 @@ struct SummaryBuilder {
     let useless = UselessModel(in: history, servers: servers).warning
     let outliers = Outliers(of: history, summaries: workerNodes, lost: result.lost, isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
-    let agreement = AgreementSummary(of: history, servers: servers)
+    let agreement = AgreementSummary(of: history, servers: servers, workers: workers)
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
       (servers + workers).programWarnings,

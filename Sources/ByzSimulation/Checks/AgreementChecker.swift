@@ -71,6 +71,8 @@ struct AgreementChecker {
         return nil
       }
       return "completed step \(step - 1) without \(missing), which is honest and prompt"
+    case .report(.adopted(let step, _, _)) where isUndisturbed:
+      return "adopted the model of step \(step), which leaves its memory stale"
     case .report(.adopted(let step, let model, _)), .report(.resumed(let step, let model)):
       disturbedStep = max(disturbedStep, highestStep, step)
       return note(model, of: step, at: time)

@@ -78,13 +78,16 @@ struct Checker {
     for number in roster.all { restart(number, isResuming: true) }
   }
 
-  mutating func accepted(_ kind: VectorKind, step: Int, from sender: Int, by number: Int) {
-    guard isHonest[number], (0..<configuration.modelSteps).contains(step) else { return }
+  /// - Parameter isWhole: false for a digest. Where servers agree on inputs, the node may use it, but may have to
+  ///   request the vector first.
+  mutating func accepted(_ kind: VectorKind, step: Int, isWhole: Bool = true, from sender: Int, by number: Int) {
+    guard isHonest[number], (0..<configuration.modelSteps).contains(step), isWhole || configuration.agreesOnInputs
+    else { return }
     let index = roster.id(sender).index
     nodes[number].arrived[slot(kind, step)].insert(index)
     if configuration.agreesOnInputs { known[slot(kind, step), default: NodeSet()].insert(index) }
     for wait in nodes[number].waits.indices
-    where nodes[number].waits[wait].kind == kind && nodes[number].waits[wait].step == step {
+    where isWhole && nodes[number].waits[wait].kind == kind && nodes[number].waits[wait].step == step {
       nodes[number].waits[wait].senders.insert(index)
     }
   }
@@ -220,7 +223,8 @@ extension Checker {
       if !(share > 0 && share <= 1) { self.report(.consistency, number, "does \(share) of the work at step \(step)") }
     // Only faulty nodes report this.
     case .forged: break
-    // `AgreementChecker` judges these.
+    case .inputs(let step, .named(let model)): checkSent(.gatherModel, step, model, TraceDigest.of(model), by: number)
+    // `AgreementChecker` judges the others.
     case .inputs: break
     case .counted(let step, let counts):
       // Servers may send a worker counts of steps that it has not reached.

@@ -22,7 +22,7 @@ struct DuplicateDetector {
 
   /// Records a message, and returns whether its vector is still in flight.
   mutating func isDuplicate(_ envelope: Envelope, from sender: Int, to receiver: Int) -> Bool {
-    guard case .vector(_, let step)? = envelope.message.subject else { return false }
+    guard case .vector(_, let step)? = envelope.message.subject, envelope.message.vector != nil else { return false }
     let slot = envelope.message.slot(retaining: retainedSteps)
     let link = links[sender * nodes + receiver] ?? Link()
     links[sender * nodes + receiver, default: link].inFlight[slot] = (step, envelope.number)

@@ -1,4 +1,3 @@
-import ByzNumerics
 import ByzProtocol
 
 /// Unforgeable signatures of honest nodes. Faulty nodes can sign for each other.
@@ -23,8 +22,6 @@ struct IdealSignatures {
     func isGenuine(_ signed: SignedStatement) -> Bool { sign(signed.statement).signature == signed.signature }
 
     func canSign(for author: NodeID) -> Bool { !isHonest[roster.number(author)] }
-
-    func hash(of vector: Vector) -> Statement.Hash { Statement.Hash(SIMD4(TraceDigest.of(vector), 0, 0, 0)) }
   }
 
   let signer: IdealSigner
@@ -40,14 +37,15 @@ struct IdealSignatures {
     signer = IdealSigner(isHonest: isHonest, roster: roster, secret: secret, signsGenerations: signsGenerations)
   }
 
-  /// Returns whether the author, an honest node, has signed another vector of this kind, step and generation.
+  /// Returns whether the author, an honest node, has signed another hash for this subject and generation.
   mutating func contradicts(_ new: SignedStatement) -> Bool {
-    guard case .vector(let kind, let step) = new.statement.subject else { return false }
     let author = new.statement.author
     let generation = new.statement.generation
     let previous = signed[author, default: [:]][generation, default: [:]].updateValue(
       new, forKey: new.statement.subject)
-    signed[author]?[generation]?[.vector(kind, step: step - Self.retainedSteps)] = nil
+    if case .vector(let kind, let step) = new.statement.subject {
+      signed[author]?[generation]?[.vector(kind, step: step - Self.retainedSteps)] = nil
+    }
     return previous.map { $0 != new } ?? false
   }
 }

@@ -151,6 +151,7 @@ public final class Simulation {
     var configuration = topology.protocolConfiguration
     configuration.loop = topology.simulatedLoop
     configuration.distanceCache = DistanceCache()
+    configuration.sharedModel = { [last = LastModel()] in last.shared($0) }
     self.configuration = configuration
     self.hooks = hooks
     let roster = Roster(configuration.quorums)
@@ -330,7 +331,7 @@ public final class Simulation {
     if case .received(let message, _, let signed) = event, case .vector(let kind, let step)? = message.subject,
       let author, !isRejected
     {
-      checker.accepted(kind, step: step, from: author, by: node)
+      checker.accepted(kind, step: step, isWhole: message.vector != nil, from: author, by: node)
       if let signed, isHonest[node], !isHonest[author] {
         equivocations?.accepted(signed.statement, as: kind, by: node)
       }
@@ -353,7 +354,7 @@ public final class Simulation {
   private func perform(_ action: Action, of node: Int) throws {
     switch action {
     case .send(let message, let receivers):
-      if case .vector(let kind, let step, _) = message, kind != .checkpoint {
+      if let step = message.committedStep {
         let next = SigningPosition(generation: nodes[node].session.generation, step: step + 1)
         nodes[node].disk.signed = max(nodes[node].disk.signed, next)
       }
@@ -407,6 +408,10 @@ public final class Simulation {
       nodes[node].disk.reserved = position
     case .persist(let statement):
       nodes[node].disk.statements.append(statement)
+      let isOwn = isHonest[node] && statement.statement.author == roster.id(node)
+      if isOwn, statement.statement.isOfFinalModel, signatures.contradicts(statement) {
+        checker.report(.consistency, node, "signed two different final models in one generation")
+      }
     case .convict(let evidence):
       nodes[node].disk.proofs.append(evidence)
       if isHonest[node] { equivocations?.convicted(evidence.author, at: now) }

@@ -114,9 +114,9 @@ extension TraceDigest {
       add(author)
       add(vector)
     case .request(let kind, let step): add(Int(kind.rawValue + 8) << 32 | step)
-    case .digest(let step, let digest):
+    case .digest(_, let step, let digest):
       add(18 << 32 | step)
-      for byte in digest.bytes { add(Int(byte)) }
+      add(digest.words[0])
     case .ballot(let ballot):
       add(29 << 32 | ballot.instance.step)
       for entry in ballot.vote ?? [] { if case .hash(let hash) = entry { add(hash.words[0]) } }

@@ -76,7 +76,7 @@ extension Message {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let author): "\(kind) \(step) \(vector) of \(author), forwarded"
     case .request(let kind, let step): "a request for \(kind) \(step)"
-    case .digest(let step, let digest): "digest \(step) \(digest)"
+    case .digest(let kind, let step, let digest): "digest of \(kind) \(step) \(digest)"
     case .ballot(let ballot): "\(ballot)"
     case .input(let instance, let vector, let author):
       "\(instance.kind) \(instance.step) \(vector) of \(author), on request"
@@ -86,6 +86,7 @@ extension Message {
         + (vote.isComplaining ? ", complaining" : "")
     case .statements(.news, let statements): "\(statements.count) signed statements"
     case .statements(.proof, let statements): "proof against \(statements.first?.statement.author ?? .server(0))"
+    case .statements(.finalModel, _): "its signature of the final model"
     case .statements(.incarnation, _): "its incarnation"
     case .statements(.firstStatement, _): "the first statement of the receiver"
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"

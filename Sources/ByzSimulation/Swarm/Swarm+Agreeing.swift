@@ -85,7 +85,9 @@ extension Draw {
         let others = node.role == .worker && happens(0.3) ? [Specification(name: "split")] : []
         let kept = happens(0.4) ? topology.faults[node]?.parts ?? [] : []
         let claim = happens(0.2) ? [Specification(name: "complain")] : []
-        topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack])
+        let withholding = Specification(name: "withheld-models", parameters: ["share": pick([0, 0.5, 1])])
+        let last = node.role == .server && happens(0.3) ? [withholding] : []
+        topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack] + last)
       }
     }
   }

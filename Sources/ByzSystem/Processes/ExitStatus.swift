@@ -12,6 +12,8 @@ public enum ExitStatus {
   public static let poorModel: Int32 = 5
   /// `verdict` or `evaluate` has too few examples to tell whether the model is poor.
   public static let tooFewExamples: Int32 = 6
+  /// `verify` has found a valid certificate, but also tensors that it does not cover.
+  public static let partlyCertified: Int32 = 7
   /// Wrong usage, or a topology that cannot be run.
   public static let usage: Int32 = 64
   /// A node whose fault is `crash`.

@@ -89,7 +89,7 @@ extension Codec {
     case .forwarded(let kind, let step, let vector, let author):
       with(node: author).header(kind.forwardedKind, number: number, step: step, elements: vector.count)
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
-    case .digest(let step, _): header(.digest, step: step)
+    case .digest(let kind, let step, _): header(kind == .model ? .digest : .gatherDigest, step: step)
     case .ballot(let ballot):
       header(ballot.instance.kind == .momentum ? .momentumBallot : .gatherBallot, step: ballot.instance.step)
     case .input(let instance, _, let author):
@@ -248,10 +248,9 @@ extension Codec {
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
     case .checkpointRequest: return .request(.checkpoint, step: try step(of: fields, without: payload))
-    case .digest:
-      let digest = try digest(in: payload, of: fields, at: try step(of: fields))
-      guard let digest = ModelDigest(digest) else { throw .payloadLength(digest.count) }
-      return .digest(step: Int(fields.step), digest)
+    case .digest, .gatherDigest:
+      let hash = Statement.Hash(try digest(in: payload, of: fields, at: try step(of: fields)))
+      return .digest(fields.kind == .digest ? .model : .gatherModel, step: Int(fields.step), hash)
     case .momentumBallot, .gatherBallot:
       let instance = try instance(of: fields, isOfStep: fields.kind == .momentumBallot)
       guard fields.elements == 0 else { throw .dimension(fields.elements) }

@@ -81,7 +81,7 @@ extension Message {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): SharedBytes(of: vector)
     case .ballot(let ballot): SharedBytes(ballot.bytes)
-    case .digest(_, let digest): SharedBytes(digest.bytes)
+    case .digest(_, _, let digest): SharedBytes(digest.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))

@@ -24,7 +24,8 @@ import ByzProtocol
 /// |     32 |    32 | SHA-256 digest of the sender's topology                    |
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
-/// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each.
+/// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
+/// each digest.
 public enum WireFormat {
   public static let version: UInt16 = 8
   /// The length of a header, in bytes.
@@ -38,8 +39,9 @@ public enum WireFormat {
     case model = 1
     case momentum = 2
     case gatherModel = 3
-    /// The payload is a server's `ModelDigest`.
+    /// The payload is the hash of a server's model, or of its model for a gather.
     case digest = 4
+    case gatherDigest = 13
     /// The payload is a `ResumeVote`.
     case resumption = 5
     case checkpoint = 6
@@ -80,7 +82,7 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .momentumBallot, .gatherBallot, .momentumInput, .gatherInput: false
+      case .momentumBallot, .gatherBallot, .momentumInput, .gatherInput, .gatherDigest: false
       case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal, .credit:
         false
       }

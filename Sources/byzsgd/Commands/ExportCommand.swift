@@ -41,7 +41,8 @@ struct ExportCommand: Command {
       then decide.
 
       The command prints a hash of the model. Equal hashes show that two sites have the same model. Unequal ones do \
-      not show an attack, since honest sites can end with slightly different models.
+      not show an attack, since honest sites can end with slightly different models. After a run with signatures and \
+      agreed inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
       """)
 
   @OptionGroup var run: RunArgument

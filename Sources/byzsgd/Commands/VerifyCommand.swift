@@ -3,34 +3,67 @@ import ByzCommandLine
 import ByzProtocol
 import ByzRecord
 import ByzSystem
+import ByzText
+import ByzTopology
 import Foundation
 
 struct VerifyCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "verify", abstract: "Check a proof that a node contradicted itself.",
+    commandName: "verify", abstract: "Check a model's certificate, or a proof against a node.",
     discussion: """
-      In a run with signatures, a node that sends different vectors where all should get the same (it equivocates) is \
-      exposed by its own signatures. Honest nodes save the proof in their directories as evidence-NODE.json. Nobody \
-      can forge a proof without that node's secret key, so you can accept one from anyone. The topology must come from \
-      a source that you trust.
+      After a run with signatures and agreed inputs, an exported model has a certificate: the servers' signatures of \
+      its hash. This command says which servers have signed, and whether they are enough. It needs no program and no \
+      data:
 
-      Exit status: 0 if the proof is valid, 1 if not.
+        byzsgd verify model.safetensors topology.yaml
+
+      In a run with signatures, a node that sends different vectors where all should get the same (it equivocates) is \
+      exposed by its own signatures. Honest nodes save the proof in their directories:
+
+        byzsgd verify evidence-worker-5.json topology.yaml
+
+      Nobody can forge a signature without the node's secret key, so you can accept such files from anyone. The \
+      topology has the public keys, and must come from a source that you trust.
+
+      Exit status: 0 if the model is certified or the proof is valid, 1 if not, and 7 if a certified model has further \
+      tensors that no server has signed.
       """)
 
-  @Argument(help: "The proof, a file evidence-NODE.json.", completion: .file(extensions: ["json"]))
-  var proof: String
+  @Argument(
+    help: "An exported model, NAME.safetensors, or a proof, evidence-NODE.json.",
+    completion: .file(extensions: ["safetensors", "json"]))
+  var file: String
 
   @OptionGroup var options: TopologyOptions
 
+  @Flag(help: "Print the result for a model as JSON.")
+  var json = false
+
   func perform() throws -> Int32 {
-    try require(
-      options.overrides.faults.isEmpty, "--fault: a proof does not depend on injected faults")
+    try require(options.overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
+    let isModel = file.fileExtension == "safetensors"
+    try require(isModel || !json, "--json is only for a model, whose name ends in .safetensors")
     let topology = try options.readDescribed()
-    // A missing file is an error, not an invalid proof.
-    try require(access(proof, R_OK) == 0, "cannot read \(proof): \(String(cString: strerror(errno)))")
+    // A missing file is an error, not an invalid one.
+    try require(access(file, R_OK) == 0, "cannot read \(file): \(String(cString: strerror(errno)))")
+    return try isModel ? verifyModel(in: topology) : verifyProof(in: topology)
+  }
+
+  private func verifyModel(in topology: Topology) throws -> Int32 {
+    try require(
+      topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
+      "\(options.topology) lacks the servers' public keys; name the topology exactly as the nodes ran it, such as the "
+        + "topology.yaml of a run directory that you trust")
+    let check = CertificateCheck(ofFileAt: file, in: topology)
+    let text = check.text(tolerating: topology.quorums.servers.byzantine)
+    try StandardOutput.write(json ? JSON.text(of: check) : Data(text.utf8))
+    return check.exitStatus
+  }
+
+  private func verifyProof(in topology: Topology) throws -> Int32 {
     let evidence: Evidence
     do {
-      evidence = try EvidenceFile.read(proof).check(in: topology)
+      evidence = try EvidenceFile.read(file).check(in: topology)
     } catch {
       try StandardOutput.write(Data("not proven: \(error)\n".utf8))
       return ExitStatus.failed

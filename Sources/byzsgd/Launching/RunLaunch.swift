@@ -235,7 +235,10 @@ struct RunLaunch {
     if let problem = VectorPlacement(topology).problem(running: nodes, in: directoryPath) {
       throw UsageFailure(description: "\(topologyPath): \(problem)")
     }
-    if !isResuming, topology.initialModel != nil { try checkingUsage { try InitialModel(of: topology).check() } }
+    if !isResuming, topology.initialModel != nil {
+      try checkingUsage { try InitialModel(of: topology).check() }
+      if InitialModel(of: topology).hasCertificate { note("note: initial_model: \(ExportedFile.certificateHint)") }
+    }
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()

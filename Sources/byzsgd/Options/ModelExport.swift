@@ -34,7 +34,7 @@ struct ModelExport {
       try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
     }
     return try checkingUsage {
-      try ExportedFile.write(model.parameters, of: topology, adding: additions, to: path)
+      try ExportedFile.write(model.parameters, of: topology, adding: additions, certificate: certificate(), to: path)
       return "\(path): \(model.origin)\n\(try ExportedFile(path: path).text())"
     }
   }
@@ -43,6 +43,26 @@ struct ModelExport {
   func write(toDirectory path: String) throws -> String {
     try startProgram().save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
     return "\(path): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n"
+  }
+
+  /// Prints why the file gets no certificate, or one that is not enough, if the run could have given one.
+  private func certificate() -> Certificate? {
+    guard topology.certifiesModel else { return nil }
+    guard model.step == topology.training.steps else {
+      note("note: the file gets no certificate, since servers sign only the model after the last step")
+      return nil
+    }
+    let certificate = directory.certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
+    let count = certificate?.signatures.count ?? 0
+    if count < topology.signaturesNeeded {
+      // A server that catches up at the last step gets only the rounded model.
+      let rounded = topology.training.precision == .float32 ? "" : ". A worker's model (--node) may have more"
+      note(
+        "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
+          + "\(topology.signaturesNeeded). The others have ended with another model, or their signatures have not "
+          + "arrived here; byzsgd collect merges those of other sites\(rounded)")
+    }
+    return certificate
   }
 
   private func startProgram() throws -> PythonModel {

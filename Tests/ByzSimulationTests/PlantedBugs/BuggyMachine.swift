@@ -21,6 +21,7 @@ struct BuggyMachine: Machine {
   private var firstSignatures: [Statement: SignedStatement] = [:]
   private var step = 0
   private var dimension = 0
+  private var lastModel: (step: Int, vector: Vector)?
   private var hasResumed = false
   private var skippedSteps: Set<Int> = []
   /// The authors of the checkpoints that were accepted in this generation, by step.
@@ -92,6 +93,17 @@ struct BuggyMachine: Machine {
       let others = [sender] + peers.filter { $0.role == sender.role }
       let credited = others.first { seen.insert(Sighting(kind: kind, step: step, sender: $0)).inserted }
       return [.received(.vector(kind, step: step, vector), from: credited ?? sender, signed: signed)]
+    case (.uncheckedNames, .received(.vector(.model, let step, let model), _, _)):
+      lastModel = (step, model)
+    case (.uncheckedNames, .received(.digest(.model, let step, _), let sender, _)):
+      guard let lastModel, lastModel.step == step else { break }
+      return [.received(.vector(.model, step: step, lastModel.vector), from: sender)]
+    case (.majorityOfModels, .received(let message, let sender, _)) where id.role == .worker:
+      guard case .vector(.model, let step)? = message.subject else { break }
+      seen.insert(Sighting(kind: .model, step: step, sender: sender))
+      let servers = peers.filter { $0.role == .server }
+      let missing = servers.filter { !seen.contains(Sighting(kind: .model, step: step, sender: $0)) }
+      if 2 * missing.count < servers.count { return [event] + missing.map { .received(message, from: $0) } }
     case (.staleMomentum, .received(.vector(.momentum, let step, let vector), let sender, let signed)):
       return [event, .received(.vector(.momentum, step: step + 1, vector), from: sender, signed: signed)]
     case (.firstAgreedStep, .restored):
@@ -159,5 +171,4 @@ struct UncheckedSigner: Signer {
   func sign(_ statement: Statement) -> SignedStatement { signer.sign(statement) }
   func isGenuine(_ signed: SignedStatement) -> Bool { true }
   func canSign(for author: NodeID) -> Bool { signer.canSign(for: author) }
-  func hash(of vector: Vector) -> Statement.Hash { signer.hash(of: vector) }
 }

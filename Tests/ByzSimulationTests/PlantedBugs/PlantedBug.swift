@@ -69,6 +69,14 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case shortDeadlines = "short-deadlines"
   /// A server gives an agreement up after a few usual steps, instead of after its deadlines.
   case earlyGivingUp = "early-giving-up"
+  /// After a dispute, the grace period is only as long as honest workers need without one.
+  case shortGrace = "short-grace"
+  /// A late server adopts the others' model although its own decision can still come.
+  case hastyAdoption = "hasty-adoption"
+  /// A worker goes on once a majority of the servers has sent or named a model.
+  case majorityOfModels = "majority-of-models"
+  /// A hash counts as any model of its step that the worker has.
+  case uncheckedNames = "unchecked-names"
   /// Servers never compare the memories of their rules.
   case unrepairedMemory = "unrepaired-memory"
 }
@@ -99,6 +107,8 @@ extension PlantedBug {
       }
     case .hastyGeneration: hooks.configure = { $0.generationQuorum = $0.quorums.servers.byzantine }
     case .shortDeadlines: hooks.configure = { $0.settings.delay.milliseconds = 0 }
+    case .shortGrace: hooks.configure = { $0.settings.graceMilliseconds = min($0.settings.graceMilliseconds, 12) }
+    case .hastyAdoption: hooks.configure = { $0.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false

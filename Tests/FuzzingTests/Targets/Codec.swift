@@ -44,7 +44,7 @@ extension FuzzTarget {
       case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
         let isHalf = payload.count != 4 * Run.dimension
         try demand(isHalf ? holdsHalf(payload, vector) : holds(payload, vector), "the payload is not \(vector)")
-      case .digest(_, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
+      case .digest(_, _, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
       case .ballot(let ballot): try demand(ballot.bytes.elementsEqual(payload), "the payload is not \(ballot)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .generation(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
@@ -95,7 +95,7 @@ private enum Run {
       switch message {
       case .vector, .input: return [[8] + header + payload, [12] + header + half]
       case .forwarded: return [[40] + header + payload]
-      case .digest(_, let digest): return [[8] + header + digest.bytes]
+      case .digest(_, _, let digest): return [[8] + header + digest.bytes]
       case .ballot(let ballot): return [[8] + header + ballot.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .generation(let vote): return [[8] + header + vote.bytes]
@@ -115,7 +115,7 @@ private enum Run {
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
-    } + (ModelDigest(digest).map { frames(server, .digest(step: 5, $0)) } ?? []) + frames(worker, .left(step: 5))
+    } + frames(server, .digest(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
       + frames(worker, .done)
       + frames(server, .counts(counts)) + ballots.flatMap { frames(server, .ballot($0)) }
       + frames(server, .input(InputInstance(.momentum, step: 3), vector, of: .worker(6)))

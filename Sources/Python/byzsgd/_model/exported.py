@@ -141,6 +141,8 @@ def checked(path: str | os.PathLike[str], tensors: dict[str, torch.Tensor], note
     common = set(tensors)
     added = set()
     if version:
+        # Only `byzsgd verify` has the keys to check it.
+        notes.pop("certificate", None)
         common = set(take("common", notes, are_distinct_texts))
         added = set(take("added", notes, are_distinct_texts))
         take("classes", notes, are_distinct_texts)

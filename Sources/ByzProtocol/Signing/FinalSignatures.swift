@@ -1,0 +1,85 @@
+import ByzNumerics
+
+/// The servers' signatures of their final model, from which the certificate of an exported file is made.
+///
+/// A server signs when `SigningGuard` lets its final model pass. So it signs one model in a generation, however often
+/// it is restarted. Its signatures leave before that model and before its `done`, for which all peers wait.
+struct FinalSignatures {
+  private let id: NodeID
+  private let configuration: ProtocolConfiguration
+  private let signing: Signing
+  /// The first statement of each server and precision in the node's generation.
+  private var known: [SignedStatement]
+
+  /// Nil unless servers agree on inputs. Otherwise honest ones end with different models.
+  init?(of id: NodeID, _ configuration: ProtocolConfiguration, _ signing: Signing) {
+    guard configuration.agreesOnInputs else { return nil }
+    self.id = id
+    self.configuration = configuration
+    self.signing = signing
+    known = signing.persistedStatements.filter { $0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
+  }
+
+  /// `actions`, with this server's signatures before each final model that it sends.
+  mutating func add(to actions: [Action], of machine: any Machine, in generation: Int) -> [Action] {
+    let last = configuration.training.steps
+    var result = actions
+    var added = 0
+    for (index, action) in actions.enumerated() {
+      guard case .send(.vector(.model, last, let model), let receivers) = action else { continue }
+      let preceding =
+        own(in: generation).isEmpty
+        ? sign(model, of: machine, in: generation) : send(to: receivers, in: generation)
+      result.insert(contentsOf: preceding, at: index + added)
+      added += preceding.count
+    }
+    return result
+  }
+
+  /// - Parameter sent: the final model in the precision of the run.
+  private mutating func sign(_ sent: Vector, of machine: any Machine, in generation: Int) -> [Action] {
+    let precision = configuration.training.precision
+    var models = [(precision, sent)]
+    if precision != .float32, let exact = machine.checkpoints.last?.model, configuration.encoding.rounded(exact) == sent
+    {
+      models.append((.float32, exact))
+    }
+    let persisted = models.flatMap { precision, model in
+      let statement = Statement(by: id, of: .finalModel(precision), in: generation, signing.exportedHash(model))
+      return keep(signing.signer.sign(statement))
+    }
+    return persisted + send(to: configuration.quorums.peers(of: id), in: generation)
+  }
+
+  /// Sends this server's signatures, if it has signed.
+  func send(to peers: [NodeID], in generation: Int) -> [Action] {
+    let statements = own(in: generation)
+    return statements.isEmpty ? [] : [.send(.statements(.finalModel, statements), to: peers)]
+  }
+
+  /// Keeps the signatures of `server` itself.
+  mutating func receive(_ statements: [SignedStatement], from server: NodeID, in generation: Int) -> [Action] {
+    guard server.role == .server, statements.count <= Precision.allCases.count,
+      statements.allSatisfy({ $0.statement.isOfFinalModel && $0.statement.author == server })
+    else { return [.reject(from: server, .unexpected)] }
+    let new = statements.filter { $0.statement.generation == generation && !isKnown($0.statement) }
+    guard new.allSatisfy(signing.signer.isGenuine) else { return [.reject(from: server, .falseAccusation)] }
+    return new.flatMap { keep($0) }
+  }
+
+  private mutating func keep(_ signed: SignedStatement) -> [Action] {
+    guard !isKnown(signed.statement) else { return [] }
+    known = known.filter { $0.statement.generation == signed.statement.generation } + [signed]
+    return [.persist(signed)]
+  }
+
+  private func isKnown(_ new: Statement) -> Bool {
+    known.map(\.statement).contains {
+      ($0.author, $0.subject, $0.generation) == (new.author, new.subject, new.generation)
+    }
+  }
+
+  private func own(in generation: Int) -> [SignedStatement] {
+    known.filter { $0.statement.author == id && $0.statement.generation == generation }
+  }
+}

@@ -1,0 +1,111 @@
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzTopology
+import Foundation
+
+/// Servers' signatures of one final model, as an exported file has them in its metadata.
+///
+/// The model's hash is no part of it, so that a reader must compute that from the file.
+/// Documentation/reference/model-files.md defines the format.
+package struct Certificate: Equatable {
+  /// The digest of the run's topology.
+  let run: [UInt8]
+  let generation: Int
+  let precision: Precision
+  /// By server.
+  package let signatures: [NodeID: [UInt8]]
+
+  /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
+  func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
+    topology.quorums.serverIDs.filter { server in
+      let statement = Statement(by: server, of: .finalModel(precision), in: generation, hash)
+      return SignedStatement(statement, signature: signatures[server] ?? [])
+        .isGenuine(under: topology.publicKeys, run: run)
+    }
+  }
+}
+
+extension Certificate {
+  /// Nil unless `text` is a certificate. Its signatures are not checked.
+  init?(_ text: String) {
+    guard let members = (try? StrictJSON(text.utf8))?.members, members.count == 4,
+      let run = members["run"]?.bytes, let generation = members["generation"]?.number,
+      let precision = members["precision"]?.text.flatMap({ Precision(rawValue: $0.text) }),
+      let entries = members["signatures"]?.members
+    else { return nil }
+    var signatures: [NodeID: [UInt8]] = [:]
+    for (name, entry) in entries {
+      guard let server = NodeID(name.text), "\(server)" == name.text, let signature = entry.bytes else { return nil }
+      signatures[server] = signature
+    }
+    self.init(run: run, generation: generation, precision: precision, signatures: signatures)
+  }
+
+  var text: String {
+    let entries = signatures.map { (ExactText("\($0.key)"), StrictJSON.text(ExactText($0.value.hexadecimal))) }
+    return StrictJSON.object([
+      "run": .text(ExactText(run.hexadecimal)), "generation": .number(generation),
+      "precision": .text(ExactText(precision.rawValue)),
+      "signatures": .object(Dictionary(uniqueKeysWithValues: entries)),
+    ]).written
+  }
+}
+
+extension StrictJSON {
+  fileprivate var bytes: [UInt8]? { text.flatMap { [UInt8](hexadecimal: $0.text) } }
+}
+
+extension Topology {
+  /// Whether servers sign their final model.
+  package var certifiesModel: Bool { settings.areVectorsSigned && agreesOnInputs }
+
+  /// The fewest servers that are more than (n + f) / 2. Any two such sets have an honest server in common, which signs
+  /// only one model in a generation, in each precision.
+  package var signaturesNeeded: Int { (quorums.servers.count + quorums.servers.byzantine) / 2 + 1 }
+}
+
+extension RunDirectory {
+  /// A node may have got its final model in an earlier generation than its last one.
+  private static let keptGenerations = 4
+
+  /// The valid signatures of final models in the directory of `node`.
+  package func finalSignatures(of node: NodeID, in topology: Topology) -> [SignedStatement] {
+    let data = read(path(of: .signatures, node), atMost: NodeFile.signatures.limit(in: topology)) ?? Data()
+    let run = topology.digest
+    return String(decoding: data, as: UTF8.self).split(separator: "\n")
+      .compactMap { line in
+        [UInt8](hexadecimal: line)?.withUnsafeBytes { SignedStatement(at: $0, in: topology.quorums, steps: 1) }
+      }
+      .filter { $0.statement.isOfFinalModel && $0.isGenuine(under: topology.publicKeys, run: run) }
+  }
+
+  /// Adds a server's signature of a final model to the directory of `node`. It replaces only that server's oldest.
+  package func add(_ signed: SignedStatement, toSignaturesOf node: NodeID, in topology: Topology) throws {
+    let all = finalSignatures(of: node, in: topology) + [signed]
+    let kept = topology.quorums.serverIDs.flatMap { server in
+      all.filter { $0.statement.author == server }.suffix(Self.keptGenerations * Precision.allCases.count)
+    }
+    try replaceFile(at: path(of: .signatures, node), with: Data(kept.map { "\($0.bytes.hexadecimal)\n" }.joined().utf8))
+  }
+
+  /// The certificate with the most signatures for the model with `hash`; nil if no node here has one.
+  ///
+  /// Signatures prove their own origin, so those in the directories of all nodes count.
+  package func certificate(ofModel hash: Statement.Hash, in topology: Topology) -> Certificate? {
+    let matching = topology.quorums.nodeIDs.flatMap { finalSignatures(of: $0, in: topology) }
+      .filter { $0.statement.hash == hash }
+    let generations = Set(matching.map(\.statement.generation)).sorted()
+    let certificates = generations.flatMap { generation in
+      Precision.allCases.map { precision in
+        let signatures = matching.filter {
+          $0.statement.generation == generation && $0.statement.subject == .finalModel(precision)
+        }
+        return Certificate(
+          run: topology.digest, generation: generation, precision: precision,
+          signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature })
+      }
+    }
+    return certificates.max { $0.signatures.count < $1.signatures.count }
+  }
+}

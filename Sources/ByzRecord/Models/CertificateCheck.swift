@@ -1,0 +1,114 @@
+import ByzProtocol
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzWorkload
+
+/// What `byzsgd verify` finds out about an exported file. Documentation/guides/certificate.md describes the fields.
+package struct CertificateCheck: Encodable {
+  package enum Outcome: String, Encodable {
+    /// Enough servers have signed all tensors of the file.
+    case certified
+    /// As `certified`, but the file has further tensors, which no server has signed.
+    case partlyCertified = "partly-certified"
+    case notCertified = "not-certified"
+  }
+
+  package private(set) var outcome = Outcome.notCertified
+  private(set) var reason = ""
+  private var modelHash: String?
+  private var generation: Int?
+  private var precision: String?
+  private(set) var signedBy: [String] = []
+  private var invalidSignatures: [String] = []
+  private let signaturesNeeded: Int
+  private var addedTensors: [String] = []
+  private var lackingTensors: [String] = []
+
+  /// Checks the file at `path` against the keys and the digest of `topology`.
+  package init(ofFileAt path: String, in topology: Topology) {
+    signaturesNeeded = topology.signaturesNeeded
+    do {
+      try check(ExportedFile(path: path), in: topology)
+    } catch {
+      reason = "\(error)".harmless(atMost: 1_000)
+    }
+  }
+
+  private mutating func check(_ file: ExportedFile, in topology: Topology) throws {
+    guard let text = file.notes.certificate, let hash = try file.commonHash() else {
+      throw Failure(
+        description: "the file has no certificate. Servers sign only the model after the last step, in runs with "
+          + "signatures and agreed inputs")
+    }
+    modelHash = hash.bytes.hexadecimal
+    guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }
+    guard certificate.run == topology.digest else {
+      throw Failure(
+        description: "the certificate is of a run whose topology has the digest "
+          + "\(certificate.run.hexadecimal.prefix(64)), and this one has \(topology.digestText). Name the topology "
+          + "exactly as the nodes ran it, from a run directory that you trust: topology.yaml, or "
+          + "topology-\(certificate.run.hexadecimal.prefix(8)).yaml if the run was resumed since")
+    }
+    generation = certificate.generation
+    precision = certificate.precision.rawValue
+    let signers = certificate.signers(ofModel: hash, in: topology)
+    signedBy = signers.map(\.description)
+    invalidSignatures = Set(certificate.signatures.keys).subtracting(signers).sorted().map(\.description)
+    let notes = file.notes
+    addedTensors = notes.added.sorted().map(\.text)
+    lackingTensors = notes.local.union(notes.frozen.keys).subtracting(notes.added).sorted().map(\.text)
+    guard !signers.isEmpty else {
+      throw Failure(description: "no server has signed this model: the file or its certificate was changed")
+    }
+    reason =
+      "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
+    if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
+  }
+
+  package var exitStatus: Int32 {
+    switch outcome {
+    case .certified: ExitStatus.completed
+    case .partlyCertified: ExitStatus.partlyCertified
+    case .notCertified: ExitStatus.failed
+    }
+  }
+
+  /// Lines for a terminal.
+  ///
+  /// - Parameter byzantine: how many servers may be Byzantine.
+  package func text(tolerating byzantine: Int) -> String {
+    var lines = ["\(outcome.rawValue.replacing("-", with: " ")): \(reason)"]
+    if !signedBy.isEmpty { lines.append("signed by: \(signedBy.joined(separator: ", "))") }
+    if !invalidSignatures.isEmpty {
+      lines.append("invalid signatures: \(invalidSignatures.prefix(20).joined(separator: ", "))")
+    }
+    if let modelHash { lines.append("model hash: \(modelHash)") }
+    if outcome == .notCertified, signedBy.count > byzantine {
+      lines.append("At least one honest server ended with these numbers, but others may have different ones.")
+    }
+    if outcome != .notCertified { lines += meaning(tolerating: byzantine).map { $0.wrapped(to: 100) } }
+    return lines.map { "\($0)\n" }.joined()
+  }
+
+  private func meaning(tolerating byzantine: Int) -> [String] {
+    let rounding = precision == Precision.float32.rawValue ? "" : ", rounded to \(precision ?? "") as workers get them"
+    let bound = byzantine == 1 ? "one server is" : "\(byzantine) servers are"
+    var lines = [
+      "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers\(rounding), and "
+        + "with these names of tensors, columns and classes. No other \(precision ?? "") model of generation "
+        + "\(generation ?? 0) of this run can be certified.",
+      "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
+    ]
+    if !addedTensors.isEmpty {
+      lines.append(
+        "Not covered: the tensors that a site has added, which may have any numbers: \(DataNames.shown(addedTensors)).")
+    }
+    if !lackingTensors.isEmpty {
+      lines.append(
+        "Not covered: the frozen and local tensors, which whatever loads the file must supply: "
+          + "\(DataNames.shown(lackingTensors)).")
+    }
+    return lines
+  }
+}

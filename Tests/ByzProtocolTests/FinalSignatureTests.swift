@@ -1,0 +1,87 @@
+import ByzAggregation
+import ByzNumerics
+import ByzProtocol
+import Testing
+
+/// The run has 5 servers, of which one may be Byzantine, and 3 steps.
+@Suite struct FinalSignatureTests {
+  /// A server that sends each gradient as its final model.
+  private struct Finishing: Machine {
+    let id = NodeID.server(0)
+    var checkpoints: [Checkpoint] = []
+    var keptVectors: [Message] { [] }
+    var ruleMemory: RuleMemory { RuleMemory() }
+    func departure(of peer: NodeID) -> Int? { nil }
+    func checkInvariants() -> String? { nil }
+    func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
+
+    mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+      guard case .gradient(_, _, let model, _) = event else { return [] }
+      return [.send(.vector(.model, step: 3, model), to: [.worker(0)])]
+    }
+  }
+
+  private func node(
+    _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = [], precision: Precision = .float32
+  ) -> SigningMachine {
+    var settings = ProtocolSettings(signatures: "true")
+    settings.agreesOnInputs = true
+    var training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
+    training.precision = precision
+    let configuration = ProtocolConfiguration(
+      quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: training, settings: settings,
+      rule: CoordinatewiseMedian(), dimension: 1)
+    let signing = Signing(
+      by: StubSigner(), reserved: SigningPosition(step: reserved), incarnation: Statement.Hash(1),
+      persistedStatements: persisted)
+    return SigningMachine(machine, configuration, signing)
+  }
+
+  private func finishing(with value: Float) -> Event { .gradient(step: 0, draw: 0, Vector([value]), loss: 0) }
+
+  private func persisted(_ actions: [Action]) -> [SignedStatement] {
+    actions.compactMap { if case .persist(let signed) = $0 { signed } else { nil } }
+  }
+
+  private func sent(_ actions: [Action]) -> [Message] {
+    actions.compactMap { if case .send(let message, _) = $0 { message } else { nil } }
+  }
+
+  @Test func aServerSignsOnceInAGeneration() {
+    var server = node(Finishing())
+    let actions = server.handle(finishing(with: 7), at: .zero)
+    let reserved: SigningPosition? = if case .reserve(let position)? = actions.first { position } else { nil }
+    #expect(reserved == SigningPosition(step: 4))
+    let signatures = persisted(actions)
+    #expect(signatures.map(\.statement) == [Statement(by: .server(0), of: .finalModel(.float32), Vector([7]).hash)])
+    let expected: [Message] = [.statements(.finalModel, signatures), .vector(.model, step: 3, Vector([7]))]
+    #expect(sent(actions) == expected)
+    #expect(sent(server.handle(finishing(with: 7), at: .zero)) == expected)
+
+    var restarted = node(Finishing(), reserved: 4, persisted: signatures)
+    #expect(restarted.handle(finishing(with: 8), at: .zero).isEmpty)
+    #expect(sent(restarted.handle(.reconnected(.worker(1)), at: .zero)) == [expected[0]])
+  }
+
+  @Test func bothPrecisionsAreSigned() {
+    let exact = Vector([1.001])
+    var server = node(Finishing(checkpoints: [Checkpoint(step: 3, model: exact)]), precision: .bfloat16)
+    let statements = persisted(server.handle(finishing(with: 1), at: .zero)).map(\.statement)
+    #expect(statements.map(\.subject) == [.finalModel(.bfloat16), .finalModel(.float32)])
+    #expect(statements.map(\.hash) == [Vector([1]).hash, exact.hash])
+  }
+
+  @Test func aWorkerKeepsOneSignatureOfEachServer() {
+    var worker = node(StubMachine(id: .worker(0)))
+    func keeps(_ signed: SignedStatement) -> Bool {
+      persisted(worker.handle(.received(.statements(.finalModel, [signed]), from: .server(4)), at: .zero)) == [signed]
+    }
+    let subject = Statement.Subject.finalModel(.float32)
+    #expect(!keeps(SignedStatement(by: .server(1), of: subject, 1)))
+    #expect(!keeps(SignedStatement(by: .server(4), of: subject, 1, isGenuine: false)))
+    #expect(!keeps(SignedStatement(by: .server(4), of: .vector(.model, step: 3), 1)))
+    #expect(!keeps(SignedStatement(Statement(by: .server(4), of: subject, in: 1, Statement.Hash(1)), signature: [1])))
+    #expect(keeps(SignedStatement(by: .server(4), of: subject, 1)))
+    #expect(!keeps(SignedStatement(by: .server(4), of: subject, 2)))
+  }
+}
