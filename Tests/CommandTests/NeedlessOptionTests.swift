@@ -10,7 +10,7 @@ import Testing
     ("node server-0 TOPOLOGY --set simulation={}", "simulation={}: this is for simulated runs"),
     ("launch TOPOLOGY --keys keys", "are not protected by keys"),
     ("simulate TOPOLOGY --code PROGRAM", "digits.py: \(topology) does not name a Python file with this name"),
-    ("verify proof.json TOPOLOGY --fault worker-1=silent", "--fault: a proof does not depend on"),
+    ("verify proof.json TOPOLOGY --fault worker-1=silent", "--fault: signatures do not depend on"),
     ("collect TOPOLOGY run --kubernetes", "pass either the run directories"),
     ("collect TOPOLOGY run --namespace alpha", "--namespace is only for --kubernetes"),
     ("report run --port 8000", "--port is only for --page"),

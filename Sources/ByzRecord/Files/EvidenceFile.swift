@@ -47,7 +47,8 @@ public struct EvidenceFile: Codable, Sendable {
       throw Failure(description: "cannot read \(path): \(error)")
     }
     guard let file = try? JSON.value(EvidenceFile.self, in: data) else {
-      throw Failure(description: "\(path) is no proof; nodes write proofs as evidence-NODE.json")
+      throw Failure(
+        description: "\(path) is no proof; nodes write proofs as evidence-NODE.json, and models end in .safetensors")
     }
     return file
   }

@@ -16,6 +16,7 @@ package struct CertificateCheck: Encodable {
 
   package private(set) var outcome = Outcome.notCertified
   private(set) var reason = ""
+  private let topologyDigest: String
   private var modelHash: String?
   private var generation: Int?
   private var precision: String?
@@ -28,6 +29,7 @@ package struct CertificateCheck: Encodable {
   /// Checks the file at `path` against the keys and the digest of `topology`.
   package init(ofFileAt path: String, in topology: Topology) {
     signaturesNeeded = topology.signaturesNeeded
+    topologyDigest = topology.digestText
     do {
       try check(ExportedFile(path: path), in: topology)
     } catch {
@@ -46,9 +48,9 @@ package struct CertificateCheck: Encodable {
     guard certificate.run == topology.digest else {
       throw Failure(
         description: "the certificate is of a run whose topology has the digest "
-          + "\(certificate.run.hexadecimal.prefix(64)), and this one has \(topology.digestText). Name the topology "
-          + "exactly as the nodes ran it, from a run directory that you trust: topology.yaml, or "
-          + "topology-\(certificate.run.hexadecimal.prefix(8)).yaml if the run was resumed since")
+          + "\(certificate.run.hexadecimal.prefix(64)), and this one has \(topology.digestText). The file is of "
+          + "another run or was changed, or this is not the topology exactly as the nodes ran it. A run directory has "
+          + "that as topology.yaml, and as topology-\(certificate.run.hexadecimal.prefix(8)).yaml after a resume")
     }
     generation = certificate.generation
     precision = certificate.precision.rawValue
@@ -84,6 +86,7 @@ package struct CertificateCheck: Encodable {
       lines.append("invalid signatures: \(invalidSignatures.prefix(20).joined(separator: ", "))")
     }
     if let modelHash { lines.append("model hash: \(modelHash)") }
+    if !signedBy.isEmpty { lines.append("topology digest: \(topologyDigest)") }
     if outcome == .notCertified, signedBy.count > byzantine {
       lines.append("At least one honest server ended with these numbers, but others may have different ones.")
     }
@@ -98,6 +101,7 @@ package struct CertificateCheck: Encodable {
       "If at most \(bound) Byzantine, this proves that honest servers ended the run with these numbers\(rounding), and "
         + "with these names of tensors, columns and classes. No other \(precision ?? "") model of generation "
         + "\(generation ?? 0) of this run can be certified.",
+      "That relies on the keys in the topology, so confirm its digest with the members of the run.",
       "It does not prove that the model is good, that it has no backdoor, or which data it has learned from.",
     ]
     if !addedTensors.isEmpty {

@@ -41,7 +41,8 @@ struct VerifyCommand: Command {
 
   func perform() throws -> Int32 {
     try require(options.overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
-    let isModel = file.fileExtension == "safetensors"
+    // A browser may append a number to the name.
+    let isModel = URL(filePath: file).lastPathComponent.contains(".safetensors")
     try require(isModel || !json, "--json is only for a model, whose name ends in .safetensors")
     let topology = try options.readDescribed()
     // A missing file is an error, not an invalid one.
@@ -52,8 +53,8 @@ struct VerifyCommand: Command {
   private func verifyModel(in topology: Topology) throws -> Int32 {
     try require(
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
-      "\(options.topology) lacks the servers' public keys; name the topology exactly as the nodes ran it, such as the "
-        + "topology.yaml of a run directory that you trust")
+      "\(options.topology) lacks the servers' public keys. Either the run had no signatures, and so no certificate, or "
+        + "this is not the topology exactly as the nodes ran it, which is the topology.yaml of a run directory")
     let check = CertificateCheck(ofFileAt: file, in: topology)
     let text = check.text(tolerating: topology.quorums.servers.byzantine)
     try StandardOutput.write(json ? JSON.text(of: check) : Data(text.utf8))
