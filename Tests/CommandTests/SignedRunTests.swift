@@ -52,14 +52,16 @@ import Testing
       try FileManager.default.removeItem(atPath: "\(files.path)/nodes/\(node)")
     }
     let result = try verified("--node", "worker-0")
-    #expect(result.status == 0 && result.output.hasPrefix("certified: 4 of 5 servers have signed"), "\(result)")
+    #expect(result.status == 0, "\(result)")
+    #expect(result.output.hasPrefix("certified: 4 of 5 servers have signed"), "\(result)")
     #expect(result.output.contains("bfloat16") == (precision == .bfloat16))
 
     var changed = try Data(contentsOf: URL(filePath: model))
     changed[changed.count - 2] ^= 1
     try changed.write(to: URL(filePath: model))
     let refusal = try Program.run("verify", model, "\(files.path)/topology.yaml", "--json")
-    #expect(refusal.status == 1 && refusal.output.contains("\"outcome\" : \"not-certified\""), "\(refusal)")
+    #expect(refusal.status == 1, "\(refusal)")
+    #expect(refusal.output.contains("\"outcome\" : \"not-certified\""), "\(refusal)")
   }
 
   /// A resumed run gets a new name. Earlier proofs stay valid.
