@@ -77,7 +77,7 @@ public struct TopologyReport {
     guard let privacy = topology.training.privacy else {
       return """
         privacy: none
-          In each step, every server gets a summary of a few examples of each site, from which it may reconstruct them.
+          In each step, every server gets a summary of a few examples of each site, from which it can recover them.
           The model can reveal examples, too; training.privacy limits both.
         """
     }
@@ -478,7 +478,7 @@ extension TopologyReport {
         gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)
         agreement on inputs: \(briefAgreement)
         signatures: \(signatures)
-        privacy: \(privacy ?? "none; servers may infer training examples")
+        privacy: \(privacy ?? "none; any server can recover training examples")
       """
   }
 
