@@ -1,4 +1,4 @@
-// swift-tools-version: 6.1
+// swift-tools-version: 6.3
 import PackageDescription
 
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
@@ -6,8 +6,8 @@ let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: 
 
 /// The modules that read what comes from outside.
 let fuzzed: [Target.Dependency] = [
-  "ByzAggregation", "ByzFields", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord",
-  "ByzReport", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWorkload", "CZlib",
+  "ByzAggregation", "ByzFields", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython",
+  "ByzRecord", "ByzReport", "ByzSystem", "ByzTopology", "ByzTransport", "ByzWorkload", "CZlib",
 ]
 
 /// How ByzLibrary is linked.
@@ -63,13 +63,18 @@ let package = Package(
       dependencies: [
         "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL", "CKernels",
         "CProcess", "CZlib",
+      ]),
+    .target(
+      name: "ByzPython",
+      dependencies: [
+        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "ByzWorkload", "CProcess",
       ], resources: [.copy("../Python")]),
     .target(name: "ByzKeys", dependencies: ["ByzProtocol", "ByzText", "CSodium"]),
     .target(
       name: "ByzTopology",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText",
-        "ByzWorkload", "CSodium", "Yams",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzSystem", "ByzText", "ByzWorkload", "CSodium", "Yams",
       ]),
     .target(name: "ByzTransport", dependencies: ["ByzKeys", "ByzNumerics", "ByzProtocol", "CProcess", "CZeroMQ"]),
     .target(
@@ -78,57 +83,65 @@ let package = Package(
     .target(
       name: "ByzRecord",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzWorkload", "CZlib", logging,
+        "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzSystem",
+        "ByzText", "ByzTopology", "ByzWorkload", "CZlib", logging,
       ], resources: [.embedInCode("../Python/byzsgd/VERSION")]),
     .target(
       name: "ByzReport",
       dependencies: [
-        "ByzAggregation", "ByzMetrics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology", "ByzWeb",
-        "ByzWorkload",
+        "ByzAggregation", "ByzMetrics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology",
+        "ByzWeb", "ByzWorkload",
       ]),
     .target(
       name: "ByzNode",
       dependencies: [
-        "ByzAdversary", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", logging,
+        "ByzAdversary", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem",
+        "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", logging,
       ]),
     .target(
       name: "ByzLaunch",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", "CProcess",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
+        "CProcess",
       ]),
     .target(
       name: "ByzSimulation",
       dependencies: [
+        "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload",
+      ]),
+    .target(
+      name: "ByzSwarm",
+      dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload",
+        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload",
       ]),
     .target(
       name: "ByzSweep",
       dependencies: [
-        "ByzAdversary", "ByzFields", "ByzMetrics", "ByzProtocol", "ByzRecord", "ByzReport", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzWorkload",
+        "ByzAdversary", "ByzFields", "ByzMetrics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport", "ByzSystem",
+        "ByzText", "ByzTopology", "ByzWorkload",
       ]),
     .target(
       name: "ByzCommandLine",
       dependencies: [
-        "ByzFields", "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWorkload", argumentParser,
+        "ByzFields", "ByzKeys", "ByzLaunch", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzWorkload", argumentParser,
       ]),
     .executableTarget(
       name: "byzsgd",
       dependencies: [
-        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics",
-        "ByzProtocol", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText", "ByzTopology",
+        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzPython", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText", "ByzTopology",
         "ByzWeb", "ByzWorkload", argumentParser, logging,
       ]),
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
         "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzRecord", "ByzSystem", "ByzTopology", "ByzWorkload", "CZeroMQ", argumentParser,
+        "ByzPython", "ByzRecord", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "CZeroMQ",
+        argumentParser,
       ]),
 
     .testTarget(name: "TestSupport"),
@@ -146,12 +159,15 @@ let package = Package(
     .testTarget(
       name: "ByzWorkloadTests",
       dependencies: ["ByzAggregation", "ByzNumerics", "ByzText", "ByzWorkload", "CZlib", "TestSupport"]),
-    .testTarget(name: "ByzKeysTests", dependencies: ["ByzKeys", "CZeroMQ", "TestSupport"]),
+    .testTarget(
+      name: "ByzPythonTests",
+      dependencies: ["ByzAggregation", "ByzNumerics", "ByzPython", "ByzText", "ByzWorkload", "TestSupport"]),
+    .testTarget(name: "ByzKeysTests", dependencies: ["ByzKeys", "ByzNumerics", "CZeroMQ", "TestSupport"]),
     .testTarget(
       name: "ByzTopologyTests",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzReport",
-        "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzReport", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
       ]),
     .testTarget(
       name: "ByzTransportTests",
@@ -189,27 +205,52 @@ let package = Package(
       name: "ByzSimulationTests",
       dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzFields", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzSimulation", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
+        "ByzSimulation", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
       ], exclude: ["Pinned"]),
     .testTarget(
       name: "ByzSweepTests",
       dependencies: ["ByzFields", "ByzRecord", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"]),
-    .testTarget(
-      name: "ByzBenchmarkTests",
-      dependencies: ["ByzAggregation", "ByzNumerics", "ByzRecord", "ByzSystem", "ByzTopology", "byzsgd-bench"]),
     .testTarget(name: "ByzWireTests", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzTransport"]),
-    .testTarget(name: "FuzzingTests", dependencies: fuzzed, exclude: ["Fuzzer", "Corpus"]),
+    .testTarget(name: "FuzzingTests", dependencies: fuzzed + ["TestSupport"], exclude: ["Fuzzer", "Corpus"]),
+    .testTarget(
+      name: "CommandSupport", dependencies: ["ByzKeys", "ByzProtocol", "ByzRecord", "TestSupport", "byzsgd"]),
+    .testTarget(name: "SmokeTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
+
+    .testTarget(name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"]),
+    .testTarget(name: "ViewerTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
     .testTarget(
       name: "CommandTests",
       dependencies: [
-        "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
-        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CSodium", "CZeroMQ", "TestSupport",
-        "byzsgd", "byzsgd-bench",
+        "ByzAggregation", "ByzKeys", "ByzLaunch", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzRecord", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload", "CSodium", "CZeroMQ",
+        "TestSupport", "CommandSupport", "byzsgd-bench",
       ]),
   ],
   swiftLanguageModes: [.v6],
   cxxLanguageStandard: .cxx17
 )
+
+/// The tests of the tiers `commands`, `simulator` and `viewers`. All others are the quick tests.
+let slowTests = ["CommandTests", "SimulatorTierTests", "ViewerTests"]
+
+/// The names of a test target and of its dependencies, including those of the test targets among them.
+@MainActor func targets(neededBy name: String) -> [String] {
+  let dependencies = package.targets.first { $0.name == name && $0.type == .test }?.dependencies ?? []
+  return [name]
+    + dependencies.flatMap { dependency -> [String] in
+      if case .byNameItem(let name, _) = dependency { targets(neededBy: name) } else { [] }
+    }
+}
+
+// SwiftPM compiles all test targets, whichever of them will run. So BYZSGD_TESTS chooses those that the package has:
+// `quick`, `all`, or the name of one.
+switch Context.environment["BYZSGD_TESTS"] ?? "quick" {
+case "all": break
+case "quick": package.targets.removeAll { slowTests.contains($0.name) }
+case let name:
+  let needed = targets(neededBy: name)
+  package.targets.removeAll { $0.type == .test && !needed.contains($0.name) }
+}
 
 // `scripts/fuzz` builds a program that tries what FuzzingTests try, in place of all tests.
 if Context.environment["BYZSGD_FUZZ"] == "1" {
@@ -219,10 +260,11 @@ if Context.environment["BYZSGD_FUZZ"] == "1" {
       name: "fuzz", dependencies: fuzzed, path: "Tests/FuzzingTests", exclude: ["CorpusTests.swift", "Corpus"]))
 }
 
-/// These read topologies, keep records and talk to people, which is quick enough without optimization. Optimizing them
-/// would take longer than building all the rest.
+/// These read topologies, keep records, call the system, and talk to Python and to people, which is fast enough without
+/// optimization. Optimizing them would take longer than building all the rest.
 let unoptimized = [
-  "ByzFields", "ByzWeb", "ByzTopology", "ByzRecord", "ByzReport", "ByzLaunch", "ByzSweep", "ByzCommandLine", "byzsgd",
+  "ByzFields", "ByzSystem", "ByzWeb", "ByzPython", "ByzKeys", "ByzTopology", "ByzRecord", "ByzReport", "ByzLaunch",
+  "ByzSwarm", "ByzSweep", "ByzCommandLine", "byzsgd",
 ]
 
 /// SwiftPM rejects a dependency on a version whose targets have unsafe flags.
@@ -234,28 +276,34 @@ func debugInformation(_ flag: String) -> SwiftSetting {
   .unsafeFlags(["-Xfrontend", flag], .when(configuration: .release))
 }
 
+/// `scripts/build` passes `-Onone` to all targets, as there is no other way to pass it to the dependencies. A flag for
+/// the frontend overrides that, but does not imply the optimization across modules that `-O` does.
+let optimization: [SwiftSetting] = [
+  .unsafeFlags(["-O", "-Xfrontend", "-O"]),
+  .unsafeFlags(["-Xfrontend", "-enable-default-cmo"], .when(configuration: .release)),
+]
+let noOptimization: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
+
+/// One compiler process for a target needs the least CPU time.
+let singleProcess = SwiftSetting.unsafeFlags(["-no-emit-module-separately-wmo"], .when(configuration: .release))
+
 for target in package.targets where target.type != .system && !isDependency {
   if target.type == .test {
-    // One compiler process for a target needs the least processor time. But CommandTests is built last, when other
-    // processors would be idle.
-    let mode =
-      target.name == "CommandTests"
-      ? ["-no-whole-module-optimization", "-enable-batch-mode"] : ["-no-emit-module-separately-wmo"]
     // The naive versions of the rules would run for longer than it takes to optimize them.
-    let optimization = target.name == "ByzAggregationTests" ? "-O" : "-Onone"
-    target.swiftSettings = [
-      .unsafeFlags([optimization, "-index-ignore-system-modules"]), .unsafeFlags(mode, .when(configuration: .release)),
-      debugInformation("-gnone"),
+    target.swiftSettings = target.name == "ByzAggregationTests" ? optimization : noOptimization
+    target.swiftSettings? += [
+      .unsafeFlags(["-index-ignore-system-modules"]), singleProcess, debugInformation("-gnone"),
     ]
   } else if target.name.hasPrefix("C") {
     target.cSettings = [.unsafeFlags(["-O2"])]
   } else {
     // Tests train models, which takes too long without optimization. A debug build keeps its assertions.
-    let optimization = unoptimized.contains(target.name) ? ["-Onone"] : ["-O"]
-    target.swiftSettings = [
+    target.swiftSettings = unoptimized.contains(target.name) ? noOptimization : optimization
+    target.swiftSettings? += [
       // Testable in both configurations, so that `scripts/test` reuses the build of `scripts/run`.
-      .unsafeFlags(optimization + ["-enable-testing"]),
+      .unsafeFlags(["-enable-testing"]),
       .unsafeFlags(["-assert-config", "Debug"], .when(configuration: .debug)),
+      singleProcess,
       // Enough for the backtrace of a crash.
       debugInformation("-gline-tables-only"),
     ]

@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: swift:6.1-bookworm
+      image: swift:6.3-bookworm
       # As in tests.yml.
       options: --privileged --init --shm-size 2g
     steps:
@@ -47,13 +47,15 @@ jobs:
           persist-credentials: false
       - run: git config --system safe.directory '*'
       - run: ${{ matrix.command }}
+        env:
+          BYZSGD_SEED: random
 
   speed:
     name: scripts/measurements/compare-commit
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: swift:6.1-bookworm
+      image: swift:6.3-bookworm
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v4

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: swift:6.1-bookworm
+      image: swift:6.3-bookworm
       # As in tests.yml.
       options: --privileged --init --shm-size 2g
     steps:

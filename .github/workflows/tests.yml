@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: swift:6.1-bookworm
+      image: swift:6.3-bookworm
       # Tests create namespaces and mounts, and leave orphans that an init process must collect. Nodes share memory.
       options: --privileged --init --shm-size 2g
     steps:

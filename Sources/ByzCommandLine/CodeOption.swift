@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzLaunch
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzTopology

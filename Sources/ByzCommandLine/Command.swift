@@ -1,9 +1,9 @@
 import ArgumentParser
 import ByzKeys
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText
-import ByzWorkload
 import Foundation
 
 package protocol Command: ParsableCommand {

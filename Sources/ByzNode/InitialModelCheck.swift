@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzTopology
 import ByzWorkload
 import Logging

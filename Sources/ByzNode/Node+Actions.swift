@@ -1,12 +1,12 @@
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
 import ByzTransport
-import ByzWorkload
 import Logging
 
 /// What the machine asks for.

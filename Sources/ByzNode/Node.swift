@@ -2,6 +2,7 @@ import ByzKeys
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText

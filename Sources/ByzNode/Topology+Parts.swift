@@ -1,8 +1,8 @@
 import ByzAdversary
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzTopology
-import ByzWorkload
 
 extension Topology {
   /// What the faulty nodes of a real run know of each other.

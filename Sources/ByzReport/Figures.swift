@@ -265,7 +265,8 @@ extension RunHistory {
   /// The relative distance between the honest servers' models, after steps that at least two of them report.
   var spread: [(x: Double, y: Double)] {
     func distance(_ left: [Float], _ right: [Float]) -> Double {
-      zip(left, right).map { Double($0) - Double($1) }.reduce(0) { $0 + $1 * $1 }.squareRoot()
+      let differences: [Double] = zip(left, right).map { Double($0) - Double($1) }
+      return differences.map { $0 * $0 }.reduce(0, +).squareRoot()
     }
     let zero = [Float](repeating: 0, count: 8)
     let projections = honestServers.map(\.history.steps).byStep { $0.projection.isEmpty ? nil : $0.projection }

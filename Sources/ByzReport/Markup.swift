@@ -38,11 +38,6 @@ extension Sequence<Markup> {
   }
 }
 
-/// A list of names, none of which a browser breaks at its hyphen.
-func unbroken(_ names: [String]) -> Markup {
-  names.map { name -> Markup in "<span class=\"name\">\(name)</span>" }.joined(", ")
-}
-
 private func shortened(_ number: Double) -> String {
   guard number.isFinite, abs(number) < 1e9 else { return "0" }
   let tenths = Int((number * 10).rounded())

@@ -5,10 +5,12 @@ import ByzRecord
 enum NodeDiagram {
   private static let columns = 8
   private static let rowHeight = 62.0
+  /// With more nodes, their lines would be one grey area.
+  private static let maxNodes = 40
 
-  /// Nil for a site without servers, since only servers record which momentums have arrived.
+  /// Nil for a large run, and for a site without servers, since only servers record which momentums have arrived.
   static func figure(of run: RunHistory) -> Figure? {
-    guard run.hasServers else { return nil }
+    guard run.hasServers, run.topology.quorums.nodeIDs.count <= maxNodes else { return nil }
     let quorums = run.topology.quorums
     let servers = nodes(quorums.serverIDs, of: run, top: 42, text: -26)
     let top = (servers.last?.y ?? 0) + 100

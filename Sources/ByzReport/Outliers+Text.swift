@@ -9,7 +9,7 @@ extension Outliers {
       "\($0.id) sent models far from the others: they differ from the median model by "
         + "\(multipleText($0.distance)) its norm. The other servers' models typically \(others)."
     }
-    paragraphs += workers.map(\.sentence.asSentence)
+    paragraphs += workers.map(\.sentence).groupingSimilar.map(\.asSentence)
     if paragraphs.isEmpty { paragraphs.append("No node stands out.") }
     if let advice { paragraphs.append(advice.asSentence) }
     if !silent.isEmpty { paragraphs.append("Nothing arrived in time from \(list(silent)).") }
@@ -34,5 +34,5 @@ extension Outliers {
     return sentences + ["An attacker that stays close to the honest nodes may not stand out."]
   }
 
-  private func list(_ nodes: [NodeID]) -> String { nodes.sorted().map(\.description).joined(separator: ", ") }
+  private func list(_ nodes: [NodeID]) -> String { nodeRanges(nodes, width: .max) }
 }

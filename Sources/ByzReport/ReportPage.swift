@@ -46,7 +46,11 @@ public struct ReportPage {
     return Array(runs.filter(\.hasCurves).prefix(Self.maxCurves))
   }
 
-  private var charts: [Figure] { sweep?.figures ?? Figures(runs: shown, subject: subject).all }
+  /// The charts, which begin with the accuracy or else the loss, and the diagram of the nodes.
+  private var figures: [Figure] {
+    let charts = sweep?.figures ?? Figures(runs: shown, subject: subject).all
+    return charts + [subject.flatMap(NodeDiagram.figure)].compactMap(\.self)
+  }
 
   public var page: String { document(titled: title, "\(fragments.map(\.element))\(configuration)") }
 
@@ -54,8 +58,7 @@ public struct ReportPage {
   public var pictures: [(name: String, content: String)] {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
-    let diagram = [subject.flatMap(NodeDiagram.figure)].compactMap(\.self)
-    return ((verdict?.figures ?? []) + diagram + charts).flatMap { figure -> [(name: String, content: String)] in
+    return ((verdict?.figures ?? []) + figures).flatMap { figure -> [(name: String, content: String)] in
       let name = figure.id.addingPercentEncoding(withAllowedCharacters: usual) ?? "figure"
       return [("\(name).svg", figure.file)] + (figure.csv.map { [("\(name).csv", $0)] } ?? [])
     }
@@ -95,7 +98,9 @@ public struct ReportPage {
   }
 
   var fragments: [Fragment] {
-    let first = sweep?.markup ?? subject.map { RunOverview(run: $0, baseline: baseline).markup } ?? comparison
+    var figures = figures[...]
+    let overview = subject.map { RunOverview(run: $0, baseline: baseline, figure: figures.popFirst()) }
+    let first = sweep?.markup ?? overview?.markup ?? comparison
     var fragments = [Fragment(id: "result", content: "\(verdict?.markup ?? "")\(first)")]
     func add(_ id: String, _ heading: Markup, _ paragraphs: [Markup]) {
       if paragraphs.isEmpty { return }
@@ -123,11 +128,11 @@ public struct ReportPage {
     let problems = runs.flatMap { run in run.problems { run.name + $0.dropFirst(run.directory.path.count) } }
     add("unread", "Files that were not read", problems.map { "\($0)" })
     if let omission { fragments.append(Fragment(id: "hidden", content: "<p>\(omission)</p>")) }
-    let figures = charts.map(\.element)
-    fragments.append(Fragment(id: "figures", content: "<div class=\"figures\">\(figures)</div>"))
+    fragments.append(Fragment(id: "figures", content: "<div class=\"figures\">\(figures.map(\.element))</div>"))
     if let summary = subject?.summary {
       let tables = [siteTable(summary), nodeTable(summary)]
       fragments.append(Fragment(id: "summary", content: "\(tables)"))
+      add("counters", "Counters", summary.counterLines.map { "\($0.asSentence)" })
     }
     if sweep != nil || baseline != nil { fragments.append(Fragment(id: "runs", content: comparison)) }
     return fragments
@@ -167,7 +172,7 @@ public struct ReportPage {
       return """
         <tr><th scope="row">\(run.name)</th><td>\(summary?.outcome.rawValue ?? "running")</td>\
         <td>\(summary?.metricTexts.joined(separator: ", ") ?? "step \(run.step)")</td>\
-        <td>\(unbroken([run.topology.aggregation.description]))</td>\
+        <td class="name">\(run.topology.aggregation.description)</td>\
         <td>\(run.faultsMarkup)</td></tr>
 
         """

@@ -1,19 +1,21 @@
 import ByzAggregation
+import ByzProtocol
 import ByzRecord
 import ByzSystem
 import Foundation
 
-/// The start of a run's report: the result and the injected faults, beside the diagram of the nodes.
+/// The start of a run's report: the result and the injected faults, beside a figure.
 struct RunOverview {
   let run: RunHistory
   /// The same run without its faults.
   let baseline: RunHistory?
+  let figure: Figure?
 
   var markup: Markup {
-    let reasons = (run.summary?.reasons ?? []).map { reason -> Markup in "<p>\(reason.asSentence)</p>" }
+    let reasons = (run.summary?.reasons ?? []).groupingSimilar.map { reason -> Markup in "<p>\(reason.asSentence)</p>" }
     return """
       <div class="figures overview"><div><h1>\(run.topology.name)</h1><p class="lead">\(result)</p>\(reasons)\
-      \(facts)</div>\(NodeDiagram.figure(of: run)?.element ?? "")</div>
+      \(facts)</div>\(figure?.element ?? "")</div>
       """
   }
 
@@ -35,7 +37,7 @@ struct RunOverview {
       ("Aggregation rule", "\(run.topology.aggregation.description)"),
       ("Servers", "\(quorums.servers.count), of which \(quorums.servers.byzantine) may be Byzantine"),
       ("Workers", "\(quorums.workers.count), of which \(toleratedWorkers) may be Byzantine"),
-      ("Lost nodes", unbroken(run.summary?.lost ?? [])),
+      ("Lost nodes", "\(nodeRanges(run.summary?.lost.compactMap { NodeID($0) } ?? []))"),
       ("Outcome", "\(run.summary?.outcomeText ?? "")"),
       ("Last measured", "\(run.summary?.metricTexts.joined(separator: ", ") ?? "")"),
       ("Agreement", "\(run.summary?.agreementLines.joined(separator: "; ") ?? "")"),
@@ -51,7 +53,7 @@ extension RunHistory {
   /// A line for each injected fault, with its nodes.
   var faultsMarkup: Markup {
     var lines = topology.nodesByFault(among: topology.faults.keys).map { fault, nodes -> Markup in
-      "<div><strong>\(fault)</strong>: \(unbroken(nodes.map(\.description)))</div>"
+      "<div><strong>\(fault)</strong>: \(nodeRanges(nodes))</div>"
     }
     if summary?.traceDigest != nil, topology.schedule.adversary != nil {
       lines.append("<div>an adversary in the simulated network</div>")

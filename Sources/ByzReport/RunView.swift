@@ -1,6 +1,7 @@
 import ByzProtocol
 import ByzRecord
 import ByzSystem
+import ByzText
 import Foundation
 
 enum RunView {
@@ -42,8 +43,8 @@ enum RunView {
   }
 
   private static func cell(_ text: String, width: Int, _ colour: Colour = .plain) -> String {
-    let padded = text.prefix(width) + String(repeating: " ", count: max(0, width - text.count))
-    return colour == .plain ? String(padded) : "\u{1B}[\(colour.rawValue)m\(padded)\u{1B}[0m"
+    let padded = String(text.prefix(width)).padded(to: width)
+    return colour == .plain ? padded : "\u{1B}[\(colour.rawValue)m\(padded)\u{1B}[0m"
   }
 
   /// - Parameter maxCount: the number of rows that fit. Workers beyond them are skipped.
@@ -51,10 +52,7 @@ enum RunView {
     let quorums = run.topology.quorums
     let workerCount = run.site == nil ? max(0, maxCount - quorums.servers.count - 2) : quorums.workers.count
     func line(_ name: String, _ step: String, _ metric: String, _ rest: [String?], _ colour: Colour) -> String {
-      func right(_ text: String, _ width: Int) -> String {
-        String(repeating: " ", count: max(1, width - text.count)) + text
-      }
-      var text = name + right(step, 15 - name.count) + right(metric, 6)
+      var text = name + " \(step)".padded(to: 15 - name.count, .right) + " \(metric)".padded(to: 6, .right)
       // Parts are omitted as a whole, since a shortened number would be wrong.
       for part in rest { if let part, text.count + 1 + part.count <= width { text += " \(part)" } }
       return cell(text, width: width, colour)

@@ -19,8 +19,8 @@ extension VerdictOutcome {
 extension SiteVerdict {
   /// The verdict for a terminal.
   package var text: String {
-    let tables = workers.flatMap { [""] + Self.aligned($0.table) + [$0.usage] }
-    let body = (reasons + tables + [""] + notes).map { $0.isEmpty ? "" : "  \($0)" }
+    let tables = workers.flatMap { [""] + TextTable($0.table).lines + ["  \($0.usage)"] }
+    let body = reasons.map { "  \($0)" } + tables + [""] + notes.map { "  \($0)" }
     return ([headline] + body).map { $0.harmless(atMost: 4_000) }.joined(separator: "\n")
   }
 
@@ -56,16 +56,6 @@ extension SiteVerdict {
       notes.append("These numbers have no noise, and the run's epsilon does not cover them. Keep them at this site.")
     }
     return notes + ["A verdict cannot see a backdoor. Documentation/guides/verdict.md explains what it shows."]
-  }
-
-  private static func aligned(_ rows: [[String]]) -> [String] {
-    rows.map { row in
-      let cells = row.enumerated().map { column, cell in
-        let width = rows.map { $0[column].count }.max() ?? 0
-        return cell + String(repeating: " ", count: width - cell.count)
-      }
-      return cells.joined(separator: "   ").trimmingCharacters(in: .whitespaces)
-    }
   }
 }
 

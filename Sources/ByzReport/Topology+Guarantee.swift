@@ -7,6 +7,12 @@ extension Topology {
     rule.guarantee(inputs: count, tolerating: quorums.tolerance(of: count), dimension: max(1, model.dimension))
   }
 
+  /// Whether the injected faults are within the declared bounds, under a rule with a proven guarantee.
+  var boundsInjectedAttacks: Bool {
+    let guarantee = guarantee(of: quorums.workers.count)
+    return weakQuorums(in: faults.keys).isEmpty && (guarantee.lambda != nil || guarantee.kappa != nil)
+  }
+
   /// The lowest bound on the variance to norm, over all numbers of momentums that a server may get; infinite without a
   /// limit, and 0 if nothing is proven.
   package var varianceToNorm: Double {

@@ -2,6 +2,7 @@ import ByzMetrics
 import ByzNode
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSystem

@@ -1,5 +1,5 @@
+import ByzPython
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 /// Digests of the Python files that the runs of a sweep may import.
@@ -13,7 +13,7 @@ struct PythonSources {
   /// - Parameter executable: the program `byzsgd`, which has the package beside it.
   /// - Throws: if a topology names a Python file, and no Python can be started.
   init(of topologies: [Topology], beside executable: String) throws {
-    let package = "\((executable as NSString).deletingLastPathComponent)/byzsgd_ByzWorkload.resources/Python/byzsgd"
+    let package = "\((executable as NSString).deletingLastPathComponent)/byzsgd_ByzPython.resources/Python/byzsgd"
     let names = (try? FileManager.default.subpathsOfDirectory(atPath: package)) ?? []
     let library = names.filter { $0.hasSuffix(".py") }.sorted().map { "\(package)/\($0)" }
     for program in Set(topologies.flatMap { $0.code().map(\.path) }) {

@@ -60,7 +60,7 @@ public struct SweepTable {
     let lines = [results.header.map(plain)] + body
     let heads = rows.first?.labels.count ?? 0
     return switch format {
-    case .markdown: ([caption, ""] + Self.lines(lines)).joined(separator: "\n") + "\n"
+    case .markdown: ([caption, ""] + TextTable(lines).markdownLines).joined(separator: "\n") + "\n"
     case .latex: (["% \(caption)"] + Self.tabular(lines, heads: heads)).joined(separator: "\n") + "\n"
     case .csv: CSV.text(lines)
     }
@@ -119,18 +119,6 @@ public struct SweepTable {
       default: String(character)
       }
     }.joined()
-  }
-
-  /// A Markdown table, padded for reading as text.
-  private static func lines(_ rows: [[String]]) -> [String] {
-    let cells = rows.map { row in row.map { $0.replacing("|", with: "\\|") } }
-    let widths = cells[0].indices.map { column in max(3, cells.map { $0[column].count }.max() ?? 0) }
-    let lines = cells.map { row in
-      let padded = zip(row, widths).map { $0 + String(repeating: " ", count: $1 - $0.count) }
-      return "| \(padded.joined(separator: " | ")) |"
-    }
-    let rule = "| \(widths.map { String(repeating: "-", count: $0) }.joined(separator: " | ")) |"
-    return [lines[0], rule] + lines.dropFirst()
   }
 }
 

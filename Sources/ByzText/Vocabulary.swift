@@ -10,7 +10,7 @@ package enum Vocabulary: String {
       [
         "fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'",
         "bench": "the summary of 'byzsgd launch' has a run's speed. For comparisons, run "
-          + "'swift build -c release' in a clone of the project, and then '.build/release/byzsgd-bench --help'",
+          + "'scripts/build' in a clone of the project, and then '.build/release/byzsgd-bench --help'",
       ]
     case .field:
       [

@@ -1,3 +1,4 @@
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzWorkload

@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzPython
 import ByzWorkload
 
 extension Topology {

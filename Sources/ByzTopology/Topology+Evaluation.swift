@@ -1,6 +1,6 @@
 import ByzNumerics
 import ByzProtocol
-import ByzWorkload
+import ByzPython
 
 extension Topology {
   /// In the order of their numbers; empty if the program does not name them.

@@ -1,6 +1,6 @@
 import ByzAggregation
 import ByzProtocol
-import ByzWorkload
+import ByzPython
 
 /// What nodes need for a model, in bytes. Data, activations and frozen layers come on top.
 package struct Footprint: Equatable, Sendable {

@@ -1,5 +1,5 @@
 import ByzProtocol
-import ByzWorkload
+import ByzPython
 
 extension Topology {
   /// What `training.privacy` cannot be combined with, as a sentence; nil if all fits.

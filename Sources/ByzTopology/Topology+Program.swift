@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzPython
 import ByzText
 import ByzWorkload
 

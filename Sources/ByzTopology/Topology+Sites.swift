@@ -1,6 +1,7 @@
 import ByzAggregation
 import ByzFields
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzWorkload

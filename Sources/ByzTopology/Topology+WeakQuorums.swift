@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzText
 
 /// More nodes of a role than may be Byzantine, so at least one of them is honest. PBFT calls f + 1 a weak quorum.
 package struct WeakQuorum {
@@ -9,7 +10,7 @@ package struct WeakQuorum {
   package let nodes: [NodeID]
 
   package var lossSentence: String {
-    "lost \(nodes.map(\.description).joined(separator: ", ")): more \(role.rawValue)s than may be Byzantine (\(bound))"
+    "lost \(shortList(nodes.map(\.description))): more \(role.rawValue)s than may be Byzantine (\(bound))"
   }
 }
 

@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzFields
 import ByzProtocol
+import ByzPython
 import ByzWorkload
 
 extension Topology {

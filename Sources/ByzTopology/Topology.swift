@@ -2,6 +2,7 @@ import ByzAdversary
 import ByzAggregation
 import ByzKeys
 import ByzProtocol
+import ByzPython
 import ByzWorkload
 
 /// A validated description of a run.

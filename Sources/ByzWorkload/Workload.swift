@@ -26,9 +26,6 @@ public protocol Workload: Hashable, Sendable {
   /// Who runs a worker's training loop.
   var loop: TrainingLoop { get }
 
-  /// This workload as a user's Python program, with its arguments, data and description; nil if it is built in.
-  var python: PythonModel? { get }
-
   /// Whether the tensors are known.
   var isDescribed: Bool { get }
 
@@ -79,9 +76,6 @@ public protocol Workload: Hashable, Sendable {
 extension Workload {
   /// The number d of parameters.
   public var dimension: Int { tensors.dimension }
-
-  /// The path of the user's program; empty if the workload is built in.
-  public var sources: [String] { python.map { [$0.program.path] } ?? [] }
 
   /// The tensors without those of statistics.
   public var trainedTensors: [ParameterShape] {
@@ -174,9 +168,9 @@ public struct WorkloadRun: Sendable {
 
   package struct Output: Sendable {
     /// The absolute path of the directory for the app's files.
-    let directory: String
+    package let directory: String
     /// The absolute path of the file for what it prints; nil for standard error.
-    let log: String?
+    package let log: String?
 
     package init(directory: String, log: String? = nil) {
       self.directory = directory
@@ -237,40 +231,6 @@ package protocol WorkloadKind: Workload {
 extension WorkloadKind {
   /// By default, only the first key.
   package static var identifyingKeys: [String] { [keys[0]] }
-}
-
-package enum Workloads {
-  /// The first kind is the default.
-  private static let kinds: [any WorkloadKind.Type] = [NeuralNetwork.self, AnalyticProblem.self, PythonModel.self]
-
-  /// Reads the sections `model` and `data` of a topology. Returns nil after it has reported an error.
-  package static func read(
-    _ model: Field, data: Field, directory: String
-  ) -> (workload: any WorkloadKind, model: Section<String>)? {
-    let section = Section<String>(model, known: kinds.flatMap { $0.keys })
-    let named = kinds.flatMap { kind in kind.identifyingKeys.map { (key: $0, kind: kind) } }
-      .filter { section[$0.key].value != nil }
-    if named.count > 1 {
-      let fields = named.map { section[$0.key] }
-      // The later field is more likely the wrong one, and an option comes last.
-      let culprit = fields.first { $0.origin.isOption } ?? fields[fields.count - 1]
-      culprit.report("give either \(named.map { $0.key }.listed(or: "or")), not both")
-      return nil
-    }
-    let kind = named.first?.kind ?? kinds[0]
-    for other in kinds where other != kind {
-      for key in other.keys where section[key].value != nil {
-        let owner = FlowerSettings.modelKeys.contains(key) ? "flower" : other.keys[0]
-        section[key].report("applies only to a model with '\(owner)'")
-      }
-    }
-    if !kind.hasData && data.value != nil { reportUnusedData(data) }
-    return kind.read(section, data: data, directory: directory).map { ($0, section) }
-  }
-
-  package static func reportUnusedData(_ field: Field) { field.report("this model needs no data; leave it out") }
-
-  package static let schema: JSONValue = .mapping(kinds.flatMap { $0.schema.members })
 }
 
 /// The result of a worker's mini-batch.

@@ -1,9 +1,9 @@
 import ArgumentParser
 import ByzAggregation
 import ByzCommandLine
+import ByzPython
 import ByzSystem
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 struct BenchTopology: ParsableArguments {

@@ -2,13 +2,14 @@ import ArgumentParser
 import ByzCommandLine
 import Foundation
 
-/// The benchmarks that only the documentation's tables need. This program is not shipped.
+/// The developers' program, with benchmarks and searches for bugs. It is not shipped.
 @main
 struct Benchmarks: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "byzsgd-bench", abstract: "Measure what the tables of the documentation show.",
+    commandName: "byzsgd-bench", abstract: "Measure ByzSGD, and search for bugs in it.",
     subcommands: [
       BenchStep.self, BenchAggregation.self, BenchLinks.self, BenchScaling.self, BenchResilience.self, BenchSearch.self,
+      SwarmCommand.self,
     ])
 
   static func main() { runProgram() }
@@ -17,7 +18,7 @@ struct Benchmarks: ParsableCommand {
 /// The program that runs nodes.
 private func nodeProgram() throws -> String {
   let path = try URL(filePath: runningProgram()).deletingLastPathComponent().appending(path: "byzsgd").path
-  try require(access(path, X_OK) == 0, "\(path) is missing; build both programs with swift build -c release")
+  try require(access(path, X_OK) == 0, "\(path) is missing; build both programs with scripts/build")
   return path
 }
 

@@ -1,3 +1,4 @@
+import ByzText
 import Foundation
 
 func fixed(_ number: Double, digits: Int = 2) -> String { String(format: "%.\(digits)f", number) }
@@ -8,13 +9,5 @@ func milliseconds(_ seconds: Double) -> String {
 
 /// Aligns columns: the first one left, the others right.
 func table(_ rows: [[String]]) -> String {
-  let columns = rows.map(\.count).max() ?? 0
-  let widths = (0..<columns).map { column in rows.map { $0.count > column ? $0[column].count : 0 }.max() ?? 0 }
-  return rows.map { row in
-    let cells = row.enumerated().map { column, cell in
-      let space = String(repeating: " ", count: widths[column] - cell.count)
-      return column == 0 ? cell + space : space + cell
-    }
-    return "  " + cells.joined(separator: "   ")
-  }.joined(separator: "\n")
+  TextTable(rows) { $0 == 0 ? .left : .right }.lines.joined(separator: "\n")
 }

@@ -1,4 +1,6 @@
+import ByzNumerics
 import CZeroMQ
+import TestSupport
 import Testing
 
 @testable import ByzKeys
@@ -41,7 +43,8 @@ import Testing
   }
 
   @Test func linkKeysAreWrittenAsZeroMQDoes() throws {
-    let drawn = (0..<200).map { _ in (0..<32).map { _ in UInt8.random(in: 0...255) } }
+    var generator = SeededGenerator(seed: testSeed)
+    let drawn = (0..<200).map { _ in (0..<32).map { _ in UInt8(truncatingIfNeeded: generator.next()) } }
     for bytes in [[UInt8](repeating: 0, count: 32), [UInt8](repeating: 255, count: 32)] + drawn {
       var theirs = [CChar](repeating: 0, count: 41)
       zmq_z85_encode(&theirs, bytes, bytes.count)

@@ -44,7 +44,8 @@ import Testing
       "1 of the votes of server-2 came too late, after up to 730 ms",
       "the servers' rules remembered different things, so they cleared their memories at step 5",
     ]
-    #expect(summary.agreement?.sentences(after: 10) == expected)
+    #expect(summary.agreement?.sentences(after: 10) == Array(expected[..<2]))
+    #expect(summary.agreement?.counterSentences == Array(expected[2...]))
     #expect(summary.warnings.contains { $0.contains("quorum.delta_ms: 1500 would do") })
     #expect(summary.text(directory: directory).contains(expected[0]))
     let topology = try Topology(yaml: Self.text, file: "test.yaml")
@@ -69,6 +70,7 @@ import Testing
       "server-4 gave up 1 of its agreements, since votes or vectors did not reach it in time",
     ]
     #expect(summary.agreement?.sentences(after: 10) == expected)
+    #expect(summary.agreement?.counterSentences == [])
     #expect(!summary.warnings.contains { $0.contains("delta_ms") })
   }
 

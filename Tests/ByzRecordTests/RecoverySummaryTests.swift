@@ -56,7 +56,7 @@ import Testing
     #expect(summary.recovery?.generations ?? 0 == count)
     #expect(summary.warnings.contains { $0.contains("most often by worker-3 (") } == (count == 5))
     let page = ReportPage([RunHistory(of: topology, in: directory).updated()]).page
-    for text in [summary.text(directory: directory), page] {
+    for text in [summary.text(directory: directory).unwrapped, page] {
       #expect(
         text.contains(
           "1 followed a stall at step 4; a restart was claimed by worker-3, worker-0 (only according to server-4)")

@@ -1,6 +1,5 @@
 import ByzNumerics
 import ByzProtocol
-import ByzReport
 import ByzSystem
 import ByzTopology
 import ByzWorkload
@@ -9,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import ByzRecord
+@testable import ByzReport
 
 /// Every value in the summary is calculated by hand here.
 @Suite struct SummaryTests {
@@ -91,8 +91,9 @@ import Testing
     var resumed = run
     resumed.timedSteps = 5
     #expect(resumed.text(directory: directory).hasPrefix("completed: 11 steps, the last 5 in 12.0 s"))
-    #expect(text.contains("server-3    step 0      lost") && text.contains("Byzantine (reversed)"))
-    #expect(!text.contains("models sent per step"))
+    #expect(text.contains(#/server-3 +none +lost at step 0/#))
+    #expect(text.contains(#/server-4 +reversed /#))
+    #expect(run.counterLines.isEmpty)
   }
 
   /// All models together may be larger than the memory.
@@ -158,12 +159,9 @@ import Testing
     #expect(run.workers[3].forged == NodeSummary.Forgeries(overheard: 2, estimated: 1))
     #expect(run.workers[0].forged == nil)
     let text = run.text(directory: directory)
-    #expect(
-      text.contains(
-        "Byzantine (mimic): used in 0 % of the steps, arrived in time in 62 %, forged from honest momentums in 2 "
-          + "steps and from estimates in 1")
-    )
-    #expect(text.contains("Byzantine (random): its models were in 12 % of the workers' quorums\n"))
+    #expect(text.contains(#/worker-3 +mimic .* 0 % +62 %\n/#))
+    #expect(text.contains(#/ random .* 12 %\n/#))
+    #expect(run.workers[3].metricTexts.last == "forged from honest momentums in 2 steps and from estimates in 1")
     let lines = try String(contentsOfFile: directory.metrics(of: attacker), encoding: .utf8)
     #expect(lines.contains("\"forged\":1,\"estimated\":2}") && lines.contains("\"forged\":3,\"overheard\":2}"))
   }
@@ -184,8 +182,8 @@ import Testing
     let run = build(topology, in: directory, launchedAt: 0)
     #expect(run.workers.map(\.arrived) == [1, 1, 1, 3.0 / 11] && run.workers.map(\.selected) == [0, 1, 0, 0])
     let text = run.text(directory: directory)
-    #expect(text.contains("worker-1    step 0      used in 100 % of the steps, arrived in time in 100 %"))
-    #expect(text.contains("worker-3    step 0      used in 0 % of the steps, arrived in time in 27 %"))
+    #expect(text.contains(#/worker-0 to 2 .* 0 to 100 % +100 %\n/#))
+    #expect(text.contains(#/worker-3 .* 0 % +27 %\n/#))
   }
 
   /// Names as the file has them, between backticks.

@@ -1,6 +1,5 @@
 import ByzNumerics
 import ByzProtocol
-import ByzReport
 import ByzTopology
 import ByzTransport
 import Foundation
@@ -8,6 +7,7 @@ import TestSupport
 import Testing
 
 @testable import ByzRecord
+@testable import ByzReport
 
 /// Pulled and rejected models in the summaries of a synchronous run.
 @Suite struct SynchronousSummaryTests {
@@ -184,16 +184,13 @@ import Testing
     #expect(run.pulled == ["median": 0.375, "filtered": 0.375, "certified": 0.25])
     #expect(run.workers[6].pulled == ["median": 0, "filtered": 0, "certified": 40])
     #expect(run.workers[2].rejected?["server-4"]?["lipschitz"]?.models == 20 && run.workers[0].rejected == [:])
-    let lines = run.text(directory: directory).split(separator: "\n").map(String.init)
-    let first = lines.firstIndex { $0.hasPrefix("6.00 models sent per step; ") } ?? 0
-    #expect(
-      lines.dropFirst(first).prefix(3) == [
-        "6.00 models sent per step; honest workers used 25.0 % certified, 37.5 % filtered and 37.5 % median models",
-        "  worker-1 rejected 1 model of server-3: 1 with a different digest",
-        "  worker-2 rejected 31 models of server-4: 1 late, "
-          + "20 Lipschitz (1.8 times the bound on average), 10 outliers (3 times the bound on average)",
-      ])
-    #expect(lines.count { $0.contains(" rejected ") } == 2)
+    let expected: [String] = [
+      "6.00 models sent per step; honest workers used 25.0 % certified, 37.5 % filtered and 37.5 % median models",
+      "worker-1 rejected 1 model of server-3: 1 with a different digest",
+      "worker-2 rejected 31 models of server-4: 1 late, "
+        + "20 Lipschitz (1.8 times the bound on average), 10 outliers (3 times the bound on average)",
+    ]
+    #expect(run.counterLines == expected)
   }
 
   // MARK: Invalid summaries

@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzSystem
 import ByzTopology
 import Foundation
+import TestSupport
 import Testing
 
 @testable import ByzRecord
@@ -61,15 +62,16 @@ import Testing
     "worker-5 arrived in time in 100 % of the steps, and the rule used it in 4 % of these, but the median worker in "
     + "100 %: its momentums differ from the others'"
   private let advice =
-    "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out; the model "
-    + "may not have learned what only the data of worker-5 contain, such as a rare class or category, so measure it on "
-    + "these data"
+    "the model may not have learned what only the data of worker-5 contain, such as a rare class or category, so "
+    + "measure it on these data; an attacker, other data and a broken host look the same, and attackers can make "
+    + "honest nodes stand out"
 
   @Test func theSummaryHasOneWarningForEachWithTheReason() throws {
     let fixture = try fixture()
     let summary = try summary(in: fixture)
-    #expect(summary.warnings.filter { $0.contains("worker-") } == [slow, "\(other); \(advice)"])
-    #expect(summary.text(directory: fixture.directory).contains("warning: \(slow)\nwarning: \(other); \(advice)\n"))
+    #expect(summary.warnings.filter { $0.contains("worker-") } == [slow, other, advice])
+    let text = summary.text(directory: fixture.directory).unwrapped
+    #expect(text.contains("warning: \(slow)\nwarning: \(other)\nwarning: \(advice)\n"))
   }
 
   @Test func thePageNamesThemOnce() throws {

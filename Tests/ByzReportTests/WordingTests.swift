@@ -36,7 +36,7 @@ import Testing
     #expect(page.contains("No fault was injected into worker-6"))
     #expect(page.contains("do not reveal the injected attack of worker-5"))
     #expect(!page.contains("cause is unknown"))
-    #expect(page.firstMatch(of: /<figure id="([a-z]+)/)?.1 == "nodes")
+    #expect(page.firstMatch(of: /<figure id="([a-z]+)/)?.1 == "accuracy")
     #expect(topology.divergence(of: .server, at: 3).hasSuffix("(reversed by server-4, sign-flip by worker-5)"))
   }
 }

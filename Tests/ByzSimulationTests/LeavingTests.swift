@@ -3,6 +3,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSwarm
 
 /// Runs of 20 steps whose workers behave like scripts.
 @Suite struct LeavingTests {

@@ -25,7 +25,6 @@ private struct PatchyProblem: Workload {
   var failing: [Int: Int] = [:]
 
   var tensors: [ParameterShape] { problem.tensors }
-  var python: PythonModel? { nil }
   var agreement: [String] { problem.agreement }
   var yaml: [String] { problem.yaml }
 

@@ -4,6 +4,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSwarm
 
 @Suite struct ScenarioTests {
   private static let scenarios = (0..<2000).map { Swarm.scenario(seed: $0) }

@@ -8,6 +8,7 @@ import ByzWorkload
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSwarm
 
 func quadratic(
   servers: (Int, Int) = (5, 1), workers: (Int, Int) = (4, 1), steps: Int = 60, noise: Double = 1, seed: UInt64 = 1,

@@ -7,6 +7,7 @@ import ByzWorkload
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSwarm
 
 /// A quadratic run in `mode` with the fewest nodes. Delta is fixed unless there is a `floor`.
 private func quadratic(

@@ -140,9 +140,9 @@ import Testing
     // No import statement names this module, but a computed name may.
     try root.write("pass", to: "own/elsewhere/other.py")
     #expect(try id() != changed)
-    try root.write("from ._node import functions", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/__main__.py")
+    try root.write("from ._node import functions", to: "byzsgd_ByzPython.resources/Python/byzsgd/__main__.py")
     let second = try id()
-    try root.write("pass", to: "byzsgd_ByzWorkload.resources/Python/byzsgd/_node/functions.py")
+    try root.write("pass", to: "byzsgd_ByzPython.resources/Python/byzsgd/_node/functions.py")
     #expect(try id() != second)
   }
 

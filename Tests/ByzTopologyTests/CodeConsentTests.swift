@@ -4,8 +4,8 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import ByzPython
 @testable import ByzTopology
-@testable import ByzWorkload
 
 /// Python files that an untrusted topology may run.
 @Suite struct CodeConsentTests {

@@ -1,4 +1,5 @@
 import ByzFields
+import ByzPython
 import ByzReport
 import ByzWorkload
 import Testing

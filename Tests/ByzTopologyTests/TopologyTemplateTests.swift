@@ -1,6 +1,7 @@
 import ByzKeys
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzWorkload
 import Testing
 

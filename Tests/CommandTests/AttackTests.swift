@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Searches for the worst case of a small problem, as users start them.
-@Suite(.tier(.commands), .serialized) struct AttackTests {
+@Suite(.serialized) struct AttackTests {
   private let temporary = TemporaryDirectory()
   private var directory: String { temporary["attack"] }
 

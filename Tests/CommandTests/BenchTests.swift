@@ -3,14 +3,15 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
 @testable import byzsgd_bench
 
 /// Checks that the results of the benchmarks are consistent. Their values depend on the host.
-@Suite(.tier(.commands), .serialized) struct BenchTests {
+@Suite(.serialized) struct BenchTests {
   private let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   private func bench(_ arguments: [String]) throws -> Program.Result {
-    try Running(arguments, program: "\(Program.path)-bench").wait()
+    try Running(arguments, program: Program.benchPath).wait()
   }
 
   private func bench(_ arguments: String...) throws -> Program.Result { try bench(arguments) }
@@ -175,7 +176,7 @@ import Testing
 
   /// Before the first launch, and in the middle of it.
   @Test(.timeLimit(.minutes(10)), arguments: [false, true]) func canBeInterrupted(inALaunch: Bool) throws {
-    let run = try Running(["step", topology, "--set", "training.steps=1000000"], program: "\(Program.path)-bench")
+    let run = try Running(["step", topology, "--set", "training.steps=1000000"], program: Program.benchPath)
     #expect(run.waits(for: "0/45"))
     while inALaunch && !isListening("server-0", of: run.process.processIdentifier) { sched_yield() }
     run.process.interrupt()

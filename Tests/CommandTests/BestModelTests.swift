@@ -3,7 +3,9 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite(.tier(.commands), .serialized) struct BestModelTests {
+@testable import CommandSupport
+
+@Suite(.serialized) struct BestModelTests {
   /// The learning rate rises until it is too high, so the last model is bad. Busy servers may skip any
   /// evaluation but the first, so they keep all models.
   private static let topology = """

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// `byzsgd collect` on the files of a real run.
-@Suite(.tier(.commands), .serialized) struct CollectTests {
+@Suite(.serialized) struct CollectTests {
   let quadratic = "\(Repository.root)/topologies/quadratic.yaml"
   let directory = TemporaryDirectory()
   let options = ["--set", "training.steps=20", "--set", "faults={}"]
@@ -63,7 +65,7 @@ import Testing
     let result = try collect((0..<3).map(host))
     #expect(result.status == 0 && result.errors.contains("server-0: no summary of its own; the last lines of its log:"))
     #expect(!(result.errors + result.output).contains("\u{1B}") && !result.errors.contains("\u{7}"))
-    #expect(result.output.contains("lost: server-0"))
+    #expect(result.output.contains(#/server-0 +none +lost /#))
   }
 
   @Test func wrongUsage() throws {

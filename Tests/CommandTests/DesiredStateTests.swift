@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Commands need n - f hosts, and bring the others to the run's desired state later.
-@Suite(.tier(.commands), .serialized) struct DesiredStateTests {
+@Suite(.serialized) struct DesiredStateTests {
   /// Many parameters make steps slow.
   private let endless = ["--detach", "--set", "training.steps=1000000", "--set", "model.dimension=100000"]
 

@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// A site's nodes have completed their run.
-@Suite(.tier(.commands)) struct EndedRunTermsTests {
+@Suite struct EndedRunTermsTests {
   private let root = TemporaryDirectory()
   private var topology: String { root["topology.yaml"] }
 

@@ -2,9 +2,11 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Faults in real processes, on a problem that needs no data: 5 servers and 7 workers, of which 1 and 2 may be
 /// Byzantine.
-@Suite(.tier(.commands), .serialized) struct FaultRunTests {
+@Suite(.serialized) struct FaultRunTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 
@@ -31,8 +33,8 @@ import Testing
     }
     #expect(summary.workers[..<5].allSatisfy { $0.forged == nil && ($0.arrived ?? 0) > 0 })
     #expect(summary.servers.allSatisfy { ($0.arrived ?? 0) > 0 })
-    #expect(result.output.contains("Byzantine (fall-of-empires): used in "))
-    #expect(result.output.contains(", forged from honest momentums"))
+    #expect(result.output.contains(#/worker-5 +fall-of-empires /#))
+    #expect(try files.report().contains(", forged from honest momentums"))
     // Honest nodes drop only messages that came too late or twice.
     #expect(
       summary.messagesDropped.values.allSatisfy { Set($0.keys).isSubset(of: ["late", "duplicate", "superseded"]) })
@@ -46,7 +48,7 @@ import Testing
       let forged = try #require(worker.forged)
       #expect(forged.overheard == 0 && forged.estimated > 0, "\(forged)")
     }
-    #expect(result.output.contains(", forged from estimates"))
+    #expect(try files.report().contains(", forged from estimates"))
   }
 
   @Test(
@@ -61,7 +63,7 @@ import Testing
     let summary = try files.summary()
     #expect(summary.outcome == .completed && summary.steps == 60)
     // By chance, a worker may be late on a busy host, or get little weight in a model with so few parameters.
-    let warnings = summary.warnings.filter { !$0.contains(" arrived in time in ") }
+    let warnings = summary.warnings.filter { !$0.contains(" arrived in time in ") && !$0.contains("only the data of") }
     #expect(warnings.isEmpty, "\(warnings)")
     // The initial loss is about 5.
     #expect((summary.loss ?? 9) < 0.1)

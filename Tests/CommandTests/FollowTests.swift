@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs that continue without their launcher.
-@Suite(.tier(.commands), .serialized) struct FollowTests {
+@Suite(.serialized) struct FollowTests {
   /// Follows the run until it makes steps, so that the logs of its nodes are copied.
   private func startedFollower(of hosts: Hosts) throws -> Running {
     let follower = try hosts.follow()

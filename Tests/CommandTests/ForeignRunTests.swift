@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Commands and notebooks that read an untrusted run directory.
-@Suite(.tier(.commands), .timeLimit(.minutes(10))) struct ForeignRunTests {
+@Suite(.timeLimit(.minutes(10))) struct ForeignRunTests {
   private let temporary = TemporaryDirectory()
   private var run: String { temporary["run"] }
 

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs that end with a bad model, and succeed once the advice in their warning is followed.
-@Suite(.tier(.commands)) struct HarmAdviceTests {
+@Suite struct HarmAdviceTests {
   private let directory = TemporaryDirectory()
 
   private func summary(of arguments: String..., in name: String) throws -> RunSummary {

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Which host gets which secret keys, and for how long.
-@Suite(.tier(.commands), .serialized) struct HostKeysTests {
+@Suite(.serialized) struct HostKeysTests {
   private func permissions(_ path: String) throws -> Int? {
     try FileManager.default.attributesOfItem(atPath: path)[.posixPermissions] as? Int
   }

@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// What runs on other hosts is what runs here.
-@Suite(.tier(.commands), .serialized) struct HostProgramTests {
+@Suite(.serialized) struct HostProgramTests {
   private let hosts: Hosts
   private var directory: TemporaryDirectory { hosts.directory }
   private let python = Python.interpreter

@@ -2,6 +2,8 @@ import ByzNumerics
 import Foundation
 import Testing
 
+@testable import CommandSupport
+
 extension LaunchTests {
   /// Random bytes and random frames on every port of a running job change nothing but counters.
   @Test func randomBytesChangeNothingButCounters() throws {

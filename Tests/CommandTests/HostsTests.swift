@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs on hosts behind a script in place of ssh. scripts/test hosts uses a real one.
-@Suite(.tier(.commands), .serialized) struct HostsTests {
+@Suite(.serialized) struct HostsTests {
   private let short = "training.steps=40"
 
   /// Meanwhile, each node serves its metrics.

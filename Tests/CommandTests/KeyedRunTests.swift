@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs with keys, whose topology says nothing about signatures.
-@Suite(.tier(.commands)) struct KeyedRunTests {
+@Suite struct KeyedRunTests {
   private let directory = TemporaryDirectory()
   private let topology: String
   private let unsigned = ["--set", "quorum.signatures=false"]

@@ -5,8 +5,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// `byzsgd keys`, `byzsgd init`, and the keys of `byzsgd node`, by hand as users do.
-@Suite(.tier(.commands)) struct KeysTests {
+@Suite struct KeysTests {
   let directory = TemporaryDirectory()
   var topology: String { directory["topology.yaml"] }
 
@@ -140,7 +142,7 @@ import Testing
   }
 }
 
-@Suite(.tier(.commands)) struct InitTests {
+@Suite struct InitTests {
   let directory = TemporaryDirectory()
   var path: String { directory["topology.yaml"] }
 

@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs whose vectors are files. A small budget makes that so for a model that is quick to train.
-@Suite(.tier(.commands), .serialized) struct LargeModelTests {
+@Suite(.serialized) struct LargeModelTests {
   private let directory = TemporaryDirectory()
 
   /// - Parameter budget: empty for vectors in ordinary memory.

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Short runs in real processes.
-@Suite(.tier(.commands), .serialized) struct LaunchTests {
+@Suite(.serialized) struct LaunchTests {
   let mnist = "\(Repository.root)/topologies/mnist.yaml"
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }

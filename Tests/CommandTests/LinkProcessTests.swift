@@ -2,6 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 extension LaunchTests {
   /// libzmq aborts its process on internal errors. The node then loses its links only for a moment.
   @Test func nodesOutliveTheProcessesOfTheirLinks() throws {

@@ -1,10 +1,9 @@
 import Foundation
-import TestSupport
 import Testing
 
 @testable import ByzLaunch
 
-@Suite(.tier(.commands)) struct LoginShellTests {
+@Suite struct LoginShellTests {
   /// The command that copies this program to a host has quotes and several lines.
   @Test(arguments: ["sh", "tcsh", "fish", "zsh"]) func wordsAreQuotedForEveryLoginShell(shell: String) throws {
     let words = [

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs that are too long for their files to keep everything.
-@Suite(.tier(.commands), .serialized) struct LongRunTests {
+@Suite(.serialized) struct LongRunTests {
   /// The worker prints 22 MB, so its log is trimmed several times while the launcher follows it.
   @Test func filesAreBoundedAndCopied() throws {
     let hosts = try Hosts()

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Large sites, sites' own measurements, and members that change.
-@Suite(.tier(.commands), .serialized) struct MemberTests {
+@Suite(.serialized) struct MemberTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 
@@ -261,7 +263,7 @@ import Testing
     let process = Double(try String(contentsOfFile: "\(program).pid", encoding: .utf8))
     #expect(
       validations.allSatisfy { $0.metrics["process"] == process } && summary.workers.contains { $0.restarts == 1 })
-    #expect(result.output.contains("worker-0    step 10     north       accuracy 0.0000, loss 80"), "\(result)")
+    #expect(result.output.contains(#/worker-0 +step 10 +north +accuracy 0.0000, loss 80/#), "\(result)")
     #expect(
       files.log(of: "worker-2").contains("computes for 2 in 1") && !files.log(of: "worker-2").contains("computes for 1")
     )

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// A run on other hosts leaves a model to export.
-@Suite(.tier(.commands), .serialized) struct ModelOfHostsTests {
+@Suite(.serialized) struct ModelOfHostsTests {
   private static let environment = ProcessInfo.processInfo.environment
   private let endless = "training.steps=1000000"
 
@@ -12,12 +14,10 @@ import Testing
     try Program.run("export", hosts.files.path, "\(hosts.directory.path)/model.safetensors")
   }
 
-  /// BYZSGD_STOPS is the number of stops. The moments are drawn from the seeds, which a failure prints, and
-  /// BYZSGD_STOP_SEED is the first seed. Before some stops, a server is killed.
+  /// BYZSGD_STOPS is the number of stops. Their moments are drawn. Before some stops, a server is killed.
   @Test(arguments: 0..<(environment["BYZSGD_STOPS"].flatMap { UInt64($0) } ?? 2))
   func eachStopLeavesAModel(number: UInt64) throws {
-    let seed =
-      Self.environment["BYZSGD_STOP_SEED"].flatMap { UInt64($0) }.map { $0 + number } ?? .random(in: 0..<1 << 32)
+    let seed = testSeed + number
     var generator = SeededGenerator(seed: seed)
     let hosts = try Hosts()
     defer { hosts.cleanUp() }

@@ -1,8 +1,10 @@
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Options that would have no effect are refused.
-@Suite(.tier(.commands)) struct NeedlessOptionTests {
+@Suite struct NeedlessOptionTests {
   private static let topology = "\(Repository.root)/topologies/quadratic.yaml"
 
   @Test(arguments: [

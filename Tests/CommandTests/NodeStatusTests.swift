@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// A node's exit status says whether a restart can help.
-@Suite(.tier(.commands)) struct NodeStatusTests {
+@Suite struct NodeStatusTests {
   private let directory = TemporaryDirectory()
   private let topology: String
 

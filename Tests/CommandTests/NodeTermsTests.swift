@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// A site that starts its nodes without a launcher. The program raises an error, which shows that it was started.
-@Suite(.tier(.commands)) struct NodeTermsTests {
+@Suite struct NodeTermsTests {
   private let root = TemporaryDirectory()
   private let started = "the program has started"
 

@@ -5,8 +5,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs with Python models.
-@Suite(.tier(.commands), .serialized) struct OwnModelTests {
+@Suite(.serialized) struct OwnModelTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let digits = "\(Repository.root)/topologies/digits"

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Pages, reports and metrics of runs.
-@Suite(.tier(.commands), .serialized) struct PictureTests {
+@Suite(.serialized) struct PictureTests {
   @Test func aRunIsShownBesideItselfWithoutAttack() throws {
     let directory = TemporaryDirectory()
     let simulate = "simulate '\(Repository.root)/topologies/quadratic.yaml' --set training.steps=20"

@@ -3,9 +3,11 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// What nodes tell a program, and what they make of its answers. A stand-in for Python speaks the protocol, and logs
 /// each task with its worker, BYZSGD_PROCESSES, `reproducible` and the arguments.
-@Suite(.tier(.commands), .serialized) struct ProgramStartTests {
+@Suite(.serialized) struct ProgramStartTests {
   private let directory = TemporaryDirectory()
   private let files: RunFiles
   private let python, program, topology: String

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzTopology
 import ByzWorkload
@@ -10,7 +11,7 @@ import Testing
 @testable import ByzNode
 
 /// Local steps that PyTorch takes itself.
-@Suite(.tier(.commands)) struct PyTorchStepsTests {
+@Suite struct PyTorchStepsTests {
   /// Hides that a source can take local steps itself.
   private struct OneByOne: GradientSource {
     let source: any GradientSource

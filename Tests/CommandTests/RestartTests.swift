@@ -4,8 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Nodes that are killed, stopped and restarted during a run.
-@Suite(.tier(.commands), .serialized) struct RestartTests {
+@Suite(.serialized) struct RestartTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let servers = (0..<5).map { "server-\($0)" }
@@ -119,9 +121,7 @@ import Testing
 
   /// Up to one server and two workers at a time, as many as may fail, are killed or stopped for a while.
   @Test func randomFailures() throws {
-    let variable = ProcessInfo.processInfo.environment["BYZSGD_RESTART_SEED"]
-    let seed = variable.flatMap { UInt64($0) } ?? UInt64.random(in: 0...999_999)
-    print("random failures: BYZSGD_RESTART_SEED=\(seed)")
+    let seed = testSeed
     var generator = SeededGenerator(seed: seed)
     let run = try start(steps: 1_500)
     var restarts: [String: Int] = [:]

@@ -4,8 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Stopped runs that are resumed.
-@Suite(.tier(.commands), .serialized) struct ResumeTests {
+@Suite(.serialized) struct ResumeTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
   private let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }

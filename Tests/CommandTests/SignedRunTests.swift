@@ -4,8 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Runs with signed vectors.
-@Suite(.tier(.commands), .serialized) struct SignedRunTests {
+@Suite(.serialized) struct SignedRunTests {
   private let directory = TemporaryDirectory()
   private var files: RunFiles { RunFiles(path: directory["run"]) }
 

@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Simulated runs and swarm tests as users start them.
-@Suite(.tier(.commands), .serialized) struct SimulateTests {
+@Suite(.serialized) struct SimulateTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 
@@ -21,7 +23,7 @@ import Testing
   }
 
   private func swarm(_ arguments: [String]) throws -> (status: Int32, summary: SwarmSummary) {
-    let result = try Running(["simulate", "--json", "--quiet"] + arguments).wait()
+    let result = try Running(["swarm", "--json", "--quiet"] + arguments, program: Program.benchPath).wait()
     let decoder = JSONDecoder()
     decoder.keyDecodingStrategy = .convertFromSnakeCase
     return (result.status, try decoder.decode(SwarmSummary.self, from: Data(result.output.utf8)))
@@ -79,7 +81,7 @@ import Testing
   }
 
   @Test func aSwarmOfScenariosHolds() throws {
-    let (status, summary) = try swarm(["--swarm", "5", "--seed", "1"])
+    let (status, summary) = try swarm(["5", "--seed", "1"])
     #expect(status == 0 && summary.outcome == .completed && summary.scenarios == 5 && summary.findings.isEmpty)
   }
 
@@ -92,20 +94,24 @@ import Testing
   }
 
   @Test(arguments: [
-    ("", "give either a topology or --swarm SCENARIOS"),
-    ("TOPOLOGY --swarm 3", "give either a topology or --swarm SCENARIOS"),
-    ("--swarm 0", "--swarm and --steps must be at least 1"),
-    ("--swarm 3 --steps 0", "--swarm and --steps must be at least 1"),
-    ("--swarm 3 --seed=-1", "--seed from 0 to 1000000000000"),
-    ("--swarm 3 --trace", "--trace, --run-directory, --set, --fault and --code need a topology"),
-    ("--swarm 3 --set training.steps=3", "--trace, --run-directory, --set, --fault and --code need a topology"),
-    ("TOPOLOGY --steps 3", "--steps needs --swarm"),
-    ("TOPOLOGY --seed 3", "--seed needs --swarm"),
+    ("0", "the number of scenarios must be at least 1"),
+    ("3 --steps 0", "--steps must be at least 1"),
+    ("3 --seed=-1", "--seed must be from 0 to 1000000000000"),
+    ("3 --steps 1000000000", "--steps: a simulated run has at most 1000000 steps"),
+    ("3 --kind quick", "'agreeing'"),
+  ])
+  func wrongUsageOfASwarmIsExplained(arguments: String, message: String) throws {
+    let result = try Running(["swarm"] + arguments.components(separatedBy: " "), program: Program.benchPath).wait()
+    #expect(result.status == 64)
+    #expect(result.errors.contains(message), "\(result.errors)")
+  }
+
+  @Test(arguments: [
+    ("", "Missing expected argument '<topology>'"),
     ("TOPOLOGY --trace --json", "--trace cannot be combined with --json"),
     ("TOPOLOGY --run-directory TOPOLOGY", "it is a file; name a directory with --run-directory"),
     ("TOPOLOGY --set simulation.delay=3", "unknown key; known keys: delay_ms"),
     ("TOPOLOGY --set training.steps=1000000000", "a simulated run has at most 1000000 steps"),
-    ("--swarm 3 --steps 1000000000", "--steps: a simulated run has at most 1000000 steps"),
   ])
   func wrongUsageIsExplained(arguments: String, message: String) throws {
     let topology = "\(Repository.root)/topologies/quadratic.yaml"

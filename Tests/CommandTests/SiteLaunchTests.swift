@@ -4,8 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// `launch --site` at sites that each have their own directory. beta has only a worker, and gamma is hostile.
-@Suite(.tier(.commands)) struct SiteLaunchTests {
+@Suite struct SiteLaunchTests {
   private let root = TemporaryDirectory()
   private let sites = ["alpha", "beta", "gamma"]
 

@@ -2,7 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite(.tier(.commands)) struct SiteVerdictCommandTests {
+@testable import CommandSupport
+
+@Suite struct SiteVerdictCommandTests {
   /// Estimates the mean of numbers, which is 5 at worker-2 and 0 at the others.
   private static let program = """
     import byzsgd, numpy as np

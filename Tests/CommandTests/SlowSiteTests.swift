@@ -3,8 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// An honest worker that needs longer than the others, in real processes.
-@Suite(.tier(.commands), .serialized) struct SlowSiteTests {
+@Suite(.serialized) struct SlowSiteTests {
   /// The run completes without the data of this worker. Its log, the summary and the page explain why.
   @Test func aSlowSiteLearnsThatItsDataHardlyCounted() throws {
     let directory = TemporaryDirectory()

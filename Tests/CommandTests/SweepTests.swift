@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Sweeps over small grids, as users start them.
-@Suite(.tier(.commands), .serialized) struct SweepTests {
+@Suite(.serialized) struct SweepTests {
   let temporary = TemporaryDirectory()
   /// The default directory for sweeps.
   var directory: String { temporary["sweep"] }

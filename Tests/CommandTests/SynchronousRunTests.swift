@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Synchronous runs in real processes.
-@Suite(.tier(.commands), .serialized) struct SynchronousRunTests {
+@Suite(.serialized) struct SynchronousRunTests {
   let directory = TemporaryDirectory()
   var files: RunFiles { RunFiles(path: directory["run"]) }
 
@@ -39,7 +41,9 @@ import Testing
       #expect(refused.models > 0)
       #expect((refused.largestExcess != nil) == (reason == "outliers"))
     }
-    #expect(result.output.contains("models sent per step") && result.output.contains("rejected"))
+    let report = try files.report()
+    #expect(report.contains("models sent per step"))
+    #expect(report.contains(" rejected "))
     let metrics = try String(contentsOfFile: "\(files.path)/nodes/worker-0/metrics.jsonl", encoding: .utf8)
     #expect(metrics.contains("\"server\":\"server-4\",\"reason\":\"\(reason)\""))
   }
@@ -103,10 +107,10 @@ import Testing
   }
 
   @Test func swarmOfSynchronousScenarios() throws {
-    let result = try Program.run("simulate", "--swarm", "2", "--synchronous", "--seed", "1", "--json", "--quiet")
+    let arguments = ["swarm", "2", "--kind", "synchronous", "--seed", "1", "--json", "--quiet"]
+    let result = try Running(arguments, program: Program.benchPath).wait()
     #expect(result.status == 0, "\(result.output)\(result.errors)")
-    #expect(result.output.contains("\"synchronous\" : true") && result.output.contains("\"scenarios\" : 2"))
-    let misplaced = try Program.run("simulate", "\(Repository.root)/topologies/quadratic.yaml", "--synchronous")
-    #expect(misplaced.status == 64 && misplaced.errors.contains("--synchronous needs --swarm"))
+    #expect(result.output.contains("\"kind\" : \"synchronous\""))
+    #expect(result.output.contains("\"scenarios\" : 2"))
   }
 }

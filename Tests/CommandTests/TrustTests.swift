@@ -3,9 +3,11 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Topologies, run directories and proofs from an attacker. Commands must not execute, read or send files that the user
 /// has not named, and must not wait forever.
-@Suite(.tier(.commands), .serialized) struct TrustTests {
+@Suite(.serialized) struct TrustTests {
   private let directory = TemporaryDirectory()
   /// The user's files: programs that create the file `ran` when they are executed, data, and files that must not
   /// change.

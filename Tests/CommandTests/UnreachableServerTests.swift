@@ -2,7 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite(.tier(.commands)) struct UnreachableServerTests {
+@testable import CommandSupport
+
+@Suite struct UnreachableServerTests {
   /// Server-0 is the hardest case: all other nodes should connect to it.
   @Test(arguments: [false, true]) func followsTheRunAndSaysWhatItLacks(isSigned: Bool) throws {
     let hosts = try Hosts(keys: "keys")

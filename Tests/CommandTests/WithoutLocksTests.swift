@@ -2,8 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Commands on a file system without locks.
-@Suite(.tier(.commands), .serialized, .timeLimit(.minutes(10))) struct WithoutLocksTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct WithoutLocksTests {
   private let directory = TemporaryDirectory()
   private let files: RunFiles
   private let quadratic = "\(Repository.root)/topologies/quadratic.yaml"

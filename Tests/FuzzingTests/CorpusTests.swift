@@ -1,5 +1,6 @@
 import ByzNumerics
 import Foundation
+import TestSupport
 import Testing
 
 /// A short version of `scripts/fuzz`.
@@ -17,10 +18,7 @@ import Testing
     // A crash ends all tests. Then this file has the last input.
     let lastInput = URL(filePath: NSTemporaryDirectory()).appending(path: "byzsgd-fuzzed-\(name)-\(getpid())")
     defer { try? FileManager.default.removeItem(at: lastInput) }
-    let seed = UInt64.random(in: .min ... .max)
-    // Not `print`, whose buffer a crash would lose.
-    FileHandle.standardError.write(Data("The changes of the inputs of \(name) have the seed \(seed).\n".utf8))
-    var generator = SeededGenerator(seed: seed)
+    var generator = SeededGenerator(seed: testSeed)
     let drawn = (0..<500).map { _ in changed(known, by: &generator) }
     for input in known + drawn {
       try Data(input).write(to: lastInput)

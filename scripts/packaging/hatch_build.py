@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -14,7 +13,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 BINARIES = "byzsgd", "libbyzsgd-rules.so"
 # Nodes run the copy of the Python package in this directory, also on hosts where the package is not installed.
-RESOURCES = "byzsgd_ByzWorkload.resources"
+RESOURCES = "byzsgd_ByzPython.resources"
 
 
 class SwiftBuildHook(BuildHookInterface):
@@ -53,13 +52,8 @@ class SwiftBuildHook(BuildHookInterface):
                 if not (built / name).exists():
                     sys.exit(f"BYZSGD_BUILD must name the directory of a release build, but {built} has no {name}.")
             return built
-        if not shutil.which("swift"):
-            sys.exit(
-                "Swift is missing, and pip needs it to build ByzSGD: install Swift 6.1 or later from "
-                "https://www.swift.org/install/linux/ and put it on your PATH."
-            )
-        build = ["swift", "build", "--configuration=release"]
-        for command in ["scripts/setup"], [*build, "--product=byzsgd"], [*build, "--product=byzsgd-rules"]:
+        for product in "byzsgd", "byzsgd-rules":
+            command = ["scripts/build", f"--product={product}"]
             if subprocess.run(command, cwd=root).returncode != 0:
                 sys.exit(f"ByzSGD cannot be built: `{' '.join(command)}` failed; its output is above.")
         return (root / ".build/release").resolve()

@@ -8,17 +8,14 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath --canonicalize-missing "${BYZSGD_BUILD:-$root/.build/release}")
 program=$(realpath --canonicalize-missing "${BYZSGD_EXECUTABLE:-$build/byzsgd}")
 
-# build_project [OPTION OF swift build]...: uses the directory and options of scripts/run and pip, so that all share one
-# build. Call it after all that may need root, since a build takes minutes.
+# build_project [OPTION OF swift build]...: call it after all that may need root, since a build takes minutes.
 # shellcheck disable=SC2120  # swift.sh passes options.
 build_project() {
   if [ -n "${BYZSGD_BUILD:-}" ]; then
     echo "Nothing is built, since BYZSGD_BUILD names $build." >&2
     return
   fi
-  "$root/scripts/setup"
-  # With large pages of memory, the compiler is quicker.
-  GLIBC_TUNABLES=glibc.malloc.hugetlb=1 swift build --package-path "$root" --configuration release "$@" >&2
+  "$root/scripts/build" "$@"
   export BYZSGD_BUILD=$build
 }
 

@@ -1,9 +1,9 @@
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 /// The files of a ConfigMap: the topology as pods see it, the user's Python files, and `launch.files`.

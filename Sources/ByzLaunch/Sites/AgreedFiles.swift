@@ -1,7 +1,7 @@
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 /// What the terms cover of one Python file of a topology: the file, each module that it can import from its directory,

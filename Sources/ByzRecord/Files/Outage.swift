@@ -1,3 +1,4 @@
+import ByzText
 import Foundation
 
 /// A time in which the launcher of a run did not see hosts. Their nodes may have continued.
@@ -28,7 +29,7 @@ public struct Outage: Codable, Equatable, Sendable {
     let what =
       hosts.isEmpty
       ? "the launcher was not running"
-      : "\(hosts.joined(separator: ", ")) \(hosts.count == 1 ? "was" : "were") unreachable"
+      : "\(shortList(hosts)) \(hosts.count == 1 ? "was" : "were") unreachable"
     return "\(began)  \(what) for \(String(format: "%.0f", seconds)) s"
       + (hasRestarted ? "; the nodes there were started again" : hasEnded ? "" : ", until the end")
   }

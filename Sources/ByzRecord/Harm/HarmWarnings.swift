@@ -82,12 +82,6 @@ struct HarmWarnings {
   }
 }
 
-/// The first few `names`, and how many follow.
-func shortList(_ names: [String]) -> String {
-  if names.count <= 5 { return names.joined(separator: ", ") }
-  return "\(names.prefix(4).joined(separator: ", ")) and \(names.count - 4) more"
-}
-
 /// The range of `values`, for example `60 % to 75 %`.
 private func range(of values: [Double], _ text: (Double) -> String) -> String {
   guard let minimum = values.min(), let maximum = values.max() else { return "none" }

@@ -1,5 +1,6 @@
 import ByzMetrics
 import ByzProtocol
+import ByzText
 import ByzTopology
 
 /// The nodes of a run that differ from the others, according to the median of other nodes' observations.
@@ -65,13 +66,11 @@ package struct Outliers {
 // Attackers can cause all of these findings, also about honest workers. So no text may advise a weaker defence, such as
 // another rule or a lower f.
 extension Outliers {
-  /// The summary's warnings, one for a worker. The last of those that the rule has filtered out has the advice for all.
+  /// The summary's warnings: one for each worker, and the advice for all that the rule has filtered out.
   var warnings: [String] {
-    let last = unexpected.last(where: \.isFiltered)?.worker
-    return unexpected.map { finding -> String in
-      guard finding.worker == last, let advice else { return finding.sentence }
-      return "\(finding.sentence); \(run.attackAsCause ?? explanation); \(advice)"
-    }
+    let findings = unexpected.map(\.sentence)
+    guard let advice else { return findings }
+    return findings + ["\(advice); \(run.attackAsCause ?? explanation)"]
   }
 
   /// Why a node without an injected fault may stand out.

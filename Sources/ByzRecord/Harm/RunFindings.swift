@@ -14,7 +14,7 @@ package struct RunFindings {
     let lost = Set((run.summary?.lost ?? []).compactMap { NodeID($0) })
     let useless = run.summary?.uselessModelWarning
     let outliers = Outliers(of: run, summaries: summaries, lost: lost, isModelUseless: useless != nil)
-    let openings = (outliers?.workers ?? []).map(\.opening)
+    let openings = (outliers?.workers ?? []).map(\.opening) + [outliers?.advice].compactMap(\.self)
     // The summary may be from a partner who has removed the warnings about the topology.
     let first = [useless].compactMap(\.self) + run.topology.warnings
     let others = (run.summary?.warnings ?? []).filter { warning in

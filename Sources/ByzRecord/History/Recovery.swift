@@ -1,5 +1,6 @@
 import ByzMetrics
 import ByzProtocol
+import ByzText
 import ByzTopology
 
 /// How often a run has continued from its checkpoints, and why (`Documentation/concepts/recovery.md`).
@@ -69,7 +70,7 @@ public struct Recovery: Codable, Equatable, Sendable {
       let unconfirmed = generation.unconfirmed.sorted { $0.key < $1.key }.map { node, servers in
         "\(node) (only according to \(servers.joined(separator: " and ")))"
       }
-      let claimants = (generation.claimedBy + unconfirmed).joined(separator: ", ")
+      let claimants = shortList(generation.claimedBy + unconfirmed)
       return "generation \(generation.number) followed a stall at step \(generation.step)"
         + (claimants.isEmpty ? "" : "; a restart was claimed by \(claimants)")
     }

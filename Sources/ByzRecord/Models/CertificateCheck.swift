@@ -1,8 +1,8 @@
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
 
 /// What `byzsgd verify` finds out about an exported file. Documentation/guides/certificate.md describes the fields.
 package struct CertificateCheck: Encodable {

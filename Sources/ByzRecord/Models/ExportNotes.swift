@@ -1,5 +1,5 @@
+import ByzPython
 import ByzSystem
-import ByzWorkload
 
 /// What the metadata of an exported file say. Documentation/reference/model-files.md defines them.
 ///

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzText
 import ByzTopology
 import ByzWorkload

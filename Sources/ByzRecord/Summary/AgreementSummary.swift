@@ -131,16 +131,20 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     for (server, count) in failures.sorted(by: { $0.key < $1.key }) {
       sentences.append("\(server) gave up \(count) of its agreements, since votes or vectors did not reach it in time")
     }
-    if fetchedVectors + requestedModels > 0 {
-      sentences.append(
-        "beside the usual traffic, honest nodes passed on \(fetchedVectors) vectors that a server lacked, and "
-          + "requested \(requestedModels) models of which they had only the hash")
-    }
     for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
       let advice = count == 1 ? "" : "; if it is far away, raise quorum.retained_steps"
       sentences.append(
         "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and then counts among the f servers until "
           + "the memories are cleared\(advice)")
+    }
+    return sentences
+  }
+
+  /// A sentence for each counter of rare events that is not 0, without a full stop.
+  package var counterSentences: [String] {
+    var sentences: [String] = []
+    if fetchedVectors + requestedModels > 0 {
+      sentences.append("extra traffic: \(fetchedVectors) vectors relayed, \(requestedModels) models fetched")
     }
     for (server, votes) in counts.lateVotes.sorted(by: { $0.key < $1.key }) {
       let delay = votes.maxMilliseconds.map { "came too late, after up to \($0) ms" } ?? "did not come"

@@ -154,7 +154,7 @@ package struct RunResult: Equatable {
     return reasons.indices.filter { reasons.firstIndex(of: reasons[$0]) == $0 }.map { index in
       let same = nodes.filter { nodeOutcomes[$0]?.reason == reasons[index] }
       let reason = reasons[index].harmless(atMost: NodeOutcome.maxReasonLength)
-      return "\(same.map(\.description).joined(separator: ", ")): \(reason)"
+      return "\(shortList(same.map(\.description))): \(reason)"
     }
   }
 }

@@ -165,7 +165,6 @@ extension RunDirectory {
     summary.traceDigest = traceDigest
     addBestStep(to: &summary, in: topology)
     summary.realSeconds = realSeconds
-    summary.warnings += collectionWarnings(in: topology)
     if topology.settings.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }
     try makingRoom(for: topology.quorums.serverIDs[0], in: topology) { try JSON.write(summary, to: self.summary) }
     return summary
@@ -275,8 +274,10 @@ struct SummaryBuilder {
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers)
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
-      (servers + workers).programWarnings,
       [recovery?.warning, agreement?.warning(after: steps, in: topology)].compactMap(\.self),
+      directory.collectionWarnings(in: topology),
+      // Last, since a Byzantine node chooses these, and a terminal shows only the first warnings.
+      (servers + workers).programWarnings,
     ]
     return RunSummary(
       name: topology.name, outcome: result.outcome, reasons: result.reasons, warnings: warnings.flatMap(\.self),

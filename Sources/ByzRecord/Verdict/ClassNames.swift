@@ -1,3 +1,4 @@
+import ByzPython
 import ByzText
 import ByzTopology
 import ByzWorkload

@@ -1,3 +1,4 @@
+import ByzText
 import Foundation
 
 /// The checks of one choice that a model makes: among its classes, or whether an example has one of its labels.

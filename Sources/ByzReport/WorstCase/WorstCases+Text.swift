@@ -9,11 +9,11 @@ extension WorstCases {
     var lines = [headline, ""]
     for rule in rules {
       let findings = findings(of: rule)
-      let width = findings.map(\.label.count).max() ?? 0
+      let table = TextTable(findings.map { [$0.label, $0.text] })
       lines.append(rule.rule)
-      for (label, text, command) in findings {
-        lines.append("  \(label.padding(toLength: width, withPad: " ", startingAt: 0))  \(text)")
-        if let command { lines.append("    \(command)") }
+      for (finding, row) in zip(findings, table.lines) {
+        lines.append(row)
+        if let command = finding.command { lines.append("    \(command)") }
       }
       lines.append("")
     }

@@ -8,6 +8,13 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
   public let node: NodeID?
   public let message: String
 
+  package init(invariant: Invariant, time: VirtualTime, node: NodeID?, message: String) {
+    self.invariant = invariant
+    self.time = time
+    self.node = node
+    self.message = message
+  }
+
   /// The invariants. `Documentation/internals/simulator.md` says how to add one.
   public enum Invariant: String, CaseIterable, Sendable {
     /// Every step uses vectors of a quorum of distinct senders. Each sent its vector for that step over its own link.

@@ -97,7 +97,7 @@ extension Simulation {
   /// Whether a synchronous step certainly never misses an honest node. This needs a fixed Delta above the longest
   /// possible step, a network with nothing but normal delays and slow nodes, and faults that treat all receivers
   /// alike.
-  static func holdsDelta(_ topology: Topology) -> Bool {
+  package static func holdsDelta(_ topology: Topology) -> Bool {
     let schedule = topology.schedule.scaled(forLocalSteps: topology.training.localSteps)
     let delay = topology.settings.delay
     guard topology.training.mode.isSynchronous,
@@ -118,7 +118,7 @@ extension Simulation {
 
   /// The longest step in milliseconds: a worker requests a model from each server in turn, computes a gradient each
   /// time, and sends its momentum.
-  static func maxStepTime(_ schedule: Schedule, _ quorums: Quorums) -> Double {
+  package static func maxStepTime(_ schedule: Schedule, _ quorums: Quorums) -> Double {
     let hop = schedule.delay.upperBound + 2 * (schedule.slow.values.max() ?? 0)
     return Double(quorums.servers.count + 1) * (2 * hop + 2 * schedule.gradient)
   }
@@ -178,7 +178,7 @@ extension Schedule {
 
   /// The schedule for workers that compute several gradients in a step. `gradient` becomes the slowest one's total
   /// time.
-  func scaled(forLocalSteps localSteps: Int) -> Schedule {
+  package func scaled(forLocalSteps localSteps: Int) -> Schedule {
     var schedule = self
     schedule.gradient = workerGradients.values.reduce(gradient, max) * Double(localSteps)
     return schedule

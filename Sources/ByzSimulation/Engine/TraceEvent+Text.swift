@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzText
 
 /// A line of a readable trace, such as `    12.345 ms  server-2  receives momentum 3 from worker-1`.
 extension TraceEvent: CustomStringConvertible {
@@ -6,9 +7,8 @@ extension TraceEvent: CustomStringConvertible {
     let whole = time.microseconds / 1000
     let fraction = time.microseconds % 1000
     let digits = "\(whole).\(String(repeating: "0", count: 3 - "\(fraction)".count))\(fraction)"
-    let padding = String(repeating: " ", count: max(0, 10 - digits.count))
     let name = "\(node)"
-    return "\(padding)\(digits) ms  \(name)\(String(repeating: " ", count: max(1, 10 - name.count)))\(what)"
+    return "\(digits.padded(to: 10, .right)) ms  \(name.padded(to: 9)) \(what)"
   }
 }
 

@@ -1,5 +1,6 @@
 import ByzFields
 import ByzProtocol
+import ByzPython
 import ByzReport
 import ByzSystem
 import ByzText

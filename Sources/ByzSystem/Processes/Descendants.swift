@@ -17,8 +17,9 @@ package enum Descendants {
   package static var processorSeconds: Double {
     var ended = rusage()
     getrusage(__rusage_who_t(RUSAGE_CHILDREN.rawValue), &ended)
-    let times = [ended.ru_utime, ended.ru_stime].map { Double($0.tv_sec) + Double($0.tv_usec) * 1e-6 }
-    return times.reduce(0, +) + identifiers(of: getpid()).map(processorSeconds).reduce(0, +)
+    func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) * 1e-6 }
+    return seconds(ended.ru_utime) + seconds(ended.ru_stime)
+      + identifiers(of: getpid()).map(processorSeconds).reduce(0, +)
   }
 
   private static func children(of process: pid_t) -> [pid_t] {

@@ -1,8 +1,8 @@
 import ByzFields
 import ByzKeys
 import ByzProtocol
+import ByzPython
 import ByzText
-import ByzWorkload
 
 enum NodeKey: String, CaseIterable {
   case id, host, address, bind, proxy

@@ -2,6 +2,7 @@ import ByzAggregation
 import ByzFields
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzText
 import ByzWorkload
 

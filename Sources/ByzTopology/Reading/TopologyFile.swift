@@ -1,6 +1,6 @@
 import ByzFields
+import ByzPython
 import ByzText
-import ByzWorkload
 import Foundation
 
 extension Topology {

@@ -1,6 +1,7 @@
 import ByzFields
 import ByzKeys
 import ByzProtocol
+import ByzPython
 import ByzWorkload
 import Foundation
 import Yams

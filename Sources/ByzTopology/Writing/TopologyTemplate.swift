@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzFields
+import ByzPython
 import ByzText
 import ByzWorkload
 

@@ -22,9 +22,6 @@ public enum AnalyticProblem: Workload {
     }
   }
 
-  /// Nil, since it is built in.
-  public var python: PythonModel? { nil }
-
   /// The source of gradients. A logistic problem must have at least as many examples as the run has workers.
   public func gradientSource(of worker: Int, in run: WorkloadRun) -> any GradientSource {
     switch self {

@@ -6,7 +6,7 @@ public final class CommonExamples: Sendable {
 
   private let loaded = Mutex<[String: Examples]>([:])
   /// Tells this simulation from all others, so that a private program finds its accounts again after a restart.
-  let session = String(UInt64.random(in: 0...UInt64.max))
+  package let session = String(UInt64.random(in: 0...UInt64.max))
 
   /// An empty cache.
   public init() {}

@@ -33,9 +33,6 @@ extension NeuralNetwork: Workload {
   /// The tensors of the architecture.
   public var tensors: [ParameterShape] { architecture.parameters }
 
-  /// Nil, since it is built in.
-  public var python: PythonModel? { nil }
-
   /// The source of gradients on mini-batches of the worker's share.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     if !run.staysAtSite { try Ledger.admit(nil) }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzLaunch
+import ByzPython
 import ByzReport
 import ByzTopology
 import ByzWorkload

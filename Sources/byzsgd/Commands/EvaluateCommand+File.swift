@@ -1,6 +1,7 @@
 import ByzCommandLine
 import ByzFields
 import ByzNumerics
+import ByzPython
 import ByzRecord
 import ByzText
 import ByzTopology

@@ -47,9 +47,7 @@ struct FaultsCommand: Command {
     let nameWidth = FaultCatalogue.all.map(\.name.count).max() ?? 0
     let groups = FaultCatalogue.groups.compactMap { group -> String? in
       let listed = group.faults.filter { all || Self.common.contains($0.name) }
-      let lines = listed.map { fault in
-        "  \(fault.name)\(String(repeating: " ", count: nameWidth - fault.name.count))  \(fault.summary)"
-      }
+      let lines = TextTable(listed.map { [$0.name.padded(to: nameWidth), $0.summary] }).lines
       return lines.isEmpty ? nil : (["\(group.title):"] + lines).joined(separator: "\n")
     }
     let next = """

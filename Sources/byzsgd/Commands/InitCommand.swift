@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzPython
 import ByzText
 import ByzRecord
 import ByzTopology

@@ -34,23 +34,30 @@ struct LaunchCommand: Command {
     help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
   var topology: String
 
-  @Option(help: "Run the nodes on other hosts, over ssh or slurm.")
-  var over: RemoteShell.Kind?
+  struct Remote: ParsableArguments {
+    @Option(help: "Run the nodes on other hosts, over ssh or slurm.")
+    var over: RemoteShell.Kind?
+  }
 
-  @Option(help: "Run only the nodes with this site or host. The other sites launch theirs.")
-  var site: String?
+  struct Selection: ParsableArguments {
+    @Option(help: "Run only the nodes with this site or host. The other sites launch theirs.")
+    var site: String?
+  }
 
-  @OptionGroup var destination: RunDirectoryOption
-
+  @OptionGroup(title: OptionHeading.output) var destination: RunDirectoryOption
+  @OptionGroup(title: OptionHeading.hosts) var remote: Remote
+  @OptionGroup(title: OptionHeading.site) var selection: Selection
   @OptionGroup var options: LaunchOptions
-
   @OptionGroup var launcher: LauncherOption
+
+  var over: RemoteShell.Kind? { remote.over }
+  var site: String? { selection.site }
 
   func validate() throws {
     if site != nil && over != nil {
       throw ValidationError("--site cannot be combined with --over; run it on the host of the site's nodes")
     }
-    if site == nil && options.compareAlone { throw ValidationError("--compare-alone needs --site") }
+    if site == nil && options.verdict.compareAlone { throw ValidationError("--compare-alone needs --site") }
     try options.hosts.check(over: over)
   }
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzText
 import ByzWorkload

@@ -5,6 +5,7 @@ import ByzLaunch
 import ByzNode
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText

@@ -63,7 +63,7 @@ struct StoppedRun {
   /// - Parameter path: the topology with which the run continues; nil for its own.
   func resume(with path: String?, _ options: LaunchOptions) throws -> Int32 {
     try checkingUsage { try options.hosts.check(over: record?.shell) }
-    try require(!options.compareAlone || directory.site != nil, "--compare-alone needs a run of launch --site")
+    try require(!options.verdict.compareAlone || directory.site != nil, "--compare-alone needs a run of launch --site")
     let overrides = options.overrides
     let wanted =
       try path.map(overrides.read)
@@ -75,7 +75,7 @@ struct StoppedRun {
     if wanted.isDescribed { try checkContinuation(with: wanted) }
     if let summary = try completedSummary(for: wanted, options) {
       let mayValidate = directory.site != nil && topology.training.privacy != nil && !options.code.files.isEmpty
-      if options.compareAlone || mayValidate { try completeVerdict(options) }
+      if options.verdict.compareAlone || mayValidate { try completeVerdict(options) }
       return try options.terminal.report(summary, directory)
     }
     var launch = options
@@ -98,7 +98,7 @@ struct StoppedRun {
     SiteMeasurement(
       topology: permitted, directory: directory, nodes: directory.ownNodes(in: topology), display: display
     )
-    .complete(comparesAlone: options.compareAlone)
+    .complete(comparesAlone: options.verdict.compareAlone)
   }
 
   /// The summary of the run; nil unless it has completed all steps.

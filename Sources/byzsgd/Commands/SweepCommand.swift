@@ -1,11 +1,11 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzLaunch
+import ByzPython
 import ByzRecord
 import ByzSweep
 import ByzSystem
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 struct SweepCommand: Command {

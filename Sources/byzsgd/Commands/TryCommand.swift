@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzFields
+import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSimulation

@@ -83,7 +83,7 @@ extension RunLaunch {
     ] {
       arguments += [name, value]
     }
-    if let metrics = options.metrics { arguments += ["--metrics", "\(metrics)"] }
+    if let metrics = options.monitoring.metrics { arguments += ["--metrics", "\(metrics)"] }
     arguments += options.views.page ? ["--page"] : []
     if let path = options.views.tensorboard { arguments += ["--tensorboard", RunDirectory.absolute(path)] }
     arguments += (options.terminal.quiet ? ["--quiet"] : []) + (options.terminal.json ? ["--json"] : [])

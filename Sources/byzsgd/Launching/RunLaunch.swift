@@ -2,6 +2,7 @@ import ByzCommandLine
 import ByzFields
 import ByzKeys
 import ByzLaunch
+import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSystem
@@ -42,7 +43,7 @@ struct RunLaunch {
   }
 
   var policy: StartPolicy {
-    StartPolicy(isResuming: isResuming, restarts: !options.noRestart, metrics: options.metrics)
+    StartPolicy(isResuming: isResuming, restarts: !options.noRestart, metrics: options.monitoring.metrics)
   }
 
   func run() throws -> Int32 {
@@ -89,7 +90,7 @@ struct RunLaunch {
       topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
     }
     if let previous { try checkChanges(from: previous, to: topology) }
-    guard let metrics = options.metrics else { return topology }
+    guard let metrics = options.monitoring.metrics else { return topology }
     try require(
       topology.quorums.servers.indexLimit <= StartPolicy.maxServers
         && Int(metrics.port) + StartPolicy.maxServers + topology.quorums.workers.indexLimit <= 65_536,
@@ -156,7 +157,7 @@ struct RunLaunch {
       SiteMeasurement(
         topology: topology, directory: directory, nodes: directory.ownNodes(in: topology), display: display
       )
-      .complete(comparesAlone: options.compareAlone)
+      .complete(comparesAlone: options.verdict.compareAlone)
     }
     let status = try options.terminal.report(summary, directory)
     if directory.site != nil, summary.outcome == .failed,

@@ -1,6 +1,7 @@
 import ByzCommandLine
 import ByzNode
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSimulation
 import ByzSystem

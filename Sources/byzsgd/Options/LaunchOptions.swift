@@ -2,35 +2,44 @@ import ArgumentParser
 import ByzCommandLine
 import ByzWeb
 
+/// The headings of the options in the help of `launch` and `resume`.
+enum OptionHeading {
+  static let topology = "Topology and faults"
+  static let output = "Output"
+  static let hosts = "Several hosts"
+  static let site = "One site of several"
+}
+
 /// The options of `launch` and `resume`.
 struct LaunchOptions: ParsableArguments {
-  @OptionGroup var overrides: TopologyOverrides
+  struct Verdict: ParsableArguments {
+    @Flag(help: "After the run, repeat the training with this site alone, and compare in the verdict.")
+    var compareAlone = false
+  }
+
+  struct Monitoring: ParsableArguments {
+    @Option(
+      help: """
+        Serve metrics for Prometheus at PORT or ADDRESS:PORT. server-i uses PORT + i, and worker-i uses PORT + 100 + i.
+        """)
+    var metrics: WebAddress?
+  }
 
   @OptionGroup var arguments: ProgramArguments
-
-  @OptionGroup var code: CodeOption
+  @OptionGroup(title: OptionHeading.topology) var overrides: TopologyOverrides
+  @OptionGroup(title: OptionHeading.topology) var code: CodeOption
+  @OptionGroup(title: OptionHeading.output) var terminal: TerminalOptions
+  @OptionGroup(title: OptionHeading.output) var views: ViewOptions
+  @OptionGroup(title: OptionHeading.output) var monitoring: Monitoring
+  @OptionGroup(title: OptionHeading.hosts) var hosts: HostOptions
+  @OptionGroup(title: OptionHeading.site) var verdict: Verdict
 
   @Flag(help: "Do not restart nodes that were killed.")
   var noRestart = false
 
-  @Flag(help: "For one site: after the run, repeat the training with this site alone, and compare in the verdict.")
-  var compareAlone = false
-
-  @Option(
-    help: """
-      Serve metrics for Prometheus at PORT or ADDRESS:PORT. server-i uses PORT + i, and worker-i uses PORT + 100 + i.
-      """)
-  var metrics: WebAddress?
-
   /// Whether to end with a report, and with what to try next. `scripts/run` passes it.
   @Flag(help: .private)
   var suggestNext = false
-
-  @OptionGroup var terminal: TerminalOptions
-
-  @OptionGroup var views: ViewOptions
-
-  @OptionGroup var hosts: HostOptions
 
   /// The values of `--set`, and what follows `--`.
   var assignments: [String] { overrides.fields.assignments + arguments.assignments }

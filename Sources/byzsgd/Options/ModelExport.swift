@@ -1,5 +1,6 @@
 import ByzCommandLine
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzText
 import ByzTopology

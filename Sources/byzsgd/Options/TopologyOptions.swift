@@ -13,8 +13,6 @@ struct TopologyOverrides: ParsableArguments {
         + "makes a node honest. Repeatable.", valueName: "node=fault"))
   var faults: [String] = []
 
-  var isEmpty: Bool { fields.assignments.isEmpty && faults.isEmpty }
-
   /// Never executes code that the topology names.
   func read(_ path: String) throws -> Topology {
     try checkingUsage { try TopologyFile(path: path).read(overriding: fields.assignments, faults: faults) }

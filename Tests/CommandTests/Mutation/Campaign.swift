@@ -3,6 +3,9 @@ import ByzProtocol
 import ByzTransport
 import Foundation
 import Synchronization
+import TestSupport
+
+@testable import CommandSupport
 
 /// Peers that run plans against the nodes of a run, several in parallel.
 final class Campaign: Sendable {
@@ -18,7 +21,7 @@ final class Campaign: Sendable {
     /// - Parameter name: distinguishes journals with the same seed.
     init(_ name: String) {
       let environment = ProcessInfo.processInfo.environment
-      seed = environment["BYZSGD_MUTATION_SEED"].flatMap { UInt64($0) } ?? .random(in: 0..<1_000_000)
+      seed = testSeed
       seconds = environment["BYZSGD_MUTATION_SECONDS"].flatMap { Int($0) } ?? 6
       journal = "\(NSTemporaryDirectory())byzsgd-mutation-\(seed)-\(name).txt"
       connections = environment["BYZSGD_MUTATION_CONNECTIONS"].map { $0.split(separator: ",").compactMap { Int($0) } }

@@ -1,11 +1,12 @@
 import ByzKeys
 import ByzProtocol
 import Foundation
-import TestSupport
 import Testing
 
+@testable import CommandSupport
+
 /// Attacks by peers with valid keys that once ended nodes, each as a fixed sequence.
-@Suite(.tier(.commands), .serialized) struct KnownHolesTests {
+@Suite(.serialized) struct KnownHolesTests {
   /// A model whose vectors take 80 kB.
   private let victims: Victims
 

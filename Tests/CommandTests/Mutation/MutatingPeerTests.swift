@@ -1,14 +1,15 @@
 import Foundation
-import TestSupport
 import Testing
+
+@testable import CommandSupport
 
 /// Peers with random actions, with valid keys or on unprotected links. All honest nodes must survive.
 ///
 /// To run longer, or to repeat a failure:
 ///
 ///     BYZSGD_MUTATION_SECONDS=3600 scripts/test commands --filter MutatingPeerTests
-///     BYZSGD_MUTATION_SEED=123 BYZSGD_MUTATION_CONNECTIONS=45 scripts/test commands --filter MutatingPeerTests
-@Suite(.tier(.commands), .serialized) struct MutatingPeerTests {
+///     BYZSGD_SEED=123 BYZSGD_MUTATION_CONNECTIONS=45 scripts/test commands --filter MutatingPeerTests
+@Suite(.serialized) struct MutatingPeerTests {
   @Test(arguments: [true, false]) func serversSurviveDialingPeers(hasKeys: Bool) throws {
     try survives("dialing", maxOpen: 40, hasKeys: hasKeys) { campaign, _ in campaign.dial() }
   }

@@ -4,6 +4,8 @@ import ByzProtocol
 import ByzTransport
 import Glibc
 
+@testable import CommandSupport
+
 /// Runs a plan on one connection.
 struct PlanRunner {
   let plan: Plan

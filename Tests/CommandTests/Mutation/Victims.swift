@@ -6,6 +6,8 @@ import ByzTransport
 import Foundation
 import TestSupport
 
+@testable import CommandSupport
+
 /// A run over TCP with honest nodes as real processes. The test plays the others.
 final class Victims {
   /// The nodes that the test plays: no more than may be Byzantine.

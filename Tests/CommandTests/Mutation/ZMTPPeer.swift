@@ -1,5 +1,7 @@
 import ByzKeys
 
+@testable import CommandSupport
+
 /// One end of a ZMTP 3.1 connection (ZeroMQ RFC 37), with or without CURVE (RFC 26). Unlike libzmq, it can also send
 /// invalid data.
 final class ZMTPPeer {

@@ -3,6 +3,7 @@ import ByzProtocol
 import ByzSystem
 import Foundation
 
+@testable import ByzPython
 @testable import ByzRecord
 @testable import ByzTopology
 @testable import ByzWorkload

@@ -11,11 +11,13 @@ extension FuzzTarget {
   static let topology = FuzzTarget(name: "topology", seeds: { try texts(in: "topologies") + [Array(listed.utf8)] }) {
     input in
     guard let text = String(validating: input, as: UTF8.self) else { return }
+    // A report reads all Python files beside the topology's program, so this is not in the clone.
+    let file = "/nonexistent/topology.yaml"
     let topology: Topology
     do throws(TopologyError) {
-      topology = try Topology(yaml: text, file: "topology.yaml")
+      topology = try Topology(yaml: text, file: file)
     } catch {
-      return try check(error, in: ["topology.yaml"])
+      return try check(error, in: [file])
     }
     let yaml = topology.yaml
     do {
@@ -26,8 +28,8 @@ extension FuzzTarget {
     } catch let error as TopologyError {
       throw Finding(description: "\(error)\nfor the topology\n\(yaml)")
     }
-    try demand(!TopologyReport(topology, file: "topology.yaml").text.isEmpty, "the report is empty")
-    try demand(!TopologyReport(topology, file: "topology.yaml").overview.isEmpty, "the overview is empty")
+    try demand(!TopologyReport(topology, file: file).text.isEmpty, "the report is empty")
+    try demand(!TopologyReport(topology, file: file).overview.isEmpty, "the overview is empty")
   }
 
   /// The text of a grid, always for the same topology.

@@ -51,7 +51,7 @@ class Search(unittest.TestCase):
         self.set(PATH=str(self.root / "links"))
         self.assertEqual((search.executable(), search.library()), (program, f"{self.root}/bin/lib/libbyzsgd-rules.so"))
 
-        self.install_at("build/byzsgd_ByzWorkload.resources/Python/byzsgd")
+        self.install_at("build/byzsgd_ByzPython.resources/Python/byzsgd")
         built = self.make("build/byzsgd"), self.make("build/libbyzsgd-rules.so")
         self.assertEqual((search.executable(), search.library()), built)
 

@@ -236,7 +236,7 @@ class Draw:
 
 class Aggregation(unittest.TestCase):
     def test_drawn_calls(self):
-        first = random.randrange(1 << 32)
+        first = int(os.environ.get("BYZSGD_SEED", 1))
         failures = []
 
         def run(thread):

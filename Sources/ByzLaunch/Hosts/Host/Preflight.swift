@@ -1,6 +1,7 @@
 import ByzAdversary
 import ByzAggregation
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText

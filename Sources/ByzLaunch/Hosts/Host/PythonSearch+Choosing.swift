@@ -1,7 +1,7 @@
 import ByzFields
+import ByzPython
 import ByzSystem
 import ByzText
-import ByzWorkload
 import Foundation
 
 extension PythonSearch {

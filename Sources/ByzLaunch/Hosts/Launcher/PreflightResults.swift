@@ -47,12 +47,7 @@ package struct PreflightResults: CustomStringConvertible {
       }
     }
     rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
-    let widths = (0..<2).map { column in rows.map { $0[column].count }.max() ?? 0 }
-    let lines = rows.map { row -> String in
-      let cells = zip(row, widths).filter { $1 > 0 }.map { $0 + String(repeating: " ", count: $1 - $0.count) }
-      return "  " + (cells + [row[2]]).joined(separator: "  ")
-    }
-    return (lines + advice).joined(separator: "\n")
+    return (TextTable(rows).lines + advice).joined(separator: "\n")
   }
 }
 

@@ -22,7 +22,7 @@ package struct ProgramBundle: Sendable {
   /// - Parameter path: the running program.
   package static func make(of path: String) throws -> ProgramBundle {
     let libraries = loadedLibraries().filter { !systemLibraries.contains(URL(filePath: $0).lastPathComponent) }
-    let resources = URL(filePath: path).deletingLastPathComponent().path + "/byzsgd_ByzWorkload.resources"
+    let resources = URL(filePath: path).deletingLastPathComponent().path + "/byzsgd_ByzPython.resources"
     // Excludes compiled Python files: they change without a new version.
     let python = try FileManager.default.subpathsOfDirectory(atPath: resources).filter { $0.hasSuffix(".py") }.sorted()
       .map { "\(resources)/\($0)" }
@@ -37,7 +37,7 @@ package struct ProgramBundle: Sendable {
     let name = String(sha256(of: digests).hexadecimal.prefix(16))
     let archive = HostPaths.cache.appending(path: "\(name).tar.gz")
     if !FileManager.default.fileExists(atPath: archive.path) {
-      try pack(["byzsgd": path, "byzsgd_ByzWorkload.resources": resources], libraries, into: archive)
+      try pack(["byzsgd": path, "byzsgd_ByzPython.resources": resources], libraries, into: archive)
     }
     return ProgramBundle(name: name, archive: try Data(contentsOf: archive, options: .alwaysMapped))
   }

@@ -1,5 +1,6 @@
 import ByzFields
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSystem
@@ -126,13 +127,10 @@ package struct Upload {
   }
 
   private static func table(of files: [PythonNeeds.File], atMost maxCount: Int) -> String {
-    let rows = files.prefix(maxCount).map { file in
-      let text = size(file.bytes)
-      return String(repeating: " ", count: max(0, 10 - text.count))
-        + "\(text)  \(RunDirectory.shown(file.path).harmless)"
-    }
+    let rows = files.prefix(maxCount).map { [size($0.bytes), RunDirectory.shown($0.path).harmless] }
+    let table = TextTable(rows) { $0 == 0 ? .right : .left }
     let rest = files.count > maxCount ? ["  and \(files.count - maxCount) more"] : []
-    return (rows + rest).joined(separator: "\n")
+    return (table.lines + rest).joined(separator: "\n")
   }
 }
 

@@ -1,0 +1,220 @@
+import ByzSystem
+import ByzText
+import CProcess
+import Foundation
+
+/// A Python process that runs a program. It ends when this object or this process ends.
+final class PythonProcess {
+  /// The memory file that both processes map.
+  let memory: Int32
+  private let program: String
+  private let socket: Int32
+  private let process: ChildProcess
+  private var received = Data()
+  /// Whether the program accepts requests with a `Descent`. That may differ between the nodes of a run.
+  private(set) var descends = false
+  /// Whether the program obeys `PrivateRun` and `Balance`. Another one would ignore them.
+  private(set) var protects = false
+  /// Whether the program may have test data, and validation data.
+  private(set) var tests = true
+  private(set) var validates = false
+
+  private struct Greeting: Encodable {
+    let version = 1
+    let seed: UInt64
+    var initialModel: String?
+    var app: FlowerSite?
+  }
+
+  private struct ErrorReply: Decodable {
+    let error: String
+    let final: Bool?
+    let continues: Bool?
+  }
+
+  private struct Introduction: Decodable {
+    let trained: PythonDescription
+    let descends, protects, tests, validates: Bool
+
+    private enum Key: CodingKey { case descends, protects, tests, validates }
+
+    init(from decoder: any Decoder) throws {
+      trained = try PythonDescription(from: decoder)
+      let fields = try decoder.container(keyedBy: Key.self)
+      descends = try fields.decodeIfPresent(Bool.self, forKey: .descends) ?? false
+      protects = try fields.decodeIfPresent(Bool.self, forKey: .protects) ?? false
+      tests = try fields.decodeIfPresent(Bool.self, forKey: .tests) ?? true
+      validates = try fields.decodeIfPresent(Bool.self, forKey: .validates) ?? false
+    }
+  }
+
+  /// Starts the program at `path` with `options`, and waits for its description, which takes some seconds.
+  static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (
+    PythonProcess, PythonDescription
+  ) {
+    try PermittedCode.check(path)
+    let process = try PythonProcess(path, options)
+    let greeting = Greeting(seed: seed, initialModel: options.initialModel, app: options.site)
+    let answer: Introduction = try process.ask(greeting)
+    if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
+    process.descends = answer.descends
+    process.protects = answer.protects
+    process.tests = answer.tests
+    process.validates = answer.validates
+    return (process, answer.trained)
+  }
+
+  static func startForFunctions() throws -> PythonProcess {
+    let process = try PythonProcess("--functions", called: "Python")
+    let _: PythonAcknowledgement = try process.ask(Greeting(seed: 0))
+    return process
+  }
+
+  /// - Parameter name: the program's name in errors, if that is not its path.
+  private init(_ path: String, _ options: ProgramOptions = ProgramOptions(), called name: String? = nil) throws {
+    program = name ?? path
+    var ends: [Int32] = [0, 0]
+    let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
+    memory = byz_open_memory()
+    guard memory >= 0, socketpair(AF_UNIX, kind, 0, &ends) == 0 else {
+      throw PythonError(
+        program: path, problem: "cannot create its socket and memory: \(String(cString: strerror(errno)))")
+    }
+    defer { close(ends[1]) }
+    socket = ends[0]
+    process = try ChildProcess(
+      "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)",
+      Self.withoutOwnLibraries + Self.setting(processes: options.processes)
+        + Self.setting(threads: options.site?.threads)
+        + [Self.interpreter, try Self.package(), path] + options.arguments, input: ends[1], output: memory,
+      errorOutput: STDERR_FILENO)
+  }
+
+  var isRunning: Bool {
+    process.reap()
+    return process.isRunning
+  }
+
+  /// Why it ended; nil if it runs, or has ended without an error.
+  var failure: PythonError? {
+    guard !isRunning, process.exitReason != .exited(0) else { return nil }
+    // The program may have reported an exception.
+    do { let _: PythonAcknowledgement = try Self.answer(in: try readLine(), of: program) } catch { return error }
+    return error("its process \(process)")
+  }
+
+  deinit {
+    process.kill()
+    close(socket)
+    close(memory)
+  }
+
+  /// The Python interpreter: BYZSGD_PYTHON, or that of an active virtual environment, or the first one in PATH.
+  static var interpreter: String {
+    let environment = ProcessInfo.processInfo.environment
+    return environment["BYZSGD_PYTHON"] ?? environment["VIRTUAL_ENV"].map { "\($0)/bin/python3" } ?? "python3"
+  }
+
+  private static func executableDirectory() throws -> String {
+    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+    return URL(filePath: program).deletingLastPathComponent().path
+  }
+
+  /// A command that hides from Python the libraries that were copied to this host with the executable.
+  static var withoutOwnLibraries: [String] {
+    guard let directory = try? executableDirectory(), let path = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]
+    else { return [] }
+    return command(removing: "\(directory)/lib", fromLibraryPath: path)
+  }
+
+  /// A command that leaves the host's own part of LD_LIBRARY_PATH, which CUDA and environment modules need.
+  static func command(removing own: String, fromLibraryPath path: String) -> [String] {
+    if path == own { return ["env", "--unset=LD_LIBRARY_PATH"] }
+    return path.hasPrefix("\(own):") ? ["env", "LD_LIBRARY_PATH=\(path.dropFirst(own.count + 1))"] : []
+  }
+
+  /// A command that tells the package the number of ranks. Only the topology decides it.
+  private static func setting(processes: Int?) -> [String] {
+    let name = "BYZSGD_PROCESSES"
+    return processes.map { ["env", "\(name)=\($0)"] } ?? (getenv(name) == nil ? [] : ["env", "--unset=\(name)"])
+  }
+
+  /// A command that limits the threads of numerical libraries, unless the user has done so.
+  private static func setting(threads: Int?) -> [String] {
+    guard let threads, getenv("OMP_NUM_THREADS") == nil else { return [] }
+    return ["env", "OMP_NUM_THREADS=\(threads)"]
+  }
+
+  static func package() throws -> String {
+    let package = try executableDirectory() + "/byzsgd_ByzPython.resources/Python/byzsgd"
+    guard FileManager.default.fileExists(atPath: package) else {
+      throw PythonError(
+        program: package,
+        problem: "is missing; copy the directory byzsgd_ByzPython.resources together with the program")
+    }
+    return package
+  }
+
+  func ask<Answer: Decodable>(_ request: some Encodable) throws -> Answer {
+    let encoder = JSONEncoder()
+    encoder.keyEncodingStrategy = .convertToSnakeCase
+    try write(try encoder.encode(request) + Data("\n".utf8))
+    return try Self.answer(in: try readLine(), of: program)
+  }
+
+  static func answer<Answer: Decodable>(in line: Data, of program: String) throws(PythonError) -> Answer {
+    if let failure = try? JSONDecoder().decode(ErrorReply.self, from: line) {
+      throw PythonError(
+        program: program, problem: failure.error, isFinal: failure.final ?? false, continues: failure.continues ?? false
+      )
+    }
+    if let answer = try? JSONDecoder().decode(Answer.self, from: line) { return answer }
+    let text = String(decoding: line.prefix(200), as: UTF8.self).harmless
+    throw PythonError(program: program, problem: "invalid answer '\(text)'")
+  }
+
+  private func write(_ data: Data) throws {
+    var rest = data[...]
+    while !rest.isEmpty {
+      let count = rest.withUnsafeBytes { send(socket, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+      if count < 0 && errno == EINTR { continue }
+      guard count > 0 else { throw death() }
+      rest = rest.dropFirst(count)
+    }
+  }
+
+  private func readLine() throws(PythonError) -> Data {
+    while true {
+      if let end = received.firstIndex(of: UInt8(ascii: "\n")) {
+        defer { received = Data(received[(end + 1)...]) }
+        return Data(received[..<end])
+      }
+      var buffer = [UInt8](repeating: 0, count: 1 << 16)
+      // A child of the program, such as one that loads data, keeps the socket open after the program died.
+      var event = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
+      if poll(&event, 1, 500) < 1, isRunning { continue }
+      let count = recv(socket, &buffer, buffer.count, Int32(MSG_DONTWAIT))
+      if count < 0 && errno == EINTR { continue }
+      guard count > 0 else { throw death() }
+      received += buffer[..<count]
+    }
+  }
+
+  private func death() -> PythonError {
+    process.wait(atMostMilliseconds: 2_000)
+    var death = error(
+      process.exitReason == .exited(127) ? "cannot start \(Self.interpreter)" : "its process \(process)")
+    death.hasDied = true
+    death.wasKilled = process.exitReason == .signalled(SIGKILL)
+    // The status of `restart` in _node/sharing.py.
+    if process.exitReason == .exited(75), getenv("BYZSGD_SHARED_PROCESS") != nil {
+      death = error("the process that it shares with other workers has ended")
+      death.hasLostSharedProcess = true
+    }
+    return death
+  }
+
+  private func error(_ problem: String) -> PythonError { PythonError(program: program, problem: problem) }
+}
+
+struct PythonAcknowledgement: Decodable {}

@@ -1,0 +1,64 @@
+import ByzProtocol
+
+extension Sequence {
+  /// The elements with equal keys together, in the order in which the keys first occur.
+  func grouped<Key: Hashable>(by key: (Element) -> Key) -> [[Element]] {
+    Dictionary(grouping: enumerated()) { key($0.element) }.values
+      .sorted { $0[0].offset < $1[0].offset }
+      .map { $0.map(\.element) }
+  }
+}
+
+/// A list such as `server-4, worker-0 to 5, 9 and 31 more`.
+///
+/// - Parameter width: the maximum number of characters. The first range is named even if it does not fit.
+func nodeRanges(_ nodes: [NodeID], width: Int = 60) -> String {
+  var ranges: [[NodeID]] = []
+  for node in Set(nodes).sorted() {
+    if ranges.last?.last == NodeID(node.role, node.index - 1) {
+      ranges[ranges.count - 1].append(node)
+    } else {
+      ranges.append([node])
+    }
+  }
+  var names: [String] = []
+  var role: Role?
+  var unnamed = ranges.joined().count
+  var longestFit: String?
+  for range in ranges.prefix(width) {
+    let first = range[0].role == role ? "\(range[0].index)" : "\(range[0])"
+    let last = range[range.count - 1].index
+    names.append(range.count == 1 ? first : range.count == 2 ? "\(first), \(last)" : "\(first) to \(last)")
+    role = range[0].role
+    unnamed -= range.count
+    let text = names.joined(separator: ", ") + (unnamed > 0 ? " and \(unnamed) more" : "")
+    if text.count <= width || longestFit == nil { longestFit = text }
+  }
+  return longestFit ?? ""
+}
+
+extension [String] {
+  /// These sentences, of which three or more that differ only in their numbers become one: the first, followed by the
+  /// nodes that the others are about.
+  var groupingSimilar: [String] {
+    let groups = grouped { sentence in sentence.filter { !$0.isNumber && $0 != "." } }
+    return groups.flatMap { similar -> [String] in
+      guard similar.count >= 3 else { return similar }
+      let subjects = similar.compactMap(\.firstNode)
+      guard Set(subjects).count == similar.count else { return ["\(similar[0]) (and \(similar.count - 1) similar)"] }
+      return ["\(similar[0]) (similar for \(nodeRanges([NodeID](subjects.dropFirst()))))"]
+    }
+  }
+
+  /// The first `maxCount` lines, and one that counts the others.
+  func limited(to maxCount: Int) -> [String] {
+    count <= maxCount + 1 ? self : prefix(maxCount) + ["and \(count - maxCount) more: see summary.json"]
+  }
+}
+
+extension String {
+  /// The first node that this sentence names.
+  fileprivate var firstNode: NodeID? {
+    split { " ,:;".contains($0) }.lazy.compactMap { NodeID($0) }.first
+  }
+}

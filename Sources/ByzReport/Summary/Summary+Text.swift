@@ -1,0 +1,212 @@
+import ByzProtocol
+import ByzRecord
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+extension RunSummary {
+  /// Prints the summary on standard output, as JSON or text.
+  public func print(asJSON: Bool, directory: RunDirectory) throws {
+    try StandardOutput.write(asJSON ? JSON.text(of: self) : Data("\(text(directory: directory))\n".utf8))
+  }
+
+  /// The number of columns of the text.
+  private static let width = 100
+  /// How many entries each of its lists shows.
+  private static let maxEntries = 5
+
+  /// The summary for a terminal. Its length does not grow with the number of nodes.
+  package func text(directory: RunDirectory) -> String {
+    func shortened(_ sentences: [String]) -> [String] { sentences.groupingSimilar.limited(to: Self.maxEntries) }
+    let topology = try? directory.readTopology()
+    var lines = [headline]
+    if let site { lines.append("  \(viewSentence(of: site))") }
+    lines += shortened(reasons).map { "  \($0)" }
+    lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
+    if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
+    lines += validationLines(in: topology) + outageLines + recoveryLines
+    lines += shortened((convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") })
+    lines += shortened(fallbackLines) + agreementLines.groupingSimilar
+    if let best, best.step != steps {
+      lines.append(
+        "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
+    }
+    lines += warnings.groupingSimilar.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }
+    if let traceDigest { lines.append("trace digest: \(traceDigest)") }
+    // Paths are not wrapped, since people and programs copy them.
+    let paths = outputLines(in: directory) + ["run directory: \(RunDirectory.shown(directory.path))"]
+    return (lines.map(Self.fitted) + paths.map { $0.harmless(atMost: 4_000) }).joined(separator: "\n")
+  }
+
+  /// Sanitizes and wraps `text`, which may come from another organisation's run.
+  private static func fitted(_ text: String) -> String {
+    text.split(separator: "\n", omittingEmptySubsequences: false).map { untrusted in
+      let line = String(untrusted).harmless(atMost: 4_000)
+      if line.count <= width { return line }
+      return line.wrapped(to: width, after: line.hasPrefix("  ") ? "  " : "", indentation: 4)
+    }.joined(separator: "\n")
+  }
+
+  /// What it means that the rule has used workers with an injected attack; nil if it has used none.
+  private func acceptedAttackersLine(in topology: Topology) -> String? {
+    let used = workers.filter { ($0.selected ?? 0) > 0 }.compactMap { NodeID($0.id) }
+    let attackers = used.filter { topology.faults[$0]?.forgesVectors(by: steps) == true }
+    if attackers.isEmpty { return nil }
+    let meaning =
+      topology.boundsInjectedAttacks
+      ? "it limits the harm, but cannot prevent all of it"
+      : "in this run, nothing is proven to limit the harm"
+    return "the rule accepted the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers)): \(meaning)"
+  }
+
+  /// Where a Flower app has written its files; empty if no honest worker has such files here.
+  package func outputLines(in directory: RunDirectory) -> [String] {
+    let paths = workers.filter(\.honest).compactMap { NodeID($0.id) }.map(directory.output)
+      .filter { (try? FileManager.default.contentsOfDirectory(atPath: $0))?.isEmpty == false }
+    guard let first = paths.first else { return [] }
+    return [
+      "the app's files: \(RunDirectory.shown(first))" + (paths.count > 1 ? ", and likewise for other workers" : "")
+    ]
+  }
+
+  /// What honest workers have skipped or reset, a sentence each.
+  package var fallbackLines: [String] {
+    // The reasons of a run that has ended early name the cause.
+    let cause = outcome == .completed ? "; its data may contain such values, or training diverged" : ""
+    return workers.flatMap { [$0.nonfiniteText?.appending(cause), $0.unusableExamplesText, $0.resetsText] }.compactMap(
+      \.self)
+  }
+
+  /// For example `completed: 500 steps in 7.1 s (70.4 steps/s), accuracy 0.9602, loss 0.126`. A long one is
+  /// wrapped between its metrics.
+  private var headline: String {
+    var lines = [outcomeText]
+    for metric in metricTexts {
+      let last = lines.removeLast()
+      // The next metric adds a comma.
+      lines += "\(last), \(metric),".count <= Self.width ? ["\(last), \(metric)"] : ["\(last),", "    \(metric)"]
+    }
+    return lines.joined(separator: "\n")
+  }
+
+  /// For example `completed: 500 steps, the last 200 in 2.8 s (70.4 steps/s)`.
+  var outcomeText: String {
+    let start = "\(outcome.rawValue): \(steps) steps"
+    guard let seconds, let stepsPerSecond else { return start }
+    let part = timedSteps.map { ", the last \($0)" } ?? ""
+    let clock = traceDigest == nil ? "" : " of virtual time"
+    return "\(start)\(part) in \(timeText(seconds))\(clock) (\(speedText(stepsPerSecond)))"
+  }
+
+  /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.
+  var agreementLines: [String] {
+    let lines = agreement?.sentences(after: steps) ?? []
+    guard let modelSpread, modelSpread > 0 else { return lines }
+    return lines + ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
+  }
+
+  /// The results of the final models, such as `accuracy 0.9612` and `loss 0.1295`, and the most that an honest worker
+  /// has spent on them.
+  public var metricTexts: [String] {
+    let epsilon = workers.filter(\.honest).compactMap(\.epsilon).max().map { String(format: "epsilon %.3f", $0) }
+    return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: metrics ?? [:], naming: classes ?? [])
+      + [epsilon].compactMap(\.self)
+  }
+
+  /// The workers that have shared how good the common model is on their own data.
+  var validations: [(worker: String, result: Validation)] {
+    workers.compactMap { worker in worker.validation.map { (worker.id, $0) } }
+  }
+
+  private func validationLines(in topology: Topology?) -> [String] {
+    var shown = validations
+    if shown.isEmpty { return [] }
+    var heading = "the common model on each site's own data:"
+    if shown.count > 2 * Self.maxEntries {
+      heading = "the common model on each site's own data, the worst \(Self.maxEntries) of \(shown.count):"
+      shown = Array(shown.sorted { $0.result.quality < $1.result.quality }.prefix(Self.maxEntries))
+    }
+    let rows = shown.map { worker, result in
+      [worker, "step \(result.step)", result.site ?? "", result.text(naming: classes ?? [])]
+    }
+    // One site's directory has a verdict, which also knows the result of training alone.
+    let judged = validations.filter { site == nil && $0.result.isPossible && $0.result.step == steps }
+    let names = ClassNames(in: topology)
+    let findings = judged.compactMap { worker, result in
+      ModelChecks(joint: result, names: names).findings.first.map { "the model is poor for \(worker): it \($0)" }
+    }
+    return [heading] + TextTable(rows).lines + findings.groupingSimilar.limited(to: Self.maxEntries).map { "  \($0)" }
+  }
+
+  private var recoveryLines: [String] {
+    guard let recovery else { return [] }
+    return ["restarts: \(recovery.headline)"] + recovery.details.suffix(Self.maxEntries).map { "  \($0)" }
+  }
+
+  private var outageLines: [String] {
+    guard let outages else { return [] }
+    let maxCount = Self.maxEntries
+    let heading =
+      outages.count > maxCount ? "the last \(maxCount) outages (summary.json has \(outages.count)):" : "outages:"
+    return [heading] + outages.suffix(maxCount).map { "  \($0.sentence)" }
+  }
+}
+
+func viewSentence(of site: String) -> String {
+  "This is the view of the site \(site.shown()): it shows only what that site's own nodes have seen."
+}
+
+extension RunSummary.Node {
+  fileprivate var unusableExamplesText: String? {
+    guard honest, let unusableExamples, unusableExamples > 0 else { return nil }
+    return "\(id): \(unusableExamples) of its examples could not be used; its log names them"
+  }
+
+  fileprivate var resetsText: String? {
+    guard honest, let resets, resets > 0 else { return nil }
+    return "\(id): its optimizer was reset \(resets == 1 ? "once" : "\(resets) times"); its log says why"
+  }
+
+  /// Nil for attackers, whose gradients don't matter.
+  fileprivate var nonfiniteText: String? {
+    guard honest, let nonfinite, nonfinite > 0 else { return nil }
+    return
+      "\(id): the loss or the gradient was not finite in \(nonfinite) step\(nonfinite == 1 ? "" : "s"), and was "
+      + "skipped"
+  }
+}
+
+extension Validation {
+  /// Higher is better: the accuracy, or else the negative loss.
+  fileprivate var quality: Double { accuracy ?? -(loss ?? .infinity) }
+
+  package func text(naming classes: [String]) -> String {
+    // Of equally low recalls, this shows the one that a verdict shows.
+    let lowest = lowestRecall.map { ClassRecall.name(of: $0.label) }
+    let shown = metrics.filter { lowest == nil || $0.key == lowest || !ClassRecall.isName($0.key) }
+    return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: shown, naming: classes).joined(separator: ", ")
+  }
+}
+
+/// For example `7.1 s`, `12.5 min` or `3.2 h`.
+private func timeText(_ seconds: Double) -> String {
+  switch seconds {
+  case 7_200...: String(format: "%.1f h", seconds / 3_600)
+  case 600...: String(format: "%.1f min", seconds / 60)
+  case ..<0.1: String(format: "%.0f ms", 1_000 * seconds)
+  default: String(format: "%.1f s", seconds)
+  }
+}
+
+/// For example `30 % of` or `100 times`.
+func multipleText(_ ratio: Double) -> String {
+  ratio < 2 ? "\(percent(ratio)) of" : "\(readable(ratio, digits: 2)) times"
+}
+
+/// For example `70.4 steps/s`, or `15.2 s/step` if steps are slow.
+func speedText(_ stepsPerSecond: Double) -> String {
+  stepsPerSecond < 0.5
+    ? String(format: "%.1f s/step", 1 / stepsPerSecond) : String(format: "%.1f steps/s", stepsPerSecond)
+}

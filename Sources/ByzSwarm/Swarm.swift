@@ -1,0 +1,80 @@
+import ByzNode
+import ByzProtocol
+import ByzSimulation
+import ByzTopology
+
+/// Swarm tests: many small random runs, as hostile as the declared bounds permit.
+public enum Swarm {
+  /// A scenario that violates an invariant.
+  public struct Finding: Sendable {
+    public let seed: UInt64
+    public let topology: Topology
+    public let violations: [Violation]
+
+    /// Whether this is the known stall of the protocol. It is possible if q_ps < 3 f_ps + 1 and a server is faulty,
+    /// or if a synchronous run has too few servers to catch up (see `Quorums.warnings`).
+    public var isKnownStall: Bool {
+      // While Delta holds, no server falls behind.
+      if Simulation.holdsDelta(topology) { return false }
+      // Signed models can be forwarded, so that servers can always catch up.
+      if topology.settings.areVectorsSigned, !topology.training.mode.isSynchronous { return false }
+      let servers = topology.quorums.servers
+      let faulty = Array(topology.faults.keys) + topology.schedule.restarts.filter { !$0.hasDisk }.map(\.node)
+      let isPossible = faulty.contains { $0.role == .server } || !topology.quorums.canCatchUp
+      return servers.quorum < 3 * servers.byzantine + 1 && isPossible
+        && violations.allSatisfy { $0.invariant == .liveness }
+    }
+  }
+
+  /// One of this many scenarios runs twice, to check that runs are deterministic.
+  private static let repeatedScenarios: UInt64 = 50
+
+  package enum Kind: String, CaseIterable, Encodable, Sendable {
+    case asynchronous, synchronous
+    /// Asynchronous scenarios with signed vectors.
+    case signed
+    /// Asynchronous scenarios whose servers agree on inputs.
+    case agreeing
+
+    /// The command that runs one scenario of this kind.
+    func command(seed: UInt64, steps: Int?) -> String {
+      "byzsgd-bench swarm 1 --kind \(rawValue) --seed \(seed)" + (steps.map { " --steps \($0)" } ?? "")
+    }
+  }
+
+  /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
+  package static func test(
+    _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
+  ) -> (Topology, Finding?) {
+    let topology =
+      switch kind {
+      case .synchronous: synchronousScenario(seed: seed, steps: steps)
+      case .agreeing: agreeingScenario(seed: seed, steps: steps)
+      case .asynchronous, .signed: scenario(seed: seed, steps: steps, isSigned: kind == .signed)
+      }
+    let result = run(topology, hooks: hooks, endsAtViolation: true)
+    var violations = result.violations
+    if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {
+      violations.append(
+        Violation(
+          invariant: .determinism, time: result.end, node: nil,
+          message: "a second run with the same seed had other events"))
+    }
+    return (topology, violations.isEmpty ? nil : Finding(seed: seed, topology: topology, violations: violations))
+  }
+
+  package static func run(
+    _ topology: Topology, hooks: Simulation.Hooks = .identity, endsAtViolation: Bool = false,
+    observe: ((TraceEvent) -> Void)? = nil
+  ) -> Simulation.Result {
+    do {
+      let simulation = try Simulation(
+        of: topology, hooks: hooks, observer: observe, gradients: { try GradientPlan.source(of: $0, in: topology) })
+      simulation.checksInvariants = true
+      simulation.endsAtViolation = endsAtViolation
+      return try simulation.run()
+    } catch {
+      preconditionFailure("analytic gradients cannot fail: \(error)")
+    }
+  }
+}

@@ -1,0 +1,44 @@
+import ArgumentParser
+import ByzCommandLine
+import ByzSwarm
+import ByzSystem
+import Foundation
+
+extension Swarm.Kind: ExpressibleByArgument {}
+
+struct SwarmCommand: Command {
+  static let configuration = CommandConfiguration(
+    commandName: "swarm", abstract: "Test the protocol on random scenarios in the simulator.",
+    discussion: """
+      If a scenario violates an invariant of the protocol, it is reduced, and printed with the command that replays it.
+
+      Exit status: 0 if all invariants held, 1 if not, 64 for wrong usage, 130 after an interrupt.
+      """)
+
+  @Argument(help: "The number of scenarios.")
+  var scenarios: Int
+
+  @Option(help: "The protocol of the scenarios. Only with agreeing do the servers agree on inputs.")
+  var kind = Swarm.Kind.asynchronous
+
+  @Option(help: "The seed of the first scenario. Default: the current time.")
+  var seed: Int?
+
+  @Option(help: "The steps of each scenario. Default: 100, and fewer in one of ten scenarios.")
+  var steps: Int?
+
+  @OptionGroup var output: BenchOutput
+
+  func perform() throws -> Int32 {
+    let seed = seed ?? Int(Date().timeIntervalSince1970)
+    try require(scenarios > 0, "the number of scenarios must be at least 1")
+    try require((0...1_000_000_000_000).contains(seed), "--seed must be from 0 to 1000000000000")
+    if let steps {
+      try require(steps > 0, "--steps must be at least 1")
+      try requireSimulable(steps, of: "--steps")
+    }
+    return try SwarmTest.run(
+      kind, count: scenarios, seed: UInt64(seed), steps: steps, display: Display(isQuiet: output.quiet),
+      printingJSON: output.json)
+  }
+}

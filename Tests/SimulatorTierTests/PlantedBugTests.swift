@@ -1,0 +1,78 @@
+import ByzTopology
+import Testing
+
+@testable import ByzSimulation
+@testable import ByzSimulationTests
+@testable import ByzSwarm
+
+/// The swarm finds every planted bug.
+@Suite(.serialized) struct PlantedBugTests {
+  struct Case: Sendable, CustomTestStringConvertible {
+    let bug: PlantedBug
+    let invariant: Violation.Invariant
+    /// The first seed to try. It finds the bug quickly, and leads to a small scenario.
+    let seed: UInt64
+    let steps: Int
+    let kind: Swarm.Kind
+
+    init(_ bug: PlantedBug, _ invariant: Violation.Invariant, seed: UInt64, steps: Int, _ kind: Swarm.Kind) {
+      self.bug = bug
+      self.invariant = invariant
+      self.seed = seed
+      self.steps = steps
+      self.kind = kind
+    }
+
+    var testDescription: String { bug.rawValue }
+  }
+
+  private static let cases = [
+    Case(.oneRetainedStep, .liveness, seed: 20_066, steps: 40, .asynchronous),
+    Case(.sentTwice, .uniqueness, seed: 5_008, steps: 40, .asynchronous),
+    Case(.lateCatchUp, .liveness, seed: 5_911, steps: 40, .asynchronous),
+    Case(.unservedCatchUp, .liveness, seed: 31_967, steps: 60, .asynchronous),
+    Case(.minorityCatchUp, .quorum, seed: 20_011, steps: 30, .asynchronous),
+    Case(.countedTwice, .quorum, seed: 5_000, steps: 100, .asynchronous),
+    Case(.trustedClaim, .quorum, seed: 5_000, steps: 100, .asynchronous),
+    Case(.noHonestMajority, .quorum, seed: 5_000, steps: 100, .asynchronous),
+    Case(.staleMomentum, .quorum, seed: 5_000, steps: 100, .asynchronous),
+    Case(.noLingering, .liveness, seed: 20_092, steps: 40, .asynchronous),
+    Case(.forgottenWorkers, .liveness, seed: 5_000, steps: 20, .asynchronous),
+    Case(.zerosAfterLoop, .updates, seed: 5_028, steps: 20, .asynchronous),
+    Case(.noFinalModel, .result, seed: 5_000, steps: 20, .asynchronous),
+    Case(.unforwardedModels, .liveness, seed: 7_451, steps: 40, .signed),
+    Case(.steplessSignatures, .accountability, seed: 5_000, steps: 40, .signed),
+    Case(.uncheckedSignatures, .accountability, seed: 5_001, steps: 40, .signed),
+    Case(.earlySigning, .consistency, seed: 6_005, steps: 40, .signed),
+    Case(.unreportedStatements, .accountability, seed: 5_003, steps: 40, .signed),
+    Case(.unsignedGeneration, .accountability, seed: 5_021, steps: 20, .signed),
+    Case(.forgottenGeneration, .consistency, seed: 5_036, steps: 20, .signed),
+    Case(.hastyGeneration, .generations, seed: 5_005, steps: 20, .asynchronous),
+    Case(.forgottenDepartures, .liveness, seed: 5_060, steps: 20, .asynchronous),
+    Case(.frozenClaims, .rollback, seed: 5_062, steps: 40, .asynchronous),
+    Case(.newestCheckpointsOnly, .liveness, seed: 5_486, steps: 40, .signed),
+    Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
+    Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreeing),
+    Case(.earlyGivingUp, .agreement, seed: 5_003, steps: 20, .agreeing),
+    Case(.shortGrace, .agreement, seed: 6_045, steps: 14, .agreeing),
+    Case(.hastyAdoption, .agreement, seed: 5_056, steps: 20, .agreeing),
+    Case(.majorityOfModels, .quorum, seed: 5_000, steps: 12, .agreeing),
+    Case(.uncheckedNames, .range, seed: 5_007, steps: 12, .agreeing),
+    Case(.unrepairedMemory, .agreement, seed: 5_006, steps: 60, .agreeing),
+  ]
+
+  @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {
+    let hooks = planted.bug.hooks
+    let seeds = planted.seed..<planted.seed + 2_000
+    func find(among seeds: Range<UInt64>) -> Swarm.Finding? {
+      Swarm.test(planted.kind, seeds: seeds, steps: planted.steps, hooks: hooks) { _ in true }.findings.first
+    }
+    // The first seed alone, since with the bug some other scenarios take minutes.
+    let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
+    let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
+    #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
+    // The scenario as it is printed passes without the bug.
+    let violations = Swarm.run(try Topology(yaml: smallest.topology.yaml, file: "found.yaml")).violations
+    #expect(violations.isEmpty, "\(violations) in \(smallest.topology.yaml)")
+  }
+}

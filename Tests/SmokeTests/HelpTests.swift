@@ -1,0 +1,75 @@
+import Foundation
+import TestSupport
+import Testing
+
+@testable import CommandSupport
+
+@Suite struct HelpTests {
+  /// The commands under each heading of `byzsgd --help`.
+  private func commands() throws -> [String: [String]] {
+    let help = try Program.run("--help")
+    #expect(help.status == 0, "\(help.errors)")
+    var commands: [String: [String]] = [:]
+    for section in help.output.components(separatedBy: "\n\n") {
+      let lines = section.split(separator: "\n").map { String($0) }
+      guard let heading = lines.first, heading.hasSuffix("SUBCOMMANDS:") else { continue }
+      // Continuation lines are indented further.
+      for line in lines.dropFirst() where !line.hasPrefix("   ") {
+        commands[heading, default: []].append(String(line.split(separator: " ")[0]))
+      }
+    }
+    return commands
+  }
+
+  @Test func commandsAreGroupedByTask() throws {
+    let groups = [
+      "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
+      "TRAINING SUBCOMMANDS:": ["launch", "resume", "follow"],
+      "RESULT SUBCOMMANDS:": ["report", "verdict", "evaluate", "export", "verify"],
+      "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
+      "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
+    ]
+    #expect(try commands() == groups)
+  }
+
+  @Test(arguments: [
+    ("--fault", "TOPOLOGY AND FAULTS"), ("--run-directory", "OUTPUT"), ("--over", "SEVERAL HOSTS"),
+    ("--site", "ONE SITE OF SEVERAL"),
+  ])
+  func optionsOfLaunchAreGrouped(option: String, heading: String) throws {
+    let sections = try Program.run("launch", "--help").output.components(separatedBy: "\n\n")
+    let section = try #require(sections.first { $0.contains("\n  \(option) ") })
+    #expect(section.hasPrefix("\(heading):"))
+  }
+
+  @Test(arguments: [
+    ("lanch", "launch"), ("help lanch", "launch"), ("train", "launch"), ("faults revesed", "reversed"),
+    ("check FILE --set steps=10", "training.steps"), ("check FILE --set training.lr=1", "learning_rate"),
+    ("check FILE --set training.rule=mda", "aggregation"), ("check FILE --set training.aggregation=FedAvg", "average"),
+  ])
+  func aWrongNameGetsTheNearestOne(command: String, nearest: String) throws {
+    let file = "\(Repository.root)/topologies/quadratic.yaml"
+    let result = try Running(command.split(separator: " ").map { $0 == "FILE" ? file : String($0) }).wait()
+    #expect(result.status == 64)
+    #expect(result.errors.contains("did you mean '\(nearest)'?"))
+  }
+
+  /// The section of unreleased changes has no number.
+  @Test func theVersionIsThatOfTheChangelog() throws {
+    let version = try #require(try Repository.text(of: "CHANGELOG.md").firstMatch(of: #/\n## \[(\d[^\]]*)\] - /#)).1
+    #expect(try Program.run("--version").output == "\(version)\n")
+  }
+
+  @Test(arguments: [("fetch", "collect --kubernetes"), ("page", "report --page")])
+  func aRetiredCommandNamesItsSuccessor(name: String, successor: String) throws {
+    let result = try Program.run(name)
+    #expect(result.status == 64)
+    #expect(result.errors == "byzsgd: there is no command '\(name)'; it is now 'byzsgd \(successor)'\n")
+  }
+
+  @Test func theRetiredBenchmarksNameTheirProgram() throws {
+    let result = try Program.run("bench", "step")
+    #expect(result.status == 64)
+    #expect(result.errors.contains("'.build/release/byzsgd-bench --help'"), "\(result.errors)")
+  }
+}
