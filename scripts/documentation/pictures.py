@@ -22,7 +22,7 @@ from pathlib import Path
 from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.patches import FancyBboxPatch
+from matplotlib.patches import Arc, FancyBboxPatch
 from PIL import Image, ImageOps
 
 PAGES = Path(__file__).resolve().parents[2] / "Documentation"
@@ -161,13 +161,19 @@ def draw_row(axes: Axes, role: str, y: float) -> list[tuple[Point, bool]]:
 
 def draw_nodes() -> None:
     axes = canvas(10)
-    write(axes, 9, "Each server keeps its own copy of the model.")
-    write(axes, 1, "Each worker trains on data that stay at its site.")
-    for (top, is_top_honest), (bottom, is_bottom_honest) in itertools.product(
-        draw_row(axes, "server", 7.8), draw_row(axes, "worker", 2.2)
-    ):
+    write(axes, 9.6, "Servers each keep the model, and compare it.")
+    write(axes, 0.5, "Each worker trains on data that stay at its site.")
+    servers = draw_row(axes, "server", 6.7)
+    workers = draw_row(axes, "worker", 1.6)
+    style = {"alpha": 0.45, "linewidth": 0.8}
+    for (top, is_top_honest), (bottom, is_bottom_honest) in itertools.product(servers, workers):
         colour = GREY if is_top_honest and is_bottom_honest else RED
-        axes.plot([top[0], bottom[0]], [top[1] - 0.4, bottom[1] + 0.4], color=colour, alpha=0.45, linewidth=0.8)
+        axes.plot([top[0], bottom[0]], [top[1] - 0.4, bottom[1] + 0.4], color=colour, **style)
+    for (left, is_left_honest), (right, is_right_honest) in itertools.combinations(servers, 2):
+        colour = GREY if is_left_honest and is_right_honest else RED
+        width = right[0] - left[0]
+        centre = left[0] + width / 2, left[1] + 0.4
+        axes.add_patch(Arc(centre, width, 0.48 * width, theta2=180, color=colour, **style))
     save(axes, "nodes")
 
 
