@@ -1,5 +1,6 @@
 extension String {
-  /// This paragraph in lines of at most `width` characters. A word that is longer than a line is not broken.
+  /// This paragraph in lines of at most `width` characters. A word that is longer than a line is not broken, so
+  /// that links and paths stay usable.
   ///
   /// - Parameters:
   ///   - first: the beginning of the first line.

@@ -65,8 +65,8 @@ import Testing
     #expect(run.summary.warnings.count > 100)
     #expect(lines.count <= 24, "\(text)")
     #expect(lines.dropLast().allSatisfy { $0.count <= 100 }, "\(text)")
-    #expect(text.unwrapped.contains("(similar for worker-1 to 299)"))
-    #expect(text.unwrapped.contains("(similar for worker-9, 18, 27, "))
+    #expect(text.unwrapped.contains("each of worker-0 to 299: the loss or the gradient was not finite in 2 to 301"))
+    #expect(text.unwrapped.contains("warning: each of worker-0, 9, 18, 27, "))
   }
 
   @Test func manyLongFaultsDoNotHideALostWorker() throws {
@@ -81,13 +81,31 @@ import Testing
 
   @Test(arguments: [
     ("mda", "worker-6: reversed", nil), ("mda", "worker-5: 'crash:step=10'", nil),
-    ("mda", "worker-5-6: reversed", "attacker worker-5: it limits the harm, but cannot prevent all of it"),
-    ("average", "worker-5: reversed", "attacker worker-5: in this run, nothing is proven to limit the harm"),
-    ("mda", "worker-4-6: reversed", "attackers worker-4, 5: in this run, nothing is proven to limit the harm"),
+    ("mda", "worker-5: 'reversed:from=20'", nil),
+    ("mda", "worker-5-6: reversed", "attacker worker-5, but limits its influence; some harm can remain"),
+    ("average", "worker-5: reversed", "attacker worker-5; in this run, nothing is proven to limit the harm"),
+    ("mda", "worker-4-6: reversed", "attackers worker-4, 5; in this run, nothing is proven to limit the harm"),
   ])
   func anAcceptedAttackerIsExplained(rule: String, faults: String, expected: String?) throws {
     let lines = try Run(rule: rule, faults: faults) { $0 != 6 }.text.split(separator: "\n").map(String.init)
     #expect(lines.first { $0.hasPrefix("the rule accepted") } == expected.map { "the rule accepted the \($0)" })
+  }
+
+  @Test(arguments: [(0.4, false), (0.6, true)])
+  func useBeforeAnAttackDoesNotCount(used: Double, isAccepted: Bool) throws {
+    var run = try Run(faults: "worker-5: 'reversed:from=10'")
+    run.summary.workers[5].selected = used
+    #expect(run.text.contains("the rule accepted") == isAccepted)
+  }
+
+  @Test func aRuleThatSelectsNothingHasNotBeenFooled() throws {
+    #expect(try Run(rule: "median", faults: "worker-5: reversed").text.contains("the rule uses all workers, but"))
+  }
+
+  @Test func noNodeHidesTheNumbersOrTheNameOfAnother() {
+    let similar = ["worker-0: 0.0 % are bad", "worker-0: 100 % are bad", "worker-9: 95 % are bad"]
+    #expect(similar.groupingSimilar == ["each of worker-0, 9: 0.0 to 100 % are bad"])
+    #expect(similar.limited(to: 1) == [similar[0], "summary.json has 2 more, among them about worker-0, 9"])
   }
 
   @Test func ofManySitesTheWorstAreShown() throws {
@@ -95,6 +113,7 @@ import Testing
     for index in 0..<20 {
       run.summary.workers[index].validation = Validation(step: 20, accuracy: index == 17 ? 0.5 : 0.9, metrics: [:])
     }
+    run.summary.workers[3].validation = Validation(step: 20, loss: 0.001, metrics: [:])
     #expect(run.text.contains("the worst 5 of 20:\n  worker-17  step 20  accuracy 0.5000\n"))
   }
 

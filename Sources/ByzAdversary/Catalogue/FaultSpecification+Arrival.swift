@@ -20,6 +20,15 @@ extension FaultSpecification {
     }
   }
 
+  /// The share of the first `steps` steps in which a node with this fault forges vectors. Of several parts, the longest
+  /// counts.
+  public func forgedShare(of steps: Int) -> Double {
+    let lengths = parts.filter { FaultSpecification([$0]).forgesVectors(by: steps) }.map { part in
+      min(part.parameters["until"] ?? .infinity, Double(steps)) - part.parameters["from", default: 0]
+    }
+    return (lengths.max() ?? 0) / Double(max(steps, 1))
+  }
+
   /// The share of the honest servers to which such a worker sends its momentums at least.
   public var addressedShare: Double { has(.splitsServers) ? 0.5 : 1 }
 }

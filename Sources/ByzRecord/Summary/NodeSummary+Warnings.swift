@@ -1,7 +1,7 @@
 import ByzText
 
 extension NodeSummary {
-  private static let maxWarnings = 20
+  fileprivate static let maxWarnings = 20
   private static let maxWarningLength = 400
 
   /// Whether `addWarnings` can have made `warnings`.
@@ -21,11 +21,14 @@ extension NodeSummary {
 
 extension [NodeSummary] {
   /// Each warning of the nodes' programs once, after the nodes that have it. The texts are untrusted.
+  ///
+  /// All nodes' first warnings come first, so that one node cannot push the others' out of a short list.
   var programWarnings: [String] {
     var texts: [String] = []
     var nodes = [String: [String]]()
-    for summary in self {
-      for text in summary.warnings ?? [] {
+    for position in 0..<NodeSummary.maxWarnings {
+      for summary in self {
+        guard let text = summary.warnings?.dropFirst(position).first else { continue }
         if nodes[text] == nil { texts.append(text) }
         nodes[text, default: []].append(summary.id)
       }

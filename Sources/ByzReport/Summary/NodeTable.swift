@@ -77,13 +77,13 @@ struct NodeTable {
   }
 
   private func state(of row: Row) -> String {
-    let steps = Set(row.nodes.map(\.step))
-    let step = "step \(steps.max() ?? 0)"
+    let steps = row.nodes.map(\.step)
+    let step = "step \(Self.range(from: "\(steps.min() ?? 0)", to: "\(steps.max() ?? 0)"))"
     let state =
       switch row.kind.state {
       case .finished: "finished"
-      case .unfinished: steps.count == 1 ? "at \(step)" : "up to \(step)"
-      case .lost: steps.count == 1 ? "lost at \(step)" : "lost by \(step)"
+      case .unfinished: "ended at \(step)"
+      case .lost: "lost at \(step)"
       }
     return row.kind.hasRestarted ? "restarted, \(state)" : state
   }
@@ -92,6 +92,8 @@ struct NodeTable {
   private static func range(ofShares shares: [Double]) -> String {
     func text(_ share: Double) -> String { share > 0 && share < 0.01 ? "<1" : String(format: "%.0f", 100 * share) }
     guard let low = shares.min().map(text), let high = shares.max().map(text) else { return "" }
-    return low == high ? "\(low) %" : "\(low) to \(high) %"
+    return "\(range(from: low, to: high)) %"
   }
+
+  private static func range(from low: String, to high: String) -> String { low == high ? low : "\(low) to \(high)" }
 }

@@ -27,13 +27,14 @@ extension RunSummary {
     lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
     lines += validationLines(in: topology) + outageLines + recoveryLines
-    lines += shortened((convicted ?? []).map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") })
+    lines += convictionLines
     lines += shortened(fallbackLines) + agreementLines.groupingSimilar
     if let best, best.step != steps {
       lines.append(
         "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
     }
     lines += warnings.groupingSimilar.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }
+    if !lost.isEmpty { lines.append("lost: \(nodeRanges(lost.compactMap { NodeID($0) }))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
     // Paths are not wrapped, since people and programs copy them.
     let paths = outputLines(in: directory) + ["run directory: \(RunDirectory.shown(directory.path))"]
@@ -51,14 +52,29 @@ extension RunSummary {
 
   /// What it means that the rule has used workers with an injected attack; nil if it has used none.
   private func acceptedAttackersLine(in topology: Topology) -> String? {
-    let used = workers.filter { ($0.selected ?? 0) > 0 }.compactMap { NodeID($0.id) }
-    let attackers = used.filter { topology.faults[$0]?.forgesVectors(by: steps) == true }
+    let attackers = workers.compactMap { worker -> NodeID? in
+      guard let id = NodeID(worker.id), let fault = topology.faults[id] else { return nil }
+      // It may have been used only in the steps before and after its attack.
+      let honestShare = 1 - fault.forgedShare(of: steps)
+      return (worker.selected ?? 0) > honestShare ? id : nil
+    }
     if attackers.isEmpty { return nil }
-    let meaning =
-      topology.boundsInjectedAttacks
-      ? "it limits the harm, but cannot prevent all of it"
-      : "in this run, nothing is proven to limit the harm"
-    return "the rule accepted the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers)): \(meaning)"
+    let names = "the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers))"
+    guard topology.boundsInjectedAttacks else {
+      return "the rule accepted \(names); in this run, nothing is proven to limit the harm"
+    }
+    // A rule such as the median takes a part of every momentum.
+    if workers.allSatisfy({ $0.selected == $0.arrived }) {
+      return "the rule uses all workers, but limits the influence of \(names); some harm can remain"
+    }
+    let pronoun = attackers.count == 1 ? "its" : "their"
+    return "the rule accepted \(names), but limits \(pronoun) influence; some harm can remain"
+  }
+
+  private var convictionLines: [String] {
+    let all = convicted ?? []
+    if all.count > Self.maxEntries { return all.map(\.sentence).groupingSimilar }
+    return all.map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
   }
 
   /// Where a Flower app has written its files; empty if no honest worker has such files here.
@@ -179,8 +195,8 @@ extension RunSummary.Node {
 }
 
 extension Validation {
-  /// Higher is better: the accuracy, or else the negative loss.
-  fileprivate var quality: Double { accuracy ?? -(loss ?? .infinity) }
+  /// Higher is better: the accuracy decides, and then the loss.
+  fileprivate var quality: (Double, Double) { (accuracy ?? 1, -(loss ?? .infinity)) }
 
   package func text(naming classes: [String]) -> String {
     // Of equally low recalls, this shows the one that a verdict shows.
