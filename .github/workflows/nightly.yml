@@ -46,9 +46,8 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --system safe.directory '*'
+      - run: echo "BYZSGD_SEED=$(date +%s)" | tee --append "$GITHUB_ENV"
       - run: ${{ matrix.command }}
-        env:
-          BYZSGD_SEED: random
 
   speed:
     name: scripts/measurements/compare-commit

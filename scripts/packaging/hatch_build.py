@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -52,6 +53,11 @@ class SwiftBuildHook(BuildHookInterface):
                 if not (built / name).exists():
                     sys.exit(f"BYZSGD_BUILD must name the directory of a release build, but {built} has no {name}.")
             return built
+        if not shutil.which("swift"):
+            sys.exit(
+                "Swift is missing, and pip needs it to build ByzSGD: install Swift 6.3 or later from "
+                "https://www.swift.org/install/linux/ and put it on your PATH."
+            )
         for product in "byzsgd", "byzsgd-rules":
             command = ["scripts/build", f"--product={product}"]
             if subprocess.run(command, cwd=root).returncode != 0:
