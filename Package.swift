@@ -206,7 +206,7 @@ let package = Package(
       dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzFields", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzRecord",
         "ByzSimulation", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "TestSupport",
-      ], exclude: ["Pinned"]),
+      ]),
     .testTarget(
       name: "ByzSweepTests",
       dependencies: ["ByzFields", "ByzRecord", "ByzReport", "ByzSweep", "ByzText", "ByzTopology", "TestSupport"]),
@@ -216,7 +216,7 @@ let package = Package(
       name: "CommandSupport", dependencies: ["ByzKeys", "ByzProtocol", "ByzRecord", "TestSupport", "byzsgd"]),
     .testTarget(name: "SmokeTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
 
-    .testTarget(name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"]),
+    .testTarget(name: "SimulatorTierTests", dependencies: ["ByzSimulationTests", "byzsgd-bench"], exclude: ["Pinned"]),
     .testTarget(name: "ViewerTests", dependencies: ["ByzRecord", "CommandSupport", "TestSupport"]),
     .testTarget(
       name: "CommandTests",

@@ -32,6 +32,7 @@ jobs:
           - scripts/test kubernetes
           - scripts/test viewers
           - scripts/setup && swift test
+          - scripts/setup && BYZSGD_TESTS=SimulatorTierTests swift test
           - scripts/setup && scripts/fuzz
           - scripts/sanitize
           - scripts/coverage

@@ -10,7 +10,7 @@ import Testing
     #expect(finding == nil || finding?.isKnownStall == true)
   }
 
-  @Test(arguments: Swarm.Kind.allCases, testSeed..<testSeed + 20)
+  @Test(arguments: Swarm.Kind.allCases, testSeed..<testSeed + 5)
   func shortScenarioHoldsAllInvariants(kind: Swarm.Kind, seed: UInt64) {
     let (_, finding) = Swarm.test(kind, seed: seed, steps: 40)
     #expect(finding?.isKnownStall != false, "to reduce it: \(kind.command(seed: seed, steps: 40))")

@@ -86,7 +86,7 @@ import Testing
   }
 
   @Test func aViolationFailsARun() throws {
-    let stall = "\(Repository.root)/Tests/ByzSimulationTests/Pinned/known-stall.yaml"
+    let stall = "\(Repository.root)/Tests/SimulatorTierTests/Pinned/known-stall.yaml"
     let result = try Program.run("simulate", stall, "--run-directory", files.path)
     #expect(result.status == 1)
     #expect(result.output.contains("stalled before step 11: server-0 at step 9, server-1 at step 5"))

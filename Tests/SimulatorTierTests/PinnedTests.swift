@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 @testable import ByzSwarm
 
 /// Reduced scenarios that once showed a bug. They are files, so that changes of the random scenarios do not affect

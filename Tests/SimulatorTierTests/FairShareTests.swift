@@ -6,6 +6,7 @@ import ByzWorkload
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 @testable import ByzSwarm
 
 /// One server and two workers, as many as declared, that waste the time or bandwidth of the others.

@@ -7,6 +7,7 @@ import ByzWorkload
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 
 /// The default rule undoes most of a gather's move. That must not drive honest servers apart.
 @Suite struct RuleMemoryTests {

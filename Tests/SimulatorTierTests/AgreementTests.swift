@@ -3,6 +3,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 @testable import ByzSwarm
 
 /// What agreed inputs change for attackers. Each test also shows its attack without them.

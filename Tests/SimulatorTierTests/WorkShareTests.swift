@@ -4,6 +4,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 @testable import ByzSwarm
 
 /// Shares of work settle where they should, and recover.

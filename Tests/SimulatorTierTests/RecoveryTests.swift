@@ -5,6 +5,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 @testable import ByzSwarm
 
 /// Runs in which more nodes restart than may fail, under the same name.

@@ -3,6 +3,7 @@ import ByzTopology
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 
 /// Slow workers and new members.
 @Suite struct SiteTests {
