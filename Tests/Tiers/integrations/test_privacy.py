@@ -431,7 +431,8 @@ def site(tmp_path, monkeypatch):
     def run(command, succeeds=True):
         process = subprocess.run([sys.executable, "-m", "byzsgd", *command.split()], capture_output=True, text=True)
         assert (process.returncode == 0) == succeeds, process.stdout + process.stderr
-        return process.stdout + process.stderr
+        # A summary wraps its sentences.
+        return process.stdout.replace("\n    ", " ") + process.stderr
 
     run("ledger scans --limit 1.1 --examples 4000")
     return run

@@ -157,5 +157,5 @@ def test_scripts_come_to_their_end_when_the_run_stops(command):
     pathlib.Path("two.yaml").write_text(TWO_SITES)
     output = subprocess.run([COMMAND, command, "two.yaml"], capture_output=True, text=True).stdout
     assert output.startswith("stopped")
-    assert output.count("the script's loops end early") == 1
+    assert " ".join(output.split()).count("the script's loops end early") == 1
     assert pathlib.Path("saved-worker-1").read_text() in ("3", "4")

@@ -296,7 +296,7 @@ class Results(Directory):
         self.assertIn("median", cases.summary["recommended"])
         self.assertEqual(len(cases.results()), 4)
         self.assertIn("<iframe sandbox", cases._repr_html_())
-        with self.assertRaisesRegex(RuntimeError, "but the limit is"):
+        with self.assertRaisesRegex(RuntimeError, r"but\s+the\s+limit\s+is"):
             self.quietly(byzsgd.worst_case, topology, max_loss=10, **options)
 
     def test_directories_of_others(self):
