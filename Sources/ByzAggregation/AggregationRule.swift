@@ -2,7 +2,7 @@ import ByzNumerics
 
 /// Combines several vectors into one, even if some of them come from Byzantine nodes.
 ///
-/// A rule is a pure function: equal inputs in equal order, equal rounds and equal memories give the same bits, on every
+/// A rule is a pure function: equal inputs in equal order, equal contexts and equal memories give the same bits, on every
 /// server and for any number of threads. Messages are checked when they arrive, so only a bug of the caller can violate
 /// these preconditions:
 ///
@@ -42,13 +42,16 @@ public protocol AggregationRule: Sendable {
   var isotropicPart: (any AggregationRule)? { get }
 
   /// Aggregates `inputs`, of which up to `f` are Byzantine, without earlier rounds.
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate
 
   /// Aggregates `inputs` after the rounds in `memory`, and adds this round to it. By default, `memory` is not used.
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
+  func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  ) -> Aggregate
 
   /// The same result, for a caller that only tries `inputs`. By default, it updates a copy of `memory`.
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
+    -> Aggregate
 }
 
 extension AggregationRule {
@@ -64,25 +67,29 @@ extension AggregationRule {
 
   public var isotropicPart: (any AggregationRule)? { nil }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+  public func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  )
     -> Aggregate
   {
-    aggregate(inputs, tolerating: f, in: round)
+    aggregate(inputs, tolerating: f, in: context)
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
+    -> Aggregate
+  {
     var copy = memory
-    return aggregate(inputs, tolerating: f, in: round, updating: &copy)
+    return aggregate(inputs, tolerating: f, in: context, updating: &copy)
   }
 
   /// Aggregates `inputs` without earlier rounds, with seed 0 and on one thread.
   public func aggregate(_ inputs: [Vector], tolerating f: Int) -> Aggregate {
-    aggregate(inputs, tolerating: f, in: Round())
+    aggregate(inputs, tolerating: f, in: AggregationContext())
   }
 }
 
 /// What an aggregation can use besides its inputs.
-public struct Round: Sendable {
+public struct AggregationContext: Sendable {
   /// The seed of ``Bucketing``. Servers with the same seed form the same buckets.
   public var seed: UInt64
   /// The number of each input's sender, by which a memory recognizes it in later rounds. Nil if the inputs have no
@@ -133,28 +140,28 @@ extension AggregationRule {
 
 /// A rule to whose result all inputs contribute.
 protocol MixingRule: AggregationRule {
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector
 }
 
 extension MixingRule {
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
-    return Aggregate(vector: mixture(of: inputs, tolerating: f, in: round), selected: Array(inputs.indices))
+    return Aggregate(vector: mixture(of: inputs, tolerating: f, in: context), selected: Array(inputs.indices))
   }
 }
 
 /// A rule that averages a subset of its inputs, which it chooses by their distances or norms.
 protocol SelectingRule: AggregationRule {
   /// The indices of the inputs to average, ascending.
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int]
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int]
 }
 
 extension SelectingRule {
   public var isotropicPart: (any AggregationRule)? { self }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
-    let selected = selection(of: inputs, tolerating: f, in: round)
-    return Aggregate(vector: mean(of: selected.map { inputs[$0] }, threads: round.threads), selected: selected)
+    let selected = selection(of: inputs, tolerating: f, in: context)
+    return Aggregate(vector: mean(of: selected.map { inputs[$0] }, threads: context.threads), selected: selected)
   }
 }

@@ -10,7 +10,7 @@ import ByzNumerics
 /// | ``saved``, one vector | a restart, since checkpoints have it | ``CenteredClipping`` |
 /// | a ``RuleState`` of the rule's own type | a generation, but not a restart | ``GuardedMinimumDiameterAveraging`` |
 ///
-/// A state for each sender finds them in ``Round/senders``, which is nil after bucketing.
+/// A state for each sender finds them in ``AggregationContext/senders``, which is nil after bucketing.
 ///
 /// No guarantee of a rule may depend on its memory: a server that has caught up continues with an older one.
 public struct RuleMemory: Sendable {

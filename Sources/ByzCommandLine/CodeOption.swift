@@ -60,11 +60,13 @@ package struct CodeOption: ParsableArguments {
   package func prepare(
     _ path: String, overriding assignments: [String], faults: [String] = [],
     running here: (Topology) -> [NodeID] = { $0.quorums.nodeIDs }, isInRun: Bool = false,
-    assuming defaults: [String] = [], checking check: (Topology, CodeConsent) throws -> Void = { _, _ in }
+    assuming defaults: [String] = [], expectsKeys: Bool = false,
+    checking check: (Topology, CodeConsent) throws -> Void = { _, _ in }
   ) throws -> Topology {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     let topology = try checkingUsage {
-      try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
+      try TopologyFile(path: path).read(
+        overriding: assignments, faults: faults, assuming: defaults, expectsKeys: expectsKeys)
     }
     try consent.checkNeed(in: [topology], from: path)
     try check(topology, consent)
@@ -113,7 +115,7 @@ extension CodeConsent {
     let servesAll = served.count == topology.quorums.nodeIDs.count
     let whole = try checkingUsage {
       let known = running.computing(with: described)
-      let needsRehearsal = servesAll && !(running.isDescribed && running.statesSteps)
+      let needsRehearsal = servesAll && !(running.isDescribed && running.knowsSteps)
       return try (needsRehearsal ? known.rehearsed(noting: note) : known).described(by: described)
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
@@ -137,7 +139,7 @@ package func survey(_ topology: Topology, at nodes: [NodeID]? = nil) throws -> T
   let servers = nodes.filter { $0.role == .server }.map { WorkloadRun(of: $0, in: topology) }
   guard let model = topology.model.python, !workers.isEmpty else { return topology }
   let result = try checkingUsage { try model.survey(workers: workers, servers: servers) }
-  for warning in result.warnings { note("warning: \(warning.harmless(atMost: 500))") }
+  for warning in result.warnings { note("warning: \(warning.sanitized(atMost: 500))") }
   // The initial model decides the order of the names that the program does not declare.
   let found = result.model.names.ordered(asIn: InitialModel(of: topology).names() ?? DataNames())
   return topology.computing(with: result.model.named(model.names.completed(by: found)))

@@ -31,7 +31,7 @@ extension Command {
     } catch {
       // Errors may quote an untrusted topology.
       let lines = error.inWords.split(separator: "\n", omittingEmptySubsequences: false).map {
-        String($0).harmless(atMost: 4_000)
+        String($0).sanitized(atMost: 4_000)
       }
       note("byzsgd: \(lines.joined(separator: "\n"))")
       status = exitStatus(after: error)

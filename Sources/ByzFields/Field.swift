@@ -170,7 +170,6 @@ package struct Section<Key> {
     isParentInvalid = field.value.map { $0.entries == nil } ?? field.isParentInvalid
     for entry in entries where !known.contains(entry.key) {
       let member = field.member(entry)
-      if let skipped = Vocabulary.skippedFields[member.path], entry.value.text == skipped { continue }
       let advice =
         Vocabulary.field.advice(about: entry.key, at: member.path, among: known)
         ?? field.problems.misplacement(of: entry.key)

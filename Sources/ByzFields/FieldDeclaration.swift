@@ -1,10 +1,9 @@
 /// Whether all nodes of a run must have the same value of a field.
-package enum FieldAgreement: Sendable {
-  case none
-  case needed
-  /// As `needed`, but the default value is not part of the digest. So nodes that don't know a new field can run with
-  /// those that do, while it has its default value.
-  case neededUnlessDefault
+package enum DigestScope: Sendable {
+  /// Each node may have its own value.
+  case local
+  /// The value is part of the topology's digest, which nodes compare when they connect.
+  case shared
 
   /// The last sentence in the description of a field on which nodes must agree.
   package static let sentence = " All nodes must agree on it."
@@ -15,8 +14,8 @@ package enum FieldAgreement: Sendable {
 package struct FieldDeclaration<Owner>: Sendable {
   package let key: String
   package let meaning: String
-  package var isAgreed: Bool { agreement != .none }
-  fileprivate let agreement: FieldAgreement
+  package var isShared: Bool { scope == .shared }
+  fileprivate let scope: DigestScope
   fileprivate let schema: JSONValue
   fileprivate let hasFixedDefault: Bool
   fileprivate let read: @Sendable (Field, inout Owner) -> Void
@@ -34,14 +33,14 @@ package struct FieldDeclaration<Owner>: Sendable {
   ///   - digest: writes the value for the digest, if not as in YAML; nil if another field covers it.
   ///   - read: sets the property from the field, or reports errors.
   package init(
-    _ key: String, agreed agreement: FieldAgreement = .none, _ meaning: String, schema: JSONValue,
+    _ key: String, scope: DigestScope = .local, _ meaning: String, schema: JSONValue,
     hasFixedDefault: Bool = true,
     yaml: @escaping @Sendable (Owner) -> String?, digest: (@Sendable (Owner) -> String?)? = nil,
     read: @escaping @Sendable (Field, inout Owner) -> Void
   ) {
     self.key = key
     self.meaning = meaning
-    self.agreement = agreement
+    self.scope = scope
     self.schema = schema
     self.hasFixedDefault = hasFixedDefault
     self.read = read
@@ -53,32 +52,41 @@ package struct FieldDeclaration<Owner>: Sendable {
 extension FieldDeclaration {
   package static func integer(
     _ key: String, _ path: WritableKeyPath<Owner, Int> & Sendable, in range: ClosedRange<Int>,
-    agreed agreement: FieldAgreement = .none, _ meaning: String
+    scope: DigestScope = .local, _ meaning: String
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, agreed: agreement, meaning, schema: .integer(in: range), yaml: { "\($0[keyPath: path])" },
+      key, scope: scope, meaning, schema: .integer(in: range), yaml: { "\($0[keyPath: path])" },
       read: { field, owner in owner[keyPath: path] = field.integer(in: range, defaultValue: owner[keyPath: path]) })
   }
 
   package static func number(
     _ key: String, _ path: WritableKeyPath<Owner, Double> & Sendable, in bounds: NumberBounds,
-    agreed agreement: FieldAgreement = .none, _ meaning: String
+    scope: DigestScope = .local, _ meaning: String
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, agreed: agreement, meaning, schema: .number(in: bounds), yaml: { "\($0[keyPath: path])" },
+      key, scope: scope, meaning, schema: .number(in: bounds), yaml: { "\($0[keyPath: path])" },
       read: { field, owner in owner[keyPath: path] = field.number(in: bounds, defaultValue: owner[keyPath: path]) })
   }
 
   package static func number(
     _ key: String, _ path: WritableKeyPath<Owner, Double?> & Sendable, in bounds: NumberBounds,
-    agreed agreement: FieldAgreement = .none, _ meaning: String
+    scope: DigestScope = .local, _ meaning: String
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, agreed: agreement, meaning, schema: .number(in: bounds),
+      key, scope: scope, meaning, schema: .number(in: bounds),
       yaml: { $0[keyPath: path].map { "\($0)" } ?? "null" }, digest: { $0[keyPath: path].map { "\($0)" } ?? "none" },
       read: { field, owner in
         if field.value != nil { owner[keyPath: path] = field.number(in: bounds, defaultValue: 1) }
       })
+  }
+
+  /// A field that is `true` or `false`, and whose default depends on other fields.
+  package static func boolean(
+    _ key: String, _ path: WritableKeyPath<Owner, Bool> & Sendable, scope: DigestScope = .local, _ meaning: String
+  ) -> FieldDeclaration {
+    FieldDeclaration(
+      key, scope: scope, meaning, schema: ["type": ["boolean", "null"]], hasFixedDefault: false,
+      yaml: { "\($0[keyPath: path])" }, read: { field, owner in owner[keyPath: path] = field.bool() })
   }
 
   /// A field whose value is one of `names`.
@@ -88,12 +96,12 @@ extension FieldDeclaration {
   ///   - digest: writes the value for the digest, if not as in YAML.
   ///   - take: sets the property from a name.
   package static func choice(
-    _ key: String, of names: [String], agreed agreement: FieldAgreement = .none, _ meaning: String,
+    _ key: String, of names: [String], scope: DigestScope = .local, _ meaning: String,
     name: @escaping @Sendable (Owner) -> String?, digest: (@Sendable (Owner) -> String?)? = nil,
     take: @escaping @Sendable (String, inout Owner) -> Void
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, agreed: agreement, meaning, schema: .choice(of: names), yaml: name, digest: digest,
+      key, scope: scope, meaning, schema: .choice(of: names), yaml: name, digest: digest,
       read: { field, owner in
         if let name = field.choice(of: names.map { ($0, $0) }) { take(name, &owner) }
       })
@@ -117,11 +125,10 @@ extension Array {
   }
 
   /// The fields that all nodes must agree on, a line each, such as `gather every 10`.
-  package func digestLines<Owner>(of owner: Owner, defaultValue: Owner) -> [String]
+  package func digestLines<Owner>(of owner: Owner) -> [String]
   where Element == FieldDeclaration<Owner> {
-    filter(\.isAgreed).compactMap { declaration in
+    filter(\.isShared).compactMap { declaration in
       let value = declaration.digest(owner)
-      if declaration.agreement == .neededUnlessDefault, value == declaration.digest(defaultValue) { return nil }
       return value.map { "\(declaration.key.replacing("_", with: " ")) \($0)" }
     }
   }
@@ -129,7 +136,7 @@ extension Array {
   /// The fields' part of the JSON Schema, with descriptions, and defaults from `defaultValue`.
   package func schema<Owner>(defaultValue: Owner) -> [JSONValue.Member] where Element == FieldDeclaration<Owner> {
     map { declaration in
-      let meaning = declaration.meaning + (declaration.isAgreed ? FieldAgreement.sentence : "")
+      let meaning = declaration.meaning + (declaration.isShared ? DigestScope.sentence : "")
       let value = declaration.hasFixedDefault ? declaration.yaml(defaultValue).map(JSONValue.init(yaml:)) : nil
       return JSONValue.Member(name: declaration.key, value: declaration.schema.described(meaning, defaultValue: value))
     }

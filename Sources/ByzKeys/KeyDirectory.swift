@@ -44,11 +44,8 @@ public struct KeyDirectory: Sendable {
     var lines = try lines(of: name)
     if lines.last == Self.siteMark { lines.removeLast() }
     guard lines.count == 1, let key = SecretKey(lines[0]) else {
-      let isOutdated = lines.count == 1 && PublicKey.isOutdated(lines[0])
       throw KeyFailure(
-        description: isOutdated
-          ? "\(path) contains a key of an earlier version, which cannot sign: move it away, and run byzsgd keys"
-          : "\(path) contains no secret key: expected one line that begins with \(SecretKey.prefix)")
+        description: "\(path) contains no secret key: expected one line that begins with \(SecretKey.prefix)")
     }
     return key
   }

@@ -29,9 +29,6 @@ public struct PublicKey: Hashable, Codable, Sendable, CustomStringConvertible {
     self.init(bytes: bytes)
   }
 
-  /// Whether `text` is a public key in the format of an earlier version of this program.
-  public static func isOutdated(_ text: String) -> Bool { Z85.decode(text)?.count == length }
-
   /// Whether `signature` is this node's signature of `message`.
   public func isValidSignature(_ signature: [UInt8], for message: [UInt8]) -> Bool {
     signature.count == Signature.length

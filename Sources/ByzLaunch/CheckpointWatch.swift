@@ -46,6 +46,6 @@ struct CheckpointWatch {
     guard let first = failures.first else { return nil }
     logs.removeAll { log in failures.contains { $0.node == log.node } }
     let names = failures.map(\.node.description).joined(separator: ", ")
-    return "\(names): checkpoints fail, retrying: \(first.reason.harmless)"
+    return "\(names): checkpoints fail, retrying: \(first.reason.sanitized)"
   }
 }

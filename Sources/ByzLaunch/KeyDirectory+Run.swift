@@ -25,7 +25,7 @@ extension KeyDirectory {
     if !isInRun || exists && run.site == nil && !beside.hasLinks { return beside }
     throw Failure(
       description: "the secret keys of the run in \(RunDirectory.shown(run.path)) are not known: it was moved, or "
-        + "launched by another account or an earlier version. If it is your run, name their directory with --keys",
+        + "launched by another account. If it is your run, name their directory with --keys",
       nodeStatus: ExitStatus.usage)
   }
 
@@ -37,7 +37,7 @@ extension KeyDirectory {
     try OwnRun(keys: path, terms: terms?.value).save(for: run.path)
   }
 
-  /// Removes the record of `run`, and the link to its keys that earlier versions have made.
+  /// Removes the record of `run`, and a link to keys in it, which an archive of the run could follow.
   package static func forget(_ run: RunDirectory) {
     OwnRun.remove(for: run.path)
     // This removes no directory.

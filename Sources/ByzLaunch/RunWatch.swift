@@ -182,7 +182,7 @@ struct RunWatch {
     let reason: String?
     switch nodeOutcome.state {
     case .running, .completed, .stopped: return nil
-    case .left(let text): return "\(node) \(text?.harmless ?? "left")"
+    case .left(let text): return "\(node) \(text?.sanitized ?? "left")"
     // Faulty nodes may diverge.
     case .diverged where topology.faults[node] != nil: return nil
     case .diverged(let text), .interrupted(let text): reason = text
@@ -199,8 +199,8 @@ struct RunWatch {
     let log = directory.log(of: node)
     let lines = directory.lastLines(ofLogOf: node)
     let isFirstFailure = advised.insert(node).inserted
-    let advice = reason.flatMap { isFirstFailure ? advise([$0.harmless(atMost: 2000)]) : nil }.map { "\n\($0)" } ?? ""
-    return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.harmless)" } ?? "")"
+    let advice = reason.flatMap { isFirstFailure ? advise([$0.sanitized(atMost: 2000)]) : nil }.map { "\n\($0)" } ?? ""
+    return "\(node) \(nodeExit) at step \(step)\(reason.map { ": \($0.sanitized)" } ?? "")"
       + (lines.isEmpty ? "" : "; the last lines of \(RunDirectory.shown(log)):\(lines)") + advice
   }
 

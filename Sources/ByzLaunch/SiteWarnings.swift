@@ -26,7 +26,7 @@ struct SiteWarnings {
     for index in files.indices {
       let worker = files[index].worker
       files[index].lines.read { line in
-        messages.append("warning: \(worker): \(String(decoding: line, as: UTF8.self).harmless(atMost: 1_000))")
+        messages.append("warning: \(worker): \(String(decoding: line, as: UTF8.self).sanitized(atMost: 1_000))")
       }
     }
     return messages

@@ -34,9 +34,9 @@ public func aggregate(
     let rows = deviations.map { first in (0..<count).map { first + $0 * dimension } } ?? []
     let given = try rows.enumerated().map { try vectorOfCaller($1, dimension, "deviation \($0)") }
     var memory = RuleMemory(saved: saved, state: GuardedMinimumDiameterAveraging.State(deviations: given))
-    let round = Round(
+    let context = AggregationContext(
       seed: seed, senders: rows.isEmpty ? nil : Array(rows.indices), threads: Forks.isChild ? 1 : threads)
-    try rule.aggregate(inputs, tolerating: f, in: round, updating: &memory).vector.copy(to: result)
+    try rule.aggregate(inputs, tolerating: f, in: context, updating: &memory).vector.copy(to: result)
     let updated = memory.lastingDeviations(of: rows.indices) ?? given
     for index in rows.indices where updated[index] !== given[index] { try updated[index].copy(to: rows[index]) }
     return ""

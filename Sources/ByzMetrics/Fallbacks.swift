@@ -14,5 +14,5 @@ public struct Fallbacks: Equatable, Sendable {
     self.resets = resets
   }
 
-  var arePlausible: Bool { [nonfinite, unusableExamples, resets].allSatisfy(Plausible.isCount) }
+  var areWithinBounds: Bool { [nonfinite, unusableExamples, resets].allSatisfy(Bounds.isCount) }
 }

@@ -44,7 +44,7 @@ package struct MetricsFollower: Sendable {
         if topic == .step { keptStep = step }
         guard step == steps.upperBound || isWanted(step, topic) else { return }
       }
-      guard let line = MetricsLine(Data(text)), Plausible.isTime(line.seconds) else { return }
+      guard let line = MetricsLine(Data(text)), Bounds.isTime(line.seconds) else { return }
       if case .resumed(let step) = line.event {
         guard steps ~= step else { return }
         keptStep = step

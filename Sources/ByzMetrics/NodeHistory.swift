@@ -122,7 +122,7 @@ package struct NodeHistory: Sendable {
       hasStarted = true
       joinedAt = .max
     case .continued: generations = [:]
-    case .entered(let generation, let step, let claimants) where Plausible.isCount(generation) && metrics.steps ~= step:
+    case .entered(let generation, let step, let claimants) where Bounds.isCount(generation) && metrics.steps ~= step:
       generations[generation] = Entry(step: step, claimants: Set(claimants.filter(quorums.contains)))
       if generations.count > Self.maxGenerations, let oldest = generations.keys.min() { generations[oldest] = nil }
     case .resumed(let step):
@@ -147,11 +147,11 @@ package struct NodeHistory: Sendable {
     case .evaluated(let step, let accuracy, let loss, let reportedMetrics, _) where metrics.steps ~= step:
       evaluations[step] = Evaluation(
         time: time, accuracy: accuracy.flatMap { 0...1 ~= $0 ? $0 : nil },
-        loss: loss.flatMap { Plausible.isMetric($0) ? $0 : nil },
-        metrics: Plausible.areNames(reportedMetrics.keys)
-          ? reportedMetrics.filter { Plausible.isMetric($0.value) } : [:])
+        loss: loss.flatMap { Bounds.isMetric($0) ? $0 : nil },
+        metrics: Bounds.areNames(reportedMetrics.keys)
+          ? reportedMetrics.filter { Bounds.isMetric($0.value) } : [:])
     case .spent(_, nil): spending = []
-    case .spent(let step, let epsilon?) where metrics.steps ~= step && epsilon >= 0 && Plausible.isMetric(epsilon):
+    case .spent(let step, let epsilon?) where metrics.steps ~= step && epsilon >= 0 && Bounds.isMetric(epsilon):
       if spending.count >= 2048 { spending.removeFirst(1024) }
       spending.append((step, epsilon))
     case .counted(let step, let workers) where metrics.steps ~= step:
@@ -166,8 +166,8 @@ package struct NodeHistory: Sendable {
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
       count(event, at: step)
       lastSteps = lastSteps.suffix(7) + [(step, time)]
-      if step == 1, let loss, Plausible.isMetric(loss) { initialLoss = loss }
-      if losses.keeps(step), let loss, Plausible.isMetric(loss) { losses[step] = (time: time, value: loss) }
+      if step == 1, let loss, Bounds.isMetric(loss) { initialLoss = loss }
+      if losses.keeps(step), let loss, Bounds.isMetric(loss) { losses[step] = (time: time, value: loss) }
       // A line has the number of completed steps, one more than the step of the models that the worker used.
       if self.distances.keeps(step - 1), !servers.isEmpty, servers.count == distances.count {
         var known = [Float](repeating: .nan, count: quorums.servers.count)

@@ -28,7 +28,7 @@ package struct ProcessHistory: Sendable {
   package func totalSent(withLast last: [String: TrafficCounters.Sent]) -> [String: TrafficCounters.Sent] {
     let all = previouslySent.merging(last, uniquingKeysWith: +)
     // An untrusted host may have written impossible counts.
-    return Plausible.areCounts(all) ? all : last
+    return Bounds.areCounts(all) ? all : last
   }
 
   /// Seconds from the start of the first process to `line`.
@@ -37,7 +37,7 @@ package struct ProcessHistory: Sendable {
   package mutating func note(_ event: MetricsEvent) {
     switch event {
     case .started(let time), .continued(let time):
-      guard Plausible.isTime(time) else { return }
+      guard Bounds.isTime(time) else { return }
       isReady = false
       began = began ?? time
       started = time
@@ -46,10 +46,10 @@ package struct ProcessHistory: Sendable {
       if case .continued = event { starts = 1 } else { starts += 1 }
     case .ready: isReady = true
     case .spent: hasSpent = true
-    case .fellBack(let counts) where counts.arePlausible: fallbacks = counts
-    case .repeated(let steps) where Plausible.isCount(steps.count): repeated = steps
+    case .fellBack(let counts) where counts.areWithinBounds: fallbacks = counts
+    case .repeated(let steps) where Bounds.isCount(steps.count): repeated = steps
     case .sent(let sent):
-      if Plausible.areCounts(sent) { lastSent = sent }
+      if Bounds.areCounts(sent) { lastSent = sent }
     default: break
     }
   }

@@ -17,7 +17,7 @@ extension Topology {
     own: VectorStore.Settings, links: VectorStore.Settings
   ) {
     let needs = footprint(of: node.role)
-    let all = store.movesLastingVectors ? needs.received + needs.computed : needs.vectors
+    let all = store.spillsVectors ? needs.received + needs.computed : needs.vectors
     var links = store
     links.memoryBytes = hasLinkProcess(node) ? Int(Double(store.memoryBytes) * needs.received / all) : 0
     var own = store

@@ -131,7 +131,7 @@ public final class Node {
     let signing = secretKey.flatMap { restartRecord.signing(with: $0, of: id, in: topology, directory: directory) }
     var configuration = topology.protocolConfiguration
     // With fewer elements, starting a second thread takes longer than it saves.
-    if configuration.dimension >= 1 << 18 { configuration.threads = Processors.free }
+    if configuration.dimension >= 1 << 18 { configuration.resources.threads = Processors.free }
     if id.role == .server, found?.last?.step == topology.training.steps {
       let plan =
         restartRecord.previous?.hasCompleted == true

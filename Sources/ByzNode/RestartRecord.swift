@@ -2,7 +2,7 @@ import ByzProtocol
 import ByzSystem
 import Foundation
 
-/// A file with what a node must not forget of a run: its `LastingState.Durable`, and up to which position it may have
+/// A file with what a node must not forget of a run: its `CrossGenerationState.Durable`, and up to which position it may have
 /// signed vectors, so that it never signs two for one step. There is one file for each run. It is beside the secret key
 /// if vectors are signed, and else in the node's directory.
 ///
@@ -30,7 +30,7 @@ public final class RestartRecord {
   /// The node's incarnation: random bits that identify its part in this run.
   public let incarnation: Statement.Hash
   /// What the node's previous process has promised; nil if it had none, or its record is damaged.
-  public let previous: LastingState.Durable?
+  public let previous: CrossGenerationState.Durable?
   private var writtenDepartures: [NodeID: Int] = [:]
 
   /// Opens the record of a run, or creates it.
@@ -68,7 +68,7 @@ public final class RestartRecord {
       let (entered, ready) = Self.pair(in: lines[1], of: Self.promising)
     {
       incarnation = Statement.Hash(SIMD4(words[0], words[1], words[2], words[3]))
-      var state = LastingState.Durable(generations: GenerationRecord(entered: entered, ready: ready))
+      var state = CrossGenerationState.Durable(generations: GenerationRecord(entered: entered, ready: ready))
       state.hasCompleted = Self.hasCompleted(descriptor)
       state.departures = Self.departures(at: path + Self.departuresSuffix)
       writtenDepartures = state.departures

@@ -26,7 +26,7 @@ extension Topology {
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   ///   - initialParameters: returns theta_0. Only a server without checkpoints calls it.
   package func machine(
-    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
+    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: CrossGenerationState.Durable? = nil,
     in configuration: ProtocolConfiguration, faultPlan: FaultPlan, signing: Signing? = nil,
     initialParameters: () throws -> Vector
   ) throws -> any Machine {

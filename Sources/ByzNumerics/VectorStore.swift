@@ -13,8 +13,8 @@ package final class VectorStore: Sendable {
     package var headroom = 0
     /// The budget in bytes.
     package var memoryBytes = 0
-    /// Whether the budget is too small for all vectors, so that `Vector.lasting` moves vectors to the disk.
-    package var movesLastingVectors = false
+    /// Whether the budget is too small for all vectors, so that `Vector.spilled` moves vectors to the disk.
+    package var spillsVectors = false
 
     package init(directory: String) { self.directory = directory }
   }
@@ -77,8 +77,8 @@ package final class VectorStore: Sendable {
   }
 
   /// `vector`, or a copy on the disk if it would keep the budget from other vectors.
-  func lasting(_ vector: Vector) -> Vector {
-    guard settings.movesLastingVectors, let file = vector.file, buffers.withLock({ $0.contains(where: file.isLoan) }),
+  func spilled(_ vector: Vector) -> Vector {
+    guard settings.spillsVectors, let file = vector.file, buffers.withLock({ $0.contains(where: file.isLoan) }),
       let copy = makeFileOnDisk(byteCount: file.bytes.count), let base = copy.bytes.baseAddress
     else { return vector }
     copy.bytes.copyMemory(from: vector.storedBytes)
@@ -154,5 +154,5 @@ extension Vector {
   ///
   /// If a `VectorStore` has too little memory for all vectors, this is a copy on the disk. That is written once,
   /// whereas the memory can take another vector in each step.
-  package var lasting: Vector { VectorStore.current?.lasting(self) ?? self }
+  package var spilled: Vector { VectorStore.current?.spilled(self) ?? self }
 }

@@ -20,8 +20,8 @@ package struct CustomRule: AggregationRule {
     Guarantee(remark: "it is your own function")
   }
 
-  package func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    let facts = CustomFunction.Facts(n: inputs.count, f: f, seed: round.seed)
+  package func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    let facts = CustomFunction.Facts(n: inputs.count, f: f, seed: context.seed)
     return Aggregate(
       vector: CustomFunctions.shared.call(function, of: inputs, knowing: facts), selected: Array(inputs.indices))
   }

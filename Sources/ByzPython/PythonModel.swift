@@ -221,9 +221,9 @@ extension PythonModel: Workload {
   public func evaluator(in run: WorkloadRun) throws -> any Evaluator { PythonEvaluator(model: self, run: run) }
 
   /// What the program trains. The program itself can differ between nodes.
-  public var agreement: [String] {
-    guard let description else { return ["model python"] + partition.agreement }
-    return partition.agreement + ["model python loss \(description.loss) statistics \(description.statistics)"]
+  public var digestInput: [String] {
+    guard let description else { return ["model python"] + partition.digestInput }
+    return partition.digestInput + ["model python loss \(description.loss) statistics \(description.statistics)"]
       + (description.hasOwnOptimizer ? ["optimizer own"] : []) + (loop == .script ? ["loop own"] : [])
       + tensors.map { "tensor \($0.name) \($0.shape)" } + description.names.yaml
   }
@@ -251,7 +251,7 @@ extension PythonModel: WorkloadKind {
 
   package static var schema: JSONValue {
     let shapes = JSONValue.mapping(from: ".*", to: .items(.integer(in: 1...Int(Int32.max))))
-    let written = " `byzsgd describe` writes it here.\(FieldAgreement.sentence)"
+    let written = " `byzsgd describe` writes it here.\(DigestScope.sentence)"
     return [
       "python": .anyText.described(
         "The Python file with [your own model and data](../guides/own-models.md), which calls `byzsgd.train`, "

@@ -169,7 +169,7 @@ final class PythonProcess {
       )
     }
     if let answer = try? JSONDecoder().decode(Answer.self, from: line) { return answer }
-    let text = String(decoding: line.prefix(200), as: UTF8.self).harmless
+    let text = String(decoding: line.prefix(200), as: UTF8.self).sanitized
     throw PythonError(program: program, problem: "invalid answer '\(text)'")
   }
 

@@ -151,7 +151,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     var request = request
     request.parameters = visible.flatMap(location)
     request.result = location(of: result)
-    if let store = VectorStore.current?.settings, store.movesLastingVectors { request.scratch = store.directory }
+    if let store = VectorStore.current?.settings, store.spillsVectors { request.scratch = store.directory }
     do {
       return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
     } catch let error as PythonError where !error.continues {

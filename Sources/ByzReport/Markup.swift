@@ -18,7 +18,7 @@ struct Markup: ExpressibleByStringInterpolation, Equatable, Sendable {
     /// A coordinate in a drawing, rounded to a tenth of a pixel.
     mutating func appendInterpolation(_ number: Double) { text += shortened(number) }
     mutating func appendInterpolation(_ foreign: String) {
-      for character in foreign.harmless(atMost: 10_000).withShortPaths.unicodeScalars {
+      for character in foreign.sanitized(atMost: 10_000).withShortPaths.unicodeScalars {
         switch character {
         case "&": text += "&amp;"
         case "<": text += "&lt;"

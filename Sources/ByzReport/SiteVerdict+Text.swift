@@ -21,7 +21,7 @@ extension SiteVerdict {
   package var text: String {
     let tables = workers.flatMap { [""] + TextTable($0.table).lines + ["  \($0.usage)"] }
     let body = reasons.map { "  \($0)" } + tables + [""] + notes.map { "  \($0)" }
-    return ([headline] + body).map { $0.harmless(atMost: 4_000) }.joined(separator: "\n")
+    return ([headline] + body).map { $0.sanitized(atMost: 4_000) }.joined(separator: "\n")
   }
 
   package func json(modelHash: String) -> VerdictJSON {

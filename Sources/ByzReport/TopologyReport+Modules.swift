@@ -12,15 +12,15 @@ extension TopologyReport {
     var paths = modules.neighbours
     var lines: [String] = []
     do { paths = try modules.withImports() } catch {
-      lines.append("  their imports from subdirectories are not known: \("\(error)".harmless)")
+      lines.append("  their imports from subdirectories are not known: \("\(error)".sanitized)")
     }
-    let others = Set(paths.map(name)).subtracting(files.map(\.name)).sorted().map(\.harmless)
+    let others = Set(paths.map(name)).subtracting(files.map(\.name)).sorted().map(\.sanitized)
     if !others.isEmpty {
       let more = others.count > maxCount ? " and \(others.count - maxCount) more" : ""
       lines.append("  and if these import them: \(others.prefix(maxCount).joined(separator: ", "))\(more)")
     }
     let caches = Set(paths.map(LocalModules.cache)).filter(FileManager.default.fileExists(atPath:)).map {
-      name($0).harmless
+      name($0).sanitized
     }.sorted()
     if !caches.isEmpty {
       lines.append(

@@ -490,7 +490,7 @@ extension TopologyReport {
   }
 
   private var cooldown: String {
-    if topology.training.isCooldownUndecided { return "half of the run, unless the program has its own optimizer" }
+    if topology.leftToProgram.contains(.cooldown) { return "half of the run, unless the program has its own optimizer" }
     if topology.model.hasOwnOptimizer { return "left to the program's own optimizer" }
     let gradients = topology.training.cooldownSteps
     return gradients == 0 ? "none" : "the last \(gradients) of \(topology.training.gradientCount) gradients"

@@ -138,7 +138,7 @@ public final class SimulatedRun {
       } catch {
         ends[node] = .crashed
         failures[node] = "after its training loop: \(error)"
-        display.show("\(node) failed after its training loop: \("\(error)".harmless)")
+        display.show("\(node) failed after its training loop: \("\(error)".sanitized)")
       }
     }
   }
@@ -189,7 +189,7 @@ public final class SimulatedRun {
     }
     if topology.faults[node] == nil, let reason = nodeOutcomes[node]?.reason {
       display.show(
-        "\(node) ended at step \(records[node]?.step ?? 0): \(reason.harmless(atMost: NodeOutcome.maxReasonLength))")
+        "\(node) ended at step \(records[node]?.step ?? 0): \(reason.sanitized(atMost: NodeOutcome.maxReasonLength))")
     }
   }
 

@@ -14,7 +14,7 @@ extension Swarm {
     var own = draw.stream(.agreement)
     draw.isSigned = own.happens(0.5)
     var topology = scenario(seed: seed, steps: steps, of: own.agreeingQuorums(), continuing: draw)
-    topology.settings.agreesOnInputs = true
+    topology.settings.wantsAgreement = true
     topology.settings.delay = DelayBound(milliseconds: own.pick([2, 10, 50]), floorMilliseconds: 0)
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
     guard topology.agreesOnInputs else { return topology }

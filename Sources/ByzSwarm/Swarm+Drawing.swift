@@ -28,7 +28,7 @@ extension Swarm {
     var settings = ProtocolSettings(
       graceMilliseconds: draw.pick([0, 0, 2, 10]), startGraceMilliseconds: draw.pick([0, 20]),
       retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
-      retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]), signatures: isSigned ? "true" : nil)
+      retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]), areVectorsSigned: isSigned)
     var faults = draw.faults(quorums, steps: steps)
     var schedule = draw.schedule(quorums, faults: faults, steps: steps)
     let rules: [any AggregationRule] = [

@@ -31,13 +31,6 @@ package enum Vocabulary: String {
     }
   }
 
-  /// Whether only earlier versions had `name`.
-  package func isRetired(_ name: String) -> Bool { retired[name] != nil }
-
-  /// The retired fields that earlier versions wrote to run directories, with the value that is now the only behaviour.
-  /// Readers skip these, so that such runs can still be read and resumed.
-  package static let skippedFields = ["training.lipschitz_batch": "own"]
-
   /// What other tools call our names.
   private var synonyms: [String: String] {
     switch self {

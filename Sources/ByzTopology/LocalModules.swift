@@ -26,7 +26,7 @@ package struct LocalModules {
       let path = "\(directory)/\(name)"
       do { neighbours += try Self.isModule(name) ? [path] : Self.modules(below: path) } catch {
         unsearched.append(
-          "\(path.harmless): libraries could import modules from it, and \(error); move it away from the program, or "
+          "\(path.sanitized): libraries could import modules from it, and \(error); move it away from the program, or "
             + "give it one of the names \(Self.ownDirectories.joined(separator: ", "))")
       }
     }
@@ -41,12 +41,12 @@ package struct LocalModules {
   /// A sentence for each of the modules at `paths` that may hide code, and for each path that can add further ones.
   package func hiddenCode(in paths: [String]) -> [String] {
     let inModules = paths.compactMap { path -> String? in
-      do { try HiddenCode.check(fileAt: path, isStrict: true) } catch { return "\(path.harmless): \(error)" }
+      do { try HiddenCode.check(fileAt: path, isStrict: true) } catch { return "\(path.sanitized): \(error)" }
       return nil
     }
     let plugins = Self.names(in: directory).filter { $0.lowercased().hasSuffix("-info") }
       .map { "\(directory)/\($0)/entry_points.txt" }.filter(FileManager.default.fileExists(atPath:))
-    return inModules + plugins.map { "\($0.harmless): libraries run the modules that it names as plugins; remove it" }
+    return inModules + plugins.map { "\($0.sanitized): libraries run the modules that it names as plugins; remove it" }
       + unsearched
   }
 

@@ -30,7 +30,7 @@ package enum ScriptLength {
     } catch {
       if model.isFlowerApp, ExitStatus.ofNode(after: error) == ExitStatus.unrecoverable { throw error }
       let attempt = model.isFlowerApp ? "a rehearsal of its ServerApp" : "its first step"
-      self = unknown("\(attempt) failed here: \("\(error)".harmless)")
+      self = unknown("\(attempt) failed here: \("\(error)".sanitized)")
     }
   }
 
@@ -63,20 +63,20 @@ extension Topology {
   package func rehearsed(noting note: (String) -> Void) throws -> Topology {
     guard isFlowerApp, let length = try ScriptLength(in: self) else { return self }
     guard let rounds = length.steps else {
-      guard statesSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
+      guard knowsSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
       note("warning: \(length.sentence)")
       return self
     }
-    if statesSteps, training.steps > rounds {
+    if knowsSteps, training.steps > rounds {
       // An app that stops early may have more rounds with real models.
       note(
         "warning: training.steps is \(training.steps), but the app has ended after \(rounds) rounds of its rehearsal, "
           + "and a run stops when its app ends; raise the app's number of rounds in model.run_config")
     }
-    if !statesSteps { note("the app has \(rounds) round\(rounds == 1 ? "" : "s"), and each is a step") }
+    if !knowsSteps { note("the app has \(rounds) round\(rounds == 1 ? "" : "s"), and each is a step") }
     return with {
-      if !statesSteps { $0.training.steps = rounds }
-      $0.statesSteps = true
+      if !knowsSteps { $0.training.steps = rounds }
+      $0.leftToProgram.remove(.steps)
     }
   }
 }

@@ -27,7 +27,7 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
       crypto_hash_sha256_update(&state, piece, UInt64(piece.count))
     }
   } catch {
-    throw Failure(description: "cannot read \(path.harmless): \(error)")
+    throw Failure(description: "cannot read \(path.sanitized): \(error)")
   }
   var hash = [UInt8](repeating: 0, count: Int(crypto_hash_sha256_BYTES))
   crypto_hash_sha256_final(&state, &hash)
@@ -38,40 +38,39 @@ extension Topology {
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
   ///
-  /// It covers the version of this format, the seed, the fields that the workload and the sections mark, the rule, the
+  /// It covers the version of this format, the run's id, the seed, the workload, the shared fields, the rule, the
   /// ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
   ///
   /// It does not cover what may differ between nodes: the run's name, paths, the contents of data files, addresses,
   /// faults, timeouts and the interval of evaluations.
-  public var digest: [UInt8] { sha256(of: agreement) }
+  public var digest: [UInt8] { sha256(of: digestInput) }
 
   /// The digest in hexadecimal.
   public var digestText: String { digest.hexadecimal }
 
   /// The rule with only the file name of a Python function, since its directory may differ between hosts.
-  var agreedRule: AggregationSpecification {
+  var portableRule: AggregationSpecification {
     AggregationSpecification(
       rule: aggregation.rule.movingCode { CodeFile.name(of: $0) }, preAggregations: aggregation.preAggregations)
   }
 
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
-  var agreement: String {
-    let lines =
-      ["byzsgd topology 1", "seed \(seed)"] + model.agreement + (initialModel == nil ? [] : ["initial model"])
-      + TrainingParameters.fields.digestLines(of: training, defaultValue: TrainingParameters())
-      + ["aggregation \(agreedRule)", "servers \(quorums.servers.agreement)", "workers \(quorums.workers.agreement)"]
-      + ProtocolSettings.fields.digestLines(of: settings, defaultValue: ProtocolSettings())
-      + ProtocolSettings.checkpointFields.digestLines(of: settings, defaultValue: ProtocolSettings()).map {
-        "checkpoint \($0)"
-      }
-      + publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
+  var digestInput: String {
+    var lines = ["byzsgd topology 2", "run \(runID ?? "")", "seed \(seed)"] + model.digestInput
+    if initialModel != nil { lines.append("initial model") }
+    lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
+    lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]
+    lines += ProtocolSettings.fields.digestLines(of: settings)
+    if agreesOnInputs { lines.append("delta ms \(settings.delay.milliseconds)") }
+    lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
+    lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
     return lines.map { "\($0)\n" }.joined()
   }
 }
 
 extension Group {
-  fileprivate var agreement: String {
+  fileprivate var digestInput: String {
     let ids = hasGaps ? " ids \(indices.map(String.init).joined(separator: " "))" : ""
     return "\(count) \(byzantine) \(quorum)\(ids)"
   }

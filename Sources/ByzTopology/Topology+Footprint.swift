@@ -15,12 +15,12 @@ package struct Footprint: Equatable, Sendable {
   package var received = 0.0
   /// At the peak of a step, the other vectors that are replaced in each step.
   package var computed = 0.0
-  /// The vectors that are kept for several steps (`Vector.lasting`).
-  package var lasting = 0.0
+  /// The vectors that are kept for several steps (`Vector.spilled`).
+  package var retained = 0.0
   /// Without a `VectorStore`, the further copies through which vectors reach peers, links and Python.
   package var copies = 0.0
-  /// The received and computed vectors, and the lasting ones, that are written in a step on average.
-  package var transientPerStep = 0.0, lastingPerStep = 0.0
+  /// The received and computed vectors, and the retained ones, that are written in a step on average.
+  package var transientPerStep = 0.0, retainedPerStep = 0.0
 
   /// One checkpoint, and all checkpoints, best models and saved optimizers that are kept.
   package var checkpoint = 0.0, checkpoints = 0.0
@@ -30,12 +30,12 @@ package struct Footprint: Equatable, Sendable {
   /// All memory but that of vectors.
   package var programs: Double { processes + tensors + optimizer }
   /// The vectors at the peak of a step.
-  package var vectors: Double { received + computed + lasting }
+  package var vectors: Double { received + computed + retained }
 
   fileprivate static var parts: [WritableKeyPath<Footprint, Double>] {
     [
-      \.processes, \.tensors, \.optimizer, \.received, \.computed, \.lasting, \.copies, \.transientPerStep,
-      \.lastingPerStep, \.checkpoint, \.checkpoints, \.checkpointWrites,
+      \.processes, \.tensors, \.optimizer, \.received, \.computed, \.retained, \.copies, \.transientPerStep,
+      \.retainedPerStep, \.checkpoint, \.checkpoints, \.checkpointWrites,
     ]
   }
 }
@@ -65,7 +65,7 @@ extension Topology {
     countCheckpoints(of: role, in: &counts)
     // The process for links has its own copy of what arrives and leaves. Nodes of one host keep what they have sent in
     // shared memory.
-    counts.copies += counts.lasting + (isReachable ? counts.received : 0)
+    counts.copies += counts.retained + (isReachable ? counts.received : 0)
     var footprint = Footprint()
     for part in Footprint.parts { footprint[keyPath: part] = Double(vectorBytes) * counts[keyPath: part] }
     let runsPython = model.python != nil || (role == .server && CustomFunction(aggregation.rule) != nil)
@@ -100,11 +100,11 @@ extension Topology {
     counts.received = 2 * workers * travelling + gathered
     counts.computed = results + remembered
     // The models of R steps and of their gathers, and one that is being evaluated.
-    counts.lasting = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
-    if protocolConfiguration.forwardsCheckpoints { counts.lasting += Double(Checkpoint.kept) }
+    counts.retained = retained * (1 + rounded) + (retained * gathersPerStep).rounded(.up) + 1
+    if protocolConfiguration.forwardsCheckpoints { counts.retained += Double(Checkpoint.kept) }
     counts.transientPerStep =
       workers * travelling + results + rounded + remembered + gathersPerStep * (gathered + 1 + remembered)
-    counts.lastingPerStep = 1 + rounded + gathersPerStep
+    counts.retainedPerStep = 1 + rounded + gathersPerStep
     return counts
   }
 
@@ -119,10 +119,10 @@ extension Topology {
     let kept = agreesOnInputs ? travelling : models
     counts.received = models + (settings.areVectorsSigned ? kept : 0)
     counts.computed = results + 1
-    counts.lasting = retained * travelling
+    counts.retained = retained * travelling
     let wholeModels = Double(quorums.servers.byzantine + 1) * travelling
     counts.transientPerStep = agreesOnInputs ? wholeModels + results - 1 : models + results
-    counts.lastingPerStep = travelling
+    counts.retainedPerStep = travelling
     return counts
   }
 
@@ -132,7 +132,7 @@ extension Topology {
     counts.tensors += role == .server ? 1 : 2
     counts.optimizer = role == .worker && model.hasOwnOptimizer ? 2 : 0
     // A program keeps its initial model.
-    counts.lasting += 1
+    counts.retained += 1
     // Spare slots in the memory that it shares with its node.
     counts.copies += 4
   }
@@ -164,7 +164,7 @@ extension Topology {
     let queued = VectorKind.allCases.count * retained + (settings.areVectorsSigned ? 2 * quorums.servers.count : 0)
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
     let agreeing = role == .server && agreesOnInputs
-    let extra = InputInstance.extraSteps(dimension: model.dimension)
+    let extra = InstanceID.extraSteps(dimension: model.dimension)
     let steps = retained + extra + 2 * (2 + extra) * quorums.servers.byzantine
     let inputs = agreeing ? quorums.nodeIDs.count * steps : 0
     return Double(vectorBytes) * Double(peers * (2 + queued + 2 * (2 * retained + 1)) + inputs)

@@ -54,7 +54,7 @@ extension Topology {
     if let field = fieldOfProcesses, !model.loop.permitsRanks {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"
     }
-    guard model.loop.mayEndEarly, !statesSteps else { return nil }
+    guard model.loop.mayEndEarly, !knowsSteps else { return nil }
     if isFlowerApp {
       return "training.steps: missing; write the app's number of rounds, which byzsgd describe TOPOLOGY prints"
     }
@@ -71,7 +71,7 @@ extension Topology {
     let common = programOptions(of: nil).arguments
     let own = nodes.filter { self.nodes[$0]?.program.allArguments.isEmpty == false }
     func text(_ arguments: [String]) -> String {
-      arguments.map { $0.shellQuoted.harmless(atMost: .max) }.joined(separator: " ")
+      arguments.map { $0.shellQuoted.sanitized(atMost: .max) }.joined(separator: " ")
     }
     let isCommonUsed = !common.isEmpty && (nodes.isEmpty || own.count < nodes.count)
     return (isCommonUsed ? ["the program gets the arguments \(text(common))"] : [])

@@ -2,41 +2,8 @@ import ByzProtocol
 
 /// Whether a run signs its vectors. Addresses never decide that, since each site may have its own.
 extension Topology {
-  private var signsWithKeys: Bool { !training.mode.isSynchronous && quorums.servers.count > 1 }
-
-  /// Whether servers agree on the inputs of each step.
-  public var agreesOnInputs: Bool { settings.agreesOnInputs && quorums.obstacleToAgreement(in: training.mode) == nil }
-
-  /// The same run with the defaults of `quorum.signatures`, and of `training.gather_every`, which depends on it. Fields
-  /// that the topology states stay as they are.
-  ///
-  /// - Parameter withKeys: whether to take the defaults of a run with keys. Without keys, nodes sign only where that
-  ///   prevents a stall.
-  package func resolvingSignatures(withKeys: Bool) -> Topology {
-    with { run in
-      if !source.statesSignatures {
-        // This changes no quorum: only that of a single server depends on signatures.
-        let signs = (withKeys && signsWithKeys) || quorums.needsSignatures(in: training.mode)
-        run.settings.signatures = signs ? "true" : nil
-      }
-      if !source.statesGatherInterval {
-        let canSplitViews =
-          quorums.servers.byzantine > 0 && !training.mode.isSynchronous && !run.settings.areVectorsSigned
-          && !agreesOnInputs
-        run.training.gatherEvery =
-          canSplitViews ? TrainingParameters.protectiveGatherInterval : TrainingParameters().gatherEvery
-      }
-    }
-  }
-
-  /// The run as it will be once its nodes have keys.
-  package var expectingKeys: Topology { placing([:], security: .curve).resolvingSignatures(withKeys: true) }
-
-  /// What this topology means for a run that began unsigned; nil unless it signs only because it has keys.
-  package var continuingUnsigned: Topology? {
-    let unsigned = resolvingSignatures(withKeys: false)
-    return settings.areVectorsSigned && !unsigned.settings.areVectorsSigned ? unsigned : nil
-  }
+  /// Whether the run signs by default if its nodes have keys.
+  var signsWithKeys: Bool { protocolKind == .agreed || protocolKind == .paper }
 
   /// A warning if a run does not sign although its keys would make it.
   package var signatureWarnings: [String] {

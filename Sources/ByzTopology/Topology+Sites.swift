@@ -53,14 +53,14 @@ extension Topology {
       fields.append("proxy \(node.proxy ?? "none")")
       if let count = programOptions(of: id).processes { fields.append("processes \(count)") }
       if id.role == .worker, model.python?.isShared == true { fields.append("process host") }
-      return "  \(id): \(fields.joined(separator: ", "))".harmless(atMost: .max)
+      return "  \(id): \(fields.joined(separator: ", "))".sanitized(atMost: .max)
     }
     return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
       + lines.joined(separator: "\n")
   }
 
-  /// The name under which nodes sign, if the topology states one, or else the topology's own name.
-  package var runName: String { settings.signatures.flatMap { $0 == "true" ? nil : $0 } ?? name }
+  /// What sites call this run and its directory.
+  package var runName: String { runID ?? name }
 
   /// The fields that sites agree on, a line each.
   ///
@@ -73,14 +73,8 @@ extension Topology {
     }
     // The digest covers seed, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
-    // Without agreement on inputs, the terms stay those that sites have saved before there was such a field.
-    let quorumFields = ProtocolSettings.fields.filter {
-      settings.agreesOnInputs || !["agreement", "memory_check_every"].contains($0.key)
-    }
-    return [
-      "byzsgd terms 1", "run \(runName)", "digest \(digestText)", "seed \(seed)", "aggregation \(agreedRule)", bounds,
-    ]
-      + TrainingParameters.fields.yaml(of: training).map { "training.\($0)" }
-      + quorumFields.yaml(of: settings).map { "quorum.\($0)" } + members
+    let header = ["byzsgd terms 1", "run \(runName)", "digest \(digestText)", "seed \(seed)"]
+    let quorum = ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
+    return header + ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum + members
   }
 }

@@ -7,8 +7,9 @@ import ByzWorkload
 
 /// A validated description of a run.
 ///
-/// Every value can run: all fields are valid and complete, paths are absolute, the protocol's inequalities hold, and
-/// every fault is possible for its node. The existence of files is checked when they are opened.
+/// All fields are valid, paths are absolute, the protocol's inequalities hold, and every fault is possible for its node.
+/// The existence of files is checked when they are opened. Defaults are resolved once, when the file is read. The only
+/// exception is a model in Python, whose program must run first and complete the topology (`described(by:)`).
 ///
 /// A topology is a value, and does no input or output: none of its members opens a file or a socket, starts a process
 /// or prints. Parsing one only asks for the current directory, to make paths absolute. What acts takes a topology as an
@@ -21,6 +22,8 @@ import ByzWorkload
 public struct Topology: Sendable, Equatable {
   /// The run's name, which begins the name of its directory: ASCII letters, digits, `.`, `_` and `-`.
   public package(set) var name: String
+  /// Tells this run from others with the same fields and keys, so that their signatures are useless in it.
+  public package(set) var runID: String?
   /// The seed of all random numbers of the run.
   public package(set) var seed: UInt64
   /// How the model is trained.
@@ -41,14 +44,8 @@ public struct Topology: Sendable, Equatable {
   public package(set) var initialModel: String?
   /// What `launch` takes along to other hosts.
   package var launch = LaunchSettings()
-
-  /// Whether `training.steps` was written, and is not the default.
-  package var statesSteps: Bool {
-    get { source.statesSteps }
-    set { source.statesSteps = newValue }
-  }
-
-  var source = Source()
+  /// The fields that the file omits, and that the model's program has not supplied yet.
+  package var leftToProgram: Set<ProgramDefault> = []
   private var namedRule: NamedRule
   private var comparableModel: ComparableWorkload
 
@@ -151,15 +148,10 @@ public struct NodePlacement: Hashable, Sendable {
   }
 }
 
-/// How a topology was written. That makes no difference between two runs.
-struct Source: Sendable, Equatable {
-  var statesSteps = true
-  var statesSignatures = true
-  var statesGatherInterval = true
-  /// Whether it has `quorum.agreement: true`, which not every run can follow.
-  var asksForAgreement = false
-
-  static func == (left: Self, right: Self) -> Bool { true }
+/// A field of `training` whose default depends on the model's program.
+package enum ProgramDefault: String, CaseIterable, Sendable {
+  case steps, momentum
+  case cooldown = "cooldown_steps"
 }
 
 private struct ComparableWorkload: Sendable, Equatable {
@@ -179,8 +171,6 @@ extension Topology {
   package func with(_ change: (inout Topology) -> Void) -> Topology {
     var copy = self
     change(&copy)
-    // As in a topology that is read, so that the copy has the digest of its own file.
-    copy.settings.agreesOnInputs = copy.agreesOnInputs
     return copy
   }
 
@@ -204,10 +194,17 @@ extension Topology {
     }
   }
 
+  /// The same run with `model` and, if that is described, with the defaults that depend on it.
   package func computing(with model: any Workload) -> Topology {
     with {
       $0.model = model
-      if model.isDescribed { $0.training.resolveDefaults(hasOwnOptimizer: model.hasOwnOptimizer) }
+      guard model.isDescribed else { return }
+      if leftToProgram.contains(.momentum), model.hasOwnOptimizer { $0.training.momentum = nil }
+      if leftToProgram.contains(.cooldown), !model.hasOwnOptimizer {
+        $0.training.cooldownSteps = training.defaultCooldownSteps
+      }
+      // The length of a program's own loop is known only after a dry run.
+      $0.leftToProgram.formIntersection(model.loop.mayEndEarly ? [.steps] : [])
     }
   }
 
@@ -224,6 +221,14 @@ extension Topology {
 
   /// The workers' loop in a simulation, where `simulation.leaves` lets any model behave like a script.
   public var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
+
+  public var protocolKind: ProtocolKind { ProtocolKind(quorums, in: training.mode, settings) }
+
+  /// Whether servers agree on the inputs of each step and gather.
+  public var agreesOnInputs: Bool { protocolKind == .agreed }
+
+  /// Whether `training.steps` is final.
+  package var knowsSteps: Bool { !leftToProgram.contains(.steps) }
 
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {

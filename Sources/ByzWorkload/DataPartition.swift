@@ -152,7 +152,7 @@ extension DataPartition: CustomStringConvertible {
   public var description: String { specification.description }
 
   /// The settings on which all nodes must agree; empty for equal shares.
-  package var agreement: [String] { self == .equal ? [] : ["partition \(self)"] }
+  package var digestInput: [String] { self == .equal ? [] : ["partition \(self)"] }
 
   private var specification: Specification {
     Specification(name: kind.rawValue, parameters: kind.parameter.map { [$0.name: value] } ?? [:])

@@ -83,7 +83,7 @@ package struct HiddenCode: Error, CustomStringConvertible {
         return "has \(name(scalar)) outside of strings and comments, where it can make two names look alike; use ASCII"
       }
       if joiners.contains(scalar), index > 0, !line[index - 1].isASCII { continue }
-      if scalar.properties.isDefaultIgnorableCodePoint || String(scalar).harmless != String(scalar) {
+      if scalar.properties.isDefaultIgnorableCodePoint || String(scalar).sanitized != String(scalar) {
         return "has the invisible character \(nameAndAdvice(scalar))"
       }
       if parts[index] == .string, rightToLeft.contains(where: { $0.contains(scalar.value) }) {

@@ -67,7 +67,7 @@ public protocol Workload: Hashable, Sendable {
   func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String]
 
   /// The settings on which all nodes must agree, one on each line.
-  var agreement: [String] { get }
+  var digestInput: [String] { get }
 
   /// The sections `model` and `data` of a topology, one on each line.
   var yaml: [String] { get }
@@ -397,7 +397,7 @@ extension Evaluation: CustomStringConvertible {
   ) -> [String] {
     let usual = [accuracy.map { String(format: "accuracy %.4f", $0) }, loss.map { "loss \(readable($0))" }]
     let others = metrics.filter { !ClassRecall.isName($0.key) }.sorted { $0.key < $1.key }
-      .map { "\($0.key.harmless) \(readable($0.value))" }
+      .map { "\($0.key.sanitized) \(readable($0.value))" }
     return usual.compactMap(\.self) + others
       + [ClassRecall.lowest(in: metrics)?.text(naming: classes)].compactMap(\.self)
   }

@@ -54,8 +54,8 @@ enum AggregationBenchmark {
       let room = CopyBuffer(for: inputs)
       func aggregate(_ threads: Int) {
         var memory = RuleMemory()
-        let round = Round(senders: Array(inputs.indices), threads: threads)
-        keep(rule.aggregate(inputs, tolerating: f, in: round, updating: &memory).vector)
+        let context = AggregationContext(senders: Array(inputs.indices), threads: threads)
+        keep(rule.aggregate(inputs, tolerating: f, in: context, updating: &memory).vector)
       }
       let timings = try Timing.compare(
         for: seconds, unless: progress.isInterrupted,

@@ -92,7 +92,7 @@ extension ResilienceSearch {
   private mutating func need(of vectors: [[Float]]) -> Need {
     let order = generator.permutation(of: count)
     let aggregate = rule.aggregate(
-      order.map { Vector(vectors[$0]) }, tolerating: f, in: Round(seed: generator.next())
+      order.map { Vector(vectors[$0]) }, tolerating: f, in: AggregationContext(seed: generator.next())
     ).vector.elements.map(Double.init)
     let honest = vectors.prefix(count - f).map { $0.map(Double.init) }
     let mean = (0..<dimension).map { axis in honest.reduce(0) { $0 + $1[axis] } / Double(honest.count) }

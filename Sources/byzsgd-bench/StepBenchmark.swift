@@ -94,7 +94,8 @@ extension Topology {
       .numbered(servers: [quorums.servers.index(at: 0)], workers: quorums.workers.indices)
     return varied(name: "undefended") { topology in
       topology.quorums = trusting
-      topology.settings.signatures = nil
+      topology.settings.wantsAgreement = false
+      topology.settings.areVectorsSigned = false
       topology.nodes = topology.nodes.filter { trusting.contains($0.key) }
       topology.training.mode = .asynchronous
       topology.rule = Average()
@@ -117,7 +118,7 @@ extension Topology {
 
   /// This run on one host, without faults, after `change`.
   func varied(name: String, _ change: (inout Topology) -> Void = { _ in }) -> Topology {
-    onOneHost.resolvingSignatures(withKeys: false).with {
+    onOneHost.with {
       $0.name = name
       $0.faults = [:]
       $0.security = .none

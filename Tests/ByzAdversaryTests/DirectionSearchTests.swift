@@ -74,7 +74,8 @@ import Testing
       let observed = StepObservation(step: step, samples: order.map { vectors[$0] }, senders: order.map(NodeID.worker))
       let others = search.others(knowing: observed, LittleIsEnough.moments(of: observed.samples))
       search.predict(&predicted, after: [vectors[5]], among: others)
-      _ = rule.aggregate(vectors + [vectors[5]], tolerating: 2, in: Round(senders: Array(0..<7)), updating: &actual)
+      _ = rule.aggregate(
+        vectors + [vectors[5]], tolerating: 2, in: AggregationContext(senders: Array(0..<7)), updating: &actual)
     }
     #expect(actual.lastingDeviations(of: 0..<7) != nil)
     #expect(predicted.lastingDeviations(of: 0..<7) == actual.lastingDeviations(of: 0..<7))
@@ -94,8 +95,8 @@ import Testing
       let each = search.disguised(along: direction, ratchets: false, among: others, memory: memory)
       #expect((each == nil) == (step == 0), "there are no deviations in the first step")
       let forgeries = each ?? [moments.mean, moments.mean]
-      let round = Round(senders: Array(0..<7))
-      let result = rule.aggregate(observed.samples + forgeries, tolerating: 2, in: round, updating: &memory)
+      let context = AggregationContext(senders: Array(0..<7))
+      let result = rule.aggregate(observed.samples + forgeries, tolerating: 2, in: context, updating: &memory)
       shift += result.vector.adding(-1, times: moments.mean).dot(direction) / 500
     }
     return shift

@@ -14,13 +14,13 @@ import Testing
       let isWrong = step == 3 || step == 7
       let actions = [
         vector(step, [1, -2, 0.5], to: allNodes), vector(.gatherModel, step, [4, 0, 8], to: allNodes),
-        digest(step, to: workers),
+        hash(step, to: workers),
       ]
       let done = outcomes(of: actions, by: "before-gather", parameters).flatMap(\.self)
       let wrongActions = [
         vector(step, [-scale, 2 * scale, -0.5 * scale], to: allNodes),
         vector(.gatherModel, step, [-4 * scale, -0.0, -8 * scale], to: allNodes),
-        digest(step, falseDigest, to: workers),
+        hash(step, falseHash, to: workers),
       ]
       #expect(deliveries(done) == deliveries(isWrong ? wrongActions : actions), "step \(step)")
       #expect(done.count == 3)
@@ -29,7 +29,7 @@ import Testing
 
   /// A single server does not gather.
   @Test func withoutGathersItIsHonest() {
-    let actions = (0..<9).flatMap { [vector($0, [1, 2, 3], to: workers), digest($0, to: workers)] }
+    let actions = (0..<9).flatMap { [vector($0, [1, 2, 3], to: workers), hash($0, to: workers)] }
     let done = outcomes(of: actions, by: "before-gather", on: .server(0), in: synchronous(servers: (1, 0)))
     #expect(deliveries(done.flatMap(\.self)) == deliveries(actions))
   }
@@ -47,20 +47,20 @@ import Testing
     let receivers: [NodeID] = [.worker(0), .server(1), .worker(1), .worker(2), .server(0), .worker(3), .worker(4)]
     let fair: [NodeID] = [.worker(0), .server(1), .worker(2), .server(0), .worker(4)]
     let cheated: [NodeID] = [.worker(1), .worker(3)]
-    let actions = [vector(6, [1, -2, 0.5], to: receivers), digest(6, to: receivers)]
+    let actions = [vector(6, [1, -2, 0.5], to: receivers), hash(6, to: receivers)]
     let done = outcomes(of: actions, by: "unfair", parameters)
     #expect(
       texts(done[0])
         == texts([vector(6, [1, -2, 0.5], to: fair), vector(6, [-scale, 2 * scale, -0.5 * scale], to: cheated)]))
-    #expect(texts(done[1]) == texts([digest(6, to: fair), digest(6, falseDigest, to: cheated)]))
+    #expect(texts(done[1]) == texts([hash(6, to: fair), hash(6, falseHash, to: cheated)]))
   }
 
   @Test func thereAreNoMessagesWithoutReceivers() {
     let actions = [[NodeID.worker(2), .server(1)], [.worker(3), .worker(1)]].flatMap {
-      [vector(6, [1, 2, 3], to: $0), digest(6, to: $0)]
+      [vector(6, [1, 2, 3], to: $0), hash(6, to: $0)]
     }
     let wrongActions = [
-      vector(6, [-2, -4, -6], to: [.worker(3), .worker(1)]), digest(6, falseDigest, to: [.worker(3), .worker(1)]),
+      vector(6, [-2, -4, -6], to: [.worker(3), .worker(1)]), hash(6, falseHash, to: [.worker(3), .worker(1)]),
     ]
     let done = outcomes(of: actions, by: "unfair", ["scale": 2])
     #expect(texts(done.flatMap(\.self)) == texts(Array(actions[..<2]) + wrongActions))
@@ -112,7 +112,7 @@ import Testing
     #expect(delay(of: momentum, share: share, on: .worker(4), in: synchronous()) == milliseconds)
   }
 
-  /// A worker that pulls may wait for f_ps servers in turn and then for digests, half of Delta in total: 500 ms /
+  /// A worker that pulls may wait for f_ps servers in turn and then for hashes, half of Delta in total: 500 ms /
   /// (2 (f_ps + 1)) for each.
   @Test(
     arguments: [
@@ -127,12 +127,12 @@ import Testing
     for step in [1, 2, 3, 5, 6, 7, 9] {
       let model = vector(step, [1, 2, 3], to: [.worker(1)])
       #expect(delay(of: model, share: share, in: filtered) == milliseconds, "step \(step)")
-      for action in [model, digest(step, to: workers)] {
+      for action in [model, hash(step, to: workers)] {
         #expect(delay(of: action, share: share, in: certified) == milliseconds, "\(action)")
       }
     }
-    // Digests certify the models after a gather, too.
-    #expect(delay(of: digest(4, to: workers), share: share, in: certified) == milliseconds)
+    // Hashes certify the models after a gather, too.
+    #expect(delay(of: hash(4, to: workers), share: share, in: certified) == milliseconds)
   }
 
   @Test func theDelayFollowsDelta() {
@@ -177,54 +177,54 @@ import Testing
   }
 }
 
-/// What other faults do with digests and pulled models.
-@Suite struct DigestFaultTests {
+/// What other faults do with hashes and pulled models.
+@Suite struct HashFaultTests {
   @Test(arguments: [
     "reversed", "sign-flip", "random", "zero", "nan", "infinite", "huge-norm", "bias", "partial-drop", "stale",
     "frozen", "little-is-enough",
   ])
-  func forgedVectorsHaveWrongDigests(name: String) {
-    let actions = [0, 5, 5, 8].map { digest($0, to: workers) }
-    let wrongActions = [0, 5, 5, 8].map { digest($0, falseDigest, to: workers) }
+  func forgedVectorsHaveWrongHashes(name: String) {
+    let actions = [0, 5, 5, 8].map { hash($0, to: workers) }
+    let wrongActions = [0, 5, 5, 8].map { hash($0, falseHash, to: workers) }
     #expect(texts(outcomes(of: actions, by: name).flatMap(\.self)) == texts(wrongActions))
   }
 
-  @Test func digestsAreWrongOnlyAtTheStepsOfTheFault() {
-    let actions = (3..<8).map { digest($0, to: workers) }
+  @Test func hashesAreWrongOnlyAtTheStepsOfTheFault() {
+    let actions = (3..<8).map { hash($0, to: workers) }
     let done = outcomes(of: actions, by: "reversed", ["from": 4, "until": 6]).flatMap(\.self)
     #expect(
-      texts(done) == texts((3..<8).map { digest($0, [4, 5].contains($0) ? falseDigest : trueDigest, to: workers) }))
+      texts(done) == texts((3..<8).map { hash($0, [4, 5].contains($0) ? falseHash : trueHash, to: workers) }))
   }
 
-  @Test(arguments: ["late-gather", "slow", "crash", "flood"]) func trueModelsHaveTrueDigests(name: String) {
+  @Test(arguments: ["late-gather", "slow", "crash", "flood"]) func trueModelsHaveTrueHashes(name: String) {
     let parameters: [String: Double] = name == "crash" ? ["step": 50] : name == "flood" ? ["copies": 0] : [:]
     var machine = FaultCatalogue.machine(
-      Clockwork(id: .server(2), script: [[digest(5, to: [.worker(1)])]]),
+      Clockwork(id: .server(2), script: [[hash(5, to: [.worker(1)])]]),
       playing: FaultSpecification(name: name, parameters: parameters), in: synchronous(), seed: 1)
     var done = machine.handle(.timer(.linger))
     if case .schedule(let timer, _)? = done.first { done = machine.handle(.timer(timer)) }
-    #expect(texts(done) == texts([digest(5, to: [.worker(1)])]))
+    #expect(texts(done) == texts([hash(5, to: [.worker(1)])]))
   }
 
-  /// A tampered digest belongs to no model, or has another step.
-  @Test func arbitraryDigests() {
-    let done = outcomes(of: Array(repeating: digest(50, to: [.worker(1)]), count: 500), by: "arbitrary", ["share": 1])
-    let digests = done.map { deliveries($0).map(\.message) }.flatMap(\.self).compactMap {
+  /// A tampered hash belongs to no model, or has another step.
+  @Test func arbitraryHashes() {
+    let done = outcomes(of: Array(repeating: hash(50, to: [.worker(1)]), count: 500), by: "arbitrary", ["share": 1])
+    let hashes = done.map { deliveries($0).map(\.message) }.flatMap(\.self).compactMap {
       message -> (Int, Statement.Hash)? in
-      if case .digest(_, let step, let digest) = message { (step, digest) } else { nil }
+      if case .hash(_, let step, let hash) = message { (step, hash) } else { nil }
     }
-    #expect(digests.allSatisfy { $0.1 == trueDigest || ($0.1 == falseDigest && $0.0 == 50) })
-    #expect(digests.contains { $0.1 == falseDigest } && digests.contains { $0.0 != 50 && $0.1 == trueDigest })
+    #expect(hashes.allSatisfy { $0.1 == trueHash || ($0.1 == falseHash && $0.0 == 50) })
+    #expect(hashes.contains { $0.1 == falseHash } && hashes.contains { $0.0 != 50 && $0.1 == trueHash })
     #expect(done.contains { $0.isEmpty })
   }
 
-  @Test func silentServersSendNoDigest() {
-    let actions = [digest(5, to: workers), vector(5, [1, 2, 3], to: workers), .send(.done, to: workers)]
+  @Test func silentServersSendNoHash() {
+    let actions = [hash(5, to: workers), vector(5, [1, 2, 3], to: workers), .send(.done, to: workers)]
     #expect(outcomes(of: actions, by: "silent").map(texts) == [[], [], texts([.send(.done, to: workers)])])
   }
 
   /// Worker j pulls the model of step t from server (j + t) mod 3. At steps 4, 8, ... it needs all models, unless
-  /// digests certify one.
+  /// hashes certify one.
   @Test(
     arguments: [
       (.filtered, 1, [0, 1, 2]), (.filtered, 2, [0, 1, 2]), (.certified, 1, [2]),

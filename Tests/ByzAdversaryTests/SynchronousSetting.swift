@@ -39,12 +39,12 @@ func outcomes(
   return actions.map { _ in machine.handle(.timer(.linger)) }
 }
 
-let trueDigest = Statement.Hash((0..<32).map { UInt8($0) })
+let trueHash = Statement.Hash((0..<32).map { UInt8($0) })
 /// The complement.
-let falseDigest = Statement.Hash((0..<32).map { UInt8(255 - $0) })
+let falseHash = Statement.Hash((0..<32).map { UInt8(255 - $0) })
 
-func digest(_ step: Int, _ digest: Statement.Hash = trueDigest, to receivers: [NodeID]) -> Action {
-  .send(.digest(.model, step: step, digest), to: receivers)
+func hash(_ step: Int, _ hash: Statement.Hash = trueHash, to receivers: [NodeID]) -> Action {
+  .send(.hash(.model, step: step, hash), to: receivers)
 }
 
 func vector(_ kind: VectorKind, _ step: Int, _ elements: [Float], to receivers: [NodeID]) -> Action {

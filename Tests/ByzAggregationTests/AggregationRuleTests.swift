@@ -95,7 +95,8 @@ import Testing
         guard let count = (1...20).first(where: { rule.violation(inputs: $0, tolerating: f) == nil }) else { continue }
         for count in [count, count + 1] {
           let inputs = Array(repeating: input, count: count)
-          let aggregate = rule.aggregate(inputs, tolerating: f, in: Round(), after: RuleMemory(saved: input))
+          let aggregate = rule.aggregate(
+            inputs, tolerating: f, in: AggregationContext(), after: RuleMemory(saved: input))
           #expect(aggregate.vector.elements == input.elements, "\(rule.name), n = \(count), f = \(f)")
           let addresses = [aggregate.vector, input].map { $0.withUnsafeBufferPointer(\.baseAddress) }
           #expect(addresses[0] != addresses[1], "\(rule.name)")
@@ -114,7 +115,8 @@ import Testing
       let inputs = generator.vectors(7, length: length, .normal)
       let previous = generator.vectors(1, length: length, .normal)[0]
       let results = (1...3).map { threads in
-        rule.aggregate(inputs, tolerating: 1, in: Round(threads: threads), after: RuleMemory(saved: previous))
+        rule.aggregate(
+          inputs, tolerating: 1, in: AggregationContext(threads: threads), after: RuleMemory(saved: previous))
       }
       #expect(Set(results.map(\.vector)).count == 1, "d = \(length), seed \(length)")
       #expect(Set(results.map(\.selected)).count == 1, "d = \(length), seed \(length)")
@@ -133,7 +135,9 @@ import Testing
     ] {
       var generator = SeededGenerator(seed: UInt64(length))
       let inputs = generator.vectors(7, length: length, .normal)
-      let results = (1...3).map { step.apply(to: inputs, tolerating: 1, in: Round(threads: $0)).map(\.vector) }
+      let results = (1...3).map {
+        step.apply(to: inputs, tolerating: 1, in: AggregationContext(threads: $0)).map(\.vector)
+      }
       #expect(Set(results).count == 1, "d = \(length), seed \(length)")
     }
   }

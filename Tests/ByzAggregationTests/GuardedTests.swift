@@ -10,7 +10,7 @@ import Testing
     -> (vector: Vector, deviations: [Vector])
   {
     var memory = RuleMemory(state: GuardedMinimumDiameterAveraging.State(deviations: deviations))
-    let round = Round(senders: Array(inputs.indices), threads: threads)
+    let round = AggregationContext(senders: Array(inputs.indices), threads: threads)
     let tried = rule.aggregate(inputs, tolerating: f, in: round, after: memory)
     let result = rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
     #expect(tried.vector == result.vector)
@@ -110,7 +110,7 @@ import Testing
     var memory = RuleMemory()
     for senders in [[0, 1, 2, 3], [0, 1, 2]] {
       _ = rule.aggregate(
-        senders.map { _ in Vector([5]) }, tolerating: 1, in: Round(senders: senders), updating: &memory)
+        senders.map { _ in Vector([5]) }, tolerating: 1, in: AggregationContext(senders: senders), updating: &memory)
     }
     // No aggregation precedes the second gather, so it changes nothing.
     for _ in 0..<2 {

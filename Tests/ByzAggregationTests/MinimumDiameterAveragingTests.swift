@@ -78,7 +78,7 @@ private func naiveSubset(of inputs: [Vector], excluding f: Int) -> [Int] {
       let inputs = generator.vectors(count, length: seed == 0 ? 40_000 : 5, kind)
       let f = (count - 1) / 2
       let expected = rule.aggregate(inputs, tolerating: f)
-      let found = rule.aggregate(inputs, tolerating: f, in: Round(threads: 3))
+      let found = rule.aggregate(inputs, tolerating: f, in: AggregationContext(threads: 3))
       #expect(found.vector == expected.vector && found.selected == expected.selected, "\(kind), seed \(seed)")
     }
   }

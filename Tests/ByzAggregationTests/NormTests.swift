@@ -44,7 +44,8 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
         }
       }
       let rule = CenteredClipping(radius: radius, iterations: steps)
-      let aggregate = rule.aggregate(inputs, tolerating: f, in: Round(), after: RuleMemory(saved: previous))
+      let aggregate = rule.aggregate(
+        inputs, tolerating: f, in: AggregationContext(), after: RuleMemory(saved: previous))
       let size = (inputs + [previous ?? inputs[0]]).flatMap(\.doubles).reduce(0) { max($0, abs($1)) }
       #expect(aggregate.vector.isClose(to: center, within: 1e-13 * size), "\(label), radius \(radius), \(steps) steps")
       #expect(aggregate.selected == Array(inputs.indices), "\(label)")
@@ -59,7 +60,8 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
       let vector = rule.aggregate(honest + attackers, tolerating: 2).vector
       #expect(vector.norm <= 2.001 * Double(steps))
       let still = rule.aggregate(
-        Array(repeating: honest[2], count: 3), tolerating: 1, in: Round(), after: RuleMemory(saved: honest[2]))
+        Array(repeating: honest[2], count: 3), tolerating: 1, in: AggregationContext(),
+        after: RuleMemory(saved: honest[2]))
       #expect(still.vector == honest[2])
     }
   }
@@ -67,7 +69,7 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
   @Test(arguments: Elements.allCases) func clippingEqualsScaling(kind: Elements) {
     forEachCase(kind, seeds: 1500) { inputs, f, label in
       for limit in [1e-30, 1, 2.5, 1e20] {
-        let mixtures = Clipping(norm: limit).apply(to: inputs, tolerating: f, in: Round())
+        let mixtures = Clipping(norm: limit).apply(to: inputs, tolerating: f, in: AggregationContext())
         #expect(mixtures.map(\.vector) == inputs.map { naiveClipped($0, limit) }, "\(label), norm \(limit)")
         #expect(mixtures.map(\.selected) == inputs.indices.map { [$0] }, "\(label)")
       }
@@ -80,7 +82,7 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
       let order = inputs.indices.sorted { norm(inputs[$0]) > norm(inputs[$1]) }
       var expected = inputs
       for index in order.prefix(count) { expected[index] = naiveClipped(inputs[index], norm(inputs[order[count]])) }
-      let mixtures = AdaptiveRobustClipping().apply(to: inputs, tolerating: f, in: Round())
+      let mixtures = AdaptiveRobustClipping().apply(to: inputs, tolerating: f, in: AggregationContext())
       #expect(mixtures.map(\.vector) == expected, "\(label)")
       #expect(mixtures.map(\.selected) == inputs.indices.map { [$0] }, "\(label)")
     }
@@ -92,9 +94,11 @@ private func naiveClipped(_ vector: Vector, _ limit: Double) -> Vector {
     #expect(shortest.selected == [0, 1, 2] && shortest.vector == Vector([4 / 3]))
     let pulled = CenteredClipping().aggregate([0.5, 0.5, 2, -9].map { Vector([$0]) }, tolerating: 1)
     #expect(pulled.vector == Vector([0.25]))
-    let clipped = Clipping(norm: 2.5).apply(to: [Vector([3, 4]), Vector([0, 1])], tolerating: 0, in: Round())
+    let clipped = Clipping(norm: 2.5).apply(
+      to: [Vector([3, 4]), Vector([0, 1])], tolerating: 0, in: AggregationContext())
     #expect(clipped.map(\.vector) == [Vector([1.5, 2]), Vector([0, 1])])
-    let adapted = AdaptiveRobustClipping().apply(to: [1, -2, 3, 60].map { Vector([$0]) }, tolerating: 1, in: Round())
+    let adapted = AdaptiveRobustClipping().apply(
+      to: [1, -2, 3, 60].map { Vector([$0]) }, tolerating: 1, in: AggregationContext())
     #expect(adapted.map(\.vector) == [1, -2, 3, 3].map { Vector([$0]) })
   }
 

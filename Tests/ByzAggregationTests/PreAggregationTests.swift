@@ -16,7 +16,7 @@ import Testing
           return nearest
         }.sorted()
       }
-      let mixtures = NearestNeighbourMixing().apply(to: inputs, tolerating: f, in: Round())
+      let mixtures = NearestNeighbourMixing().apply(to: inputs, tolerating: f, in: AggregationContext())
       #expect(mixtures.map(\.selected) == expected, "\(label)")
       #expect(mixtures.map(\.vector) == expected.map { naiveMean(of: $0.map { inputs[$0] }) }, "\(label)")
     }
@@ -26,7 +26,7 @@ import Testing
     forEachCase(kind, seeds: 1500) { inputs, f, label in
       let size = 1 + inputs.count % 4
       let bucketing = Bucketing(size: size)
-      let mixtures = bucketing.apply(to: inputs, tolerating: f, in: Round(seed: UInt64(f)))
+      let mixtures = bucketing.apply(to: inputs, tolerating: f, in: AggregationContext(seed: UInt64(f)))
       #expect(mixtures.count == (inputs.count + size - 1) / size, "\(label)")
       #expect(mixtures.count == bucketing.outputs(of: inputs.count), "\(label)")
       #expect(mixtures.dropLast().allSatisfy { $0.selected.count == size }, "\(label)")
@@ -41,7 +41,7 @@ import Testing
   @Test func bucketsFollowFromTheSeed() {
     let inputs = (0..<20).map { Vector([Float($0)]) }
     func origins(_ seed: UInt64) -> [[Int]] {
-      Bucketing().apply(to: inputs, tolerating: 1, in: Round(seed: seed)).map(\.selected)
+      Bucketing().apply(to: inputs, tolerating: 1, in: AggregationContext(seed: seed)).map(\.selected)
     }
     #expect(origins(3) == origins(3))
     #expect(Set((0..<50).map { origins($0) }).count == 50)
@@ -82,10 +82,10 @@ import Testing
   @Test func selectionRefersToTheInputs() {
     let inputs = [1, 50, 2, 70, 3, 90, 4].map { Vector([$0]) }
     for seed in 0..<50 as Range<UInt64> {
-      let round = Round(seed: seed)
-      let buckets = Bucketing(size: 2).apply(to: inputs, tolerating: 0, in: round)
+      let context = AggregationContext(seed: seed)
+      let buckets = Bucketing(size: 2).apply(to: inputs, tolerating: 0, in: context)
       let inner = Krum().aggregate(buckets.map(\.vector), tolerating: 0)
-      let outer = PreAggregatedRule([Bucketing(size: 2)], before: Krum()).aggregate(inputs, tolerating: 0, in: round)
+      let outer = PreAggregatedRule([Bucketing(size: 2)], before: Krum()).aggregate(inputs, tolerating: 0, in: context)
       #expect(outer.vector == inner.vector, "seed \(seed)")
       #expect(outer.selected == buckets[inner.selected[0]].selected, "seed \(seed)")
     }
@@ -107,11 +107,13 @@ import Testing
   }
 
   @Test func documentedExamples() {
-    let mixed = NearestNeighbourMixing().apply(to: [0, 1, 2, 9].map { Vector([$0]) }, tolerating: 1, in: Round())
+    let mixed = NearestNeighbourMixing().apply(
+      to: [0, 1, 2, 9].map { Vector([$0]) }, tolerating: 1, in: AggregationContext())
     #expect(mixed.map(\.vector) == [1, 1, 1, 4].map { Vector([$0]) })
     #expect(mixed[0].vector === mixed[1].vector)
     let outcomes = (0..<30).map { seed in
-      Bucketing().apply(to: [1, 3, 7].map { Vector([$0]) }, tolerating: 0, in: Round(seed: seed)).map(\.vector)
+      Bucketing().apply(to: [1, 3, 7].map { Vector([$0]) }, tolerating: 0, in: AggregationContext(seed: seed)).map(
+        \.vector)
     }
     #expect(Set(outcomes) == Set([[2, 7], [4, 3], [5, 1]].map { $0.map { Vector([$0]) } }))
   }

@@ -86,7 +86,7 @@ private let rules: [(rule: any AggregationRule, fold: byz_fold)] = [
         let naive = naiveFold(fold, of: short, dropping: f)
         let expected = Vector((0..<length).map { naive[$0 % period] })
         for threads in 1...3 {
-          let vector = rule.aggregate(inputs, tolerating: f, in: Round(threads: threads)).vector
+          let vector = rule.aggregate(inputs, tolerating: f, in: AggregationContext(threads: threads)).vector
           #expect(vector == expected, "\(rule.name), n = \(count), d = \(length), \(threads) threads")
         }
       }

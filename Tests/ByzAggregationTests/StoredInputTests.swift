@@ -6,7 +6,7 @@ import Testing
 
 /// Inputs that are files in half precision, and deviations that are overwritten.
 @Suite struct StoredInputTests {
-  private let round = Round(senders: Array(0..<7), threads: 2)
+  private let context = AggregationContext(senders: Array(0..<7), threads: 2)
 
   private func inputs() throws -> [Vector] {
     let store = VectorStore(.init(directory: NSTemporaryDirectory()))
@@ -26,8 +26,8 @@ import Testing
       let rule = try entry.make()
       var ofHalf = RuleMemory()
       var ofFull = RuleMemory()
-      let found = rule.aggregate(half, tolerating: 1, in: round, updating: &ofHalf)
-      let expected = rule.aggregate(full, tolerating: 1, in: round, updating: &ofFull)
+      let found = rule.aggregate(half, tolerating: 1, in: context, updating: &ofHalf)
+      let expected = rule.aggregate(full, tolerating: 1, in: context, updating: &ofFull)
       #expect(found.vector == expected.vector, "\(entry.name)")
       #expect(ofHalf.lastingDeviations(of: 0..<7) == ofFull.lastingDeviations(of: 0..<7), "\(entry.name)")
     }
@@ -41,13 +41,13 @@ import Testing
     }
     func norms(in memory: RuleMemory) -> [Double]? { memory.lastingDeviations(of: 0..<7)?.map(\.norm) }
     var memory = RuleMemory()
-    _ = rule.aggregate(inputs, tolerating: 2, in: round, updating: &memory)
+    _ = rule.aggregate(inputs, tolerating: 2, in: context, updating: &memory)
     let first = try #require(addresses(in: memory))
     var copy = memory
-    let copied = rule.aggregate(inputs, tolerating: 2, in: round, updating: &copy)
+    let copied = rule.aggregate(inputs, tolerating: 2, in: context, updating: &copy)
     #expect(norms(in: memory) != norms(in: copy))
 
-    let overwritten = rule.aggregate(inputs, tolerating: 2, in: round, updating: &memory)
+    let overwritten = rule.aggregate(inputs, tolerating: 2, in: context, updating: &memory)
     #expect(addresses(in: memory) == first)
     #expect(overwritten.vector == copied.vector)
     #expect(memory.lastingDeviations(of: 0..<7) == copy.lastingDeviations(of: 0..<7))

@@ -64,10 +64,6 @@ import Testing
         failure { _ = try directory.secretKey(of: "worker-0") }
           == "\(file) contains no secret key: expected one line that begins with ed25519-secret-")
     }
-    try String(repeating: "0", count: 40).write(toFile: file, atomically: false, encoding: .utf8)
-    #expect(
-      failure { _ = try directory.secretKey(of: "worker-0") }
-        == "\(file) contains a key of an earlier version, which cannot sign: move it away, and run byzsgd keys")
     try FileManager.default.createDirectory(atPath: directory.file(of: "worker-2"), withIntermediateDirectories: true)
     #expect(
       failure { _ = try directory.secretKey(of: "worker-2") }

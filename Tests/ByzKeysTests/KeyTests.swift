@@ -76,12 +76,6 @@ import Testing
     #expect(PublicKey("ed25519-" + String(repeating: "0", count: 40)) == nil)
   }
 
-  @Test func aKeyWithoutItsPrefixIsOutdated() {
-    let previous = String(SecretKey().publicKey.description.dropFirst(8))
-    #expect(PublicKey(previous) == nil && PublicKey.isOutdated(previous))
-    #expect(!PublicKey.isOutdated(SecretKey().publicKey.description) && !PublicKey.isOutdated("hello"))
-  }
-
   @Test func theLinksKeysArePairs() {
     for _ in 0..<20 {
       let secret = SecretKey()

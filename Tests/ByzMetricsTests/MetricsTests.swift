@@ -81,7 +81,7 @@ import Testing
   /// Numbers that JSON cannot represent are null.
   @Test func rejectionsNameServerAndReason() throws {
     let reasons: [ModelRejection] = [
-      .lipschitz(value: 3.5, bound: 2), .outliers(value: 0.75, bound: 0.25), .digest, .absent,
+      .lipschitz(value: 3.5, bound: 2), .outliers(value: 0.75, bound: 0.25), .hash, .absent,
       .outliers(value: .infinity, bound: 2),
     ]
     let reports = reasons.enumerated().map { step, reason in
@@ -91,7 +91,7 @@ import Testing
       try lines(reports) == [
         #"{"rejected":1,"server":"server-4","reason":"lipschitz","value":3.5,"bound":2.0}"#,
         #"{"rejected":2,"server":"server-3","reason":"outliers","value":0.75,"bound":0.25}"#,
-        #"{"rejected":3,"server":"server-2","reason":"digest"}"#,
+        #"{"rejected":3,"server":"server-2","reason":"hash"}"#,
         #"{"rejected":4,"server":"server-1","reason":"absent"}"#,
         #"{"rejected":5,"server":"server-0","reason":"outliers","value":null,"bound":2.0}"#,
       ])
@@ -170,7 +170,7 @@ import Testing
   @Test func rejectionsAreNoSteps() throws {
     let log = try MetricsLog(path: path)
     log.write(.estimated(step: 3, loss: 1, servers: [.server(0)], source: .filtered))
-    log.write(.rejected(step: 8, server: .server(1), reason: "digest", value: nil, bound: nil))
+    log.write(.rejected(step: 8, server: .server(1), reason: "hash", value: nil, bound: nil))
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
     follower.update()
     #expect(follower.step == 3)

@@ -23,10 +23,10 @@ import Testing
     func open() throws -> RestartRecord { try RestartRecord(in: directory, run: "ab12", uptime: "monday") }
     let record = try open()
     #expect(record.previous == nil)
-    #expect(try open().previous == LastingState.Durable())
+    #expect(try open().previous == CrossGenerationState.Durable())
     try record.reserve(below: SigningPosition(step: 500))
     try record.note(signing: SigningPosition(step: 499))
-    var state = LastingState.Durable(generations: GenerationRecord(entered: 1, ready: 2))
+    var state = CrossGenerationState.Durable(generations: GenerationRecord(entered: 1, ready: 2))
     for departures in [[NodeID.worker(3): 120, .server(1): 7], [:]] {
       state.departures = departures
       try record.note(departures: departures)

@@ -40,11 +40,11 @@ import Testing
   private let host = Host()
 
   /// A store whose memory is /dev/shm.
-  private func store(forVectors count: Int, movesLastingVectors: Bool = false, headroom: Int = 0) -> VectorStore {
+  private func store(forVectors count: Int, spillsVectors: Bool = false, headroom: Int = 0) -> VectorStore {
     var settings = VectorStore.Settings(directory: directory.path)
     settings.headroom = headroom
     settings.memoryBytes = count * Self.size
-    settings.movesLastingVectors = movesLastingVectors
+    settings.spillsVectors = spillsVectors
     let memory = VectorStore.Memory(
       open: { [host] in
         host.openedCount.add(1, ordering: .relaxed)
@@ -109,15 +109,15 @@ import Testing
     #expect(host.openedCount.load(ordering: .relaxed) == 1)
   }
 
-  @Test(arguments: [false, true]) func aLastingVectorLeavesASmallBudget(isSmall: Bool) throws {
-    let store = store(forVectors: 1, movesLastingVectors: isSmall)
+  @Test(arguments: [false, true]) func aSpilledVectorLeavesASmallBudget(isSmall: Bool) throws {
+    let store = store(forVectors: 1, spillsVectors: isSmall)
     let file = try #require(store.makeFile(byteCount: Self.size))
     file.bytes.initializeMemory(as: Float.self, repeating: 3)
     let vector = Vector(borrowing: try #require(file.bytes.baseAddress), count: Self.size / 4, halves: 0, owner: file)
-    let lasting = store.lasting(vector)
-    #expect(lasting == vector)
-    #expect(try isOnDisk(lasting.file) == isSmall)
-    #expect(store.lasting(lasting) === lasting)
+    let spilled = store.spilled(vector)
+    #expect(spilled == vector)
+    #expect(try isOnDisk(spilled.file) == isSmall)
+    #expect(store.spilled(spilled) === spilled)
   }
 
   // MARK: Half precision

@@ -13,7 +13,7 @@ struct Cluster {
     /// The checkpoints on its disk.
     var checkpoints: [Checkpoint] = []
     /// What it has promised on its disk.
-    var promised = LastingState.Durable()
+    var promised = CrossGenerationState.Durable()
     /// The step whose gradient it waits for.
     var computing: Int?
     /// Its last report, as text.

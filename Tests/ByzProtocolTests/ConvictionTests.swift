@@ -16,7 +16,7 @@ import Testing
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (1, 0), workers: workers, workerQuorum: quorum),
       training: TrainingParameters(steps: 9, gatherEvery: 9, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(graceMilliseconds: 0, startGraceMilliseconds: 0, signatures: "run"),
+      settings: ProtocolSettings(graceMilliseconds: 0, startGraceMilliseconds: 0, areVectorsSigned: true),
       rule: MinimumDiameterAveraging(), dimension: 1)
     var server = ServerMachine(0, configuration, model: Vector([0]))
     _ = server.handle(.start, at: .zero)
@@ -57,7 +57,7 @@ import Testing
     #expect(count(0..<4, 4..<9) == nil)
   }
 
-  /// The worker waits for as many servers' digests as before.
+  /// The worker waits for as many servers' hashes as before.
   @Test func aWorkerPullsAsBeforeWhenOtherWorkersAreConvicted() throws {
     let file = TranscriptTests.directory.appending(path: "worker-pulls-certified.txt")
     let text = try String(contentsOf: file, encoding: .utf8)

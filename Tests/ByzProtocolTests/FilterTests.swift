@@ -123,9 +123,9 @@ import Testing
   @Test func rejectionsHaveAnExcess() {
     #expect(ModelRejection.lipschitz(value: 3, bound: 2).excess == 1.5)
     #expect(ModelRejection.outliers(value: 3, bound: 0).excess == nil)
-    #expect(ModelRejection.absent.excess == nil && ModelRejection.digest.measurement == nil)
+    #expect(ModelRejection.absent.excess == nil && ModelRejection.hash.measurement == nil)
     #expect(
-      Set([ModelRejection.absent, .digest, .lipschitz(value: 1, bound: 1), .outliers(value: 1, bound: 1)].map(\.name))
+      Set([ModelRejection.absent, .hash, .lipschitz(value: 1, bound: 1), .outliers(value: 1, bound: 1)].map(\.name))
         .count == 4)
   }
 }

@@ -24,8 +24,8 @@ import Testing
   private func node(
     _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = [], precision: Precision = .float32
   ) -> SigningMachine {
-    var settings = ProtocolSettings(signatures: "true")
-    settings.agreesOnInputs = true
+    var settings = ProtocolSettings(areVectorsSigned: true)
+    settings.wantsAgreement = true
     var training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
     let configuration = ProtocolConfiguration(

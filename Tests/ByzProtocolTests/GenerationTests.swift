@@ -51,7 +51,7 @@ import Testing
     return machine.checkpoints.first { $0.step == step + 1 }?.model
   }
 
-  private func promises(in actions: [Action]) -> [LastingState.Durable] {
+  private func promises(in actions: [Action]) -> [CrossGenerationState.Durable] {
     actions.compactMap { if case .promise(let state) = $0 { state } else { nil } }
   }
 
@@ -72,7 +72,7 @@ import Testing
     let promised = promises(in: first.handle(.received(.left(step: 0), from: .worker(3)), at: .zero))
     var informed = server(.restart(try #require(promised.last)))
     #expect(step(0, of: &informed, [1, 2, 3]) != nil)
-    var uninformed = server(.restart(LastingState.Durable()))
+    var uninformed = server(.restart(CrossGenerationState.Durable()))
     #expect(step(0, of: &uninformed, [1, 2, 3]) == nil)
   }
 
@@ -91,7 +91,7 @@ import Testing
   }
 
   @Test(arguments: [false, true]) func aFinalCheckpointAloneCompletesNoRun(hasCompleted: Bool) {
-    var state = LastingState.Durable()
+    var state = CrossGenerationState.Durable()
     state.hasCompleted = hasCompleted
     var machine = server(.restart(state), saved: [10], among: (5, 1))
     let actions = (1...200).flatMap { machine.handle(.timer(.linger), at: .seconds(3 * $0)) }

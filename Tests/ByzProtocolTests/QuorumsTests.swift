@@ -62,7 +62,7 @@ import Testing
       let specification = Average().specification
       func violation(inputs count: Int, tolerating f: Int) -> String? { count >= 4 * f + 3 ? nil : "it needs more" }
       func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee { Guarantee(remark: "") }
-      func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+      func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
         Average().aggregate(inputs, tolerating: f)
       }
     }

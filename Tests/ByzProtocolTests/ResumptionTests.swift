@@ -9,7 +9,7 @@ import Testing
   private let configuration = ProtocolConfiguration(
     quorums: Quorums(servers: (5, 1), workers: (4, 1)),
     training: TrainingParameters(steps: 30, gatherEvery: 5, learningRate: LearningRate(initial: 1), momentum: nil),
-    settings: ProtocolSettings(signatures: "run"), rule: Average(), dimension: 1)
+    settings: ProtocolSettings(areVectorsSigned: true), rule: Average(), dimension: 1)
 
   private func resumption(others saved: [Set<Int>]) -> Resumption {
     var resumption = Resumption(from: [Checkpoint(step: 0, model: Vector([1]))], in: configuration)
@@ -45,10 +45,10 @@ import Testing
 
   /// The checkpoint of step 20 that one of 8 servers (f_ps = 2) serves in the end, if it has one of step `own`, and
   /// gets only `models` from others.
-  private func checkpoint(from models: [[Float]], besides own: Int = 5, signatures: String?) -> Vector? {
+  private func checkpoint(from models: [[Float]], besides own: Int = 5, isSigned: Bool) -> Vector? {
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (8, 2), workers: (4, 1)), training: configuration.training,
-      settings: ProtocolSettings(signatures: signatures), rule: Average(), dimension: 2)
+      settings: ProtocolSettings(areVectorsSigned: isSigned), rule: Average(), dimension: 2)
     let zeros = Vector([0, 0])
     var machine = ServerMachine(0, configuration, model: zeros, resuming: [Checkpoint(step: own, model: zeros)])
     var actions = machine.handle(.start, at: .zero)
@@ -69,14 +69,14 @@ import Testing
     return machine.resumption[20]?.model
   }
 
-  @Test(arguments: [nil, "run"]) func fewerCheckpointsAreEnoughIfTheyConfirmTheirMedian(signatures: String?) {
-    #expect(checkpoint(from: [[1, 2], [1, 2], [1, 2]], signatures: signatures) == Vector([1, 2]))
-    #expect(checkpoint(from: [[1, 9], [1, 2], [0, 2], [7, 0]], signatures: signatures) == Vector([1, 2]))
+  @Test(arguments: [false, true]) func fewerCheckpointsAreEnoughIfTheyConfirmTheirMedian(isSigned: Bool) {
+    #expect(checkpoint(from: [[1, 2], [1, 2], [1, 2]], isSigned: isSigned) == Vector([1, 2]))
+    #expect(checkpoint(from: [[1, 9], [1, 2], [0, 2], [7, 0]], isSigned: isSigned) == Vector([1, 2]))
     // Any value of the second coordinate could be outside the range of honest servers.
-    #expect(checkpoint(from: [[1, 0], [1, 0], [1, 1], [1, 1]], signatures: signatures) == nil)
-    #expect(checkpoint(from: [[1, 2], [1, 2]], signatures: signatures) == nil)
+    #expect(checkpoint(from: [[1, 0], [1, 0], [1, 1], [1, 1]], isSigned: isSigned) == nil)
+    #expect(checkpoint(from: [[1, 2], [1, 2]], isSigned: isSigned) == nil)
     // One honest server that had fallen behind and two Byzantine ones cannot turn the run back.
-    #expect(checkpoint(from: [[1, 2], [1, 2], [1, 2]], besides: 25, signatures: signatures) == nil)
+    #expect(checkpoint(from: [[1, 2], [1, 2], [1, 2]], besides: 25, isSigned: isSigned) == nil)
   }
 
   /// At 1 Mbit/s, five checkpoints of a million parameters take 160 s, or 640 retries. `start_grace_ms` lasts 40.

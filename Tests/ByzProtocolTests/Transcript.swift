@@ -176,9 +176,9 @@ extension Transcript {
     var protocolSettings = ProtocolSettings(
       graceMilliseconds: grace, startGraceMilliseconds: grace,
       delay: DelayBound(milliseconds: delta[0], floorMilliseconds: delta[delta.count - 1]),
-      retainedSteps: Int(settings["retained"] ?? "3") ?? 3, signatures: settings["signed"],
+      retainedSteps: Int(settings["retained"] ?? "3") ?? 3, areVectorsSigned: settings["signed"] != nil,
       checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
-    protocolSettings.agreesOnInputs = settings["agreement"] == "yes"
+    protocolSettings.wantsAgreement = settings["agreement"] == "yes"
     protocolSettings.memoryCheckEvery = Int(settings["compare"] ?? "") ?? 100
     return ProtocolConfiguration(
       quorums: Quorums(
@@ -210,8 +210,8 @@ extension Transcript {
     case "leaves": return .left(step: try words.next { Int($0) })
     case "left": return .received(.left(step: try words.next { Int($0) }), from: try words.sender())
     case "done": return .received(.done, from: try words.sender())
-    case "digest":
-      let message = Message.digest(.model, step: try words.next { Int($0) }, try words.next(digest))
+    case "hash":
+      let message = Message.hash(.model, step: try words.next { Int($0) }, try words.next(hash))
       return .received(message, from: try words.sender())
     case "saved": return .saved(Checkpoint(step: try words.next { Int($0) }, model: try words.next(vector)))
     case "restored": return .restored([])
@@ -269,8 +269,8 @@ extension Transcript {
     }
   }
 
-  /// `of:[1]`, the digest of that model.
-  private static func digest(_ text: String) -> Statement.Hash? {
+  /// `of:[1]`, the hash of that model.
+  private static func hash(_ text: String) -> Statement.Hash? {
     text.hasPrefix("of:") ? vector(String(text.dropFirst(3)))?.hash : nil
   }
 
@@ -334,8 +334,8 @@ extension Transcript {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let server): "\(kind) \(step) \(vector) of \(server)"
     case .request(let kind, let step): "request \(kind) \(step)"
-    case .digest(let kind, let step, let digest): "\(kind == .model ? "digest" : "gatherDigest") \(step) \(digest)"
-    case .ballot(let ballot): "\(ballot)"
+    case .hash(let kind, let step, let hash): "\(kind == .model ? "hash" : "gatherModelHash") \(step) \(hash)"
+    case .agreement(let message): "\(message)"
     case .input(let instance, let vector, let author): "input \(instance.kind) \(instance.step) \(vector) of \(author)"
     case .resumption(let vote):
       "vote saved=\(steps(vote.saved)) ready=\(steps(vote.ready)) \(vote.isWaiting ? "waiting" : "running")"

@@ -45,7 +45,7 @@ import Testing
     #expect(model.tensors.map(\.name) == ["w", "b", "seen"] && model.tensors.map(\.shape) == [[2, 3], [], [2]])
     #expect(model.dimension == 9 && model.statistics == 2)
     #expect(
-      model.agreement == [
+      model.digestInput == [
         "model python loss reported statistics 1", "tensor w [2, 3]", "tensor b []", "tensor seen [2]",
       ])
     let start = try model.initialParameters(seed: 1)
@@ -127,7 +127,7 @@ import Testing
           task.answer(loss=len(set(draws)))
       """
     ).described(seed: 5)
-    #expect(model.hasOwnOptimizer && model.agreement.contains("optimizer own"))
+    #expect(model.hasOwnOptimizer && model.digestInput.contains("optimizer own"))
     let source = try model.gradientSource(
       of: 1, in: WorkloadRun(seed: 5, workers: 7, batch: 4, localSteps: 6).reproducible)
     let sample = try source.gradient(at: Vector([0, 0, 0]), step: 9, draw: 0)

@@ -74,12 +74,11 @@ import Testing
     #expect(!summary.warnings.contains { $0.contains("delta_ms") })
   }
 
-  /// The summaries, proofs and signatures of such a run name its digest.
-  @Test func aRecordWithoutTheFieldKeepsItsDigest() throws {
-    let record = try Topology(yaml: Self.text, file: "test.yaml", isRecord: true)
-    let without = try Topology(yaml: Self.text, file: "test.yaml", overriding: ["quorum.agreement=false"])
-    #expect(!record.agreesOnInputs)
-    #expect(record.digestText == without.digestText)
-    #expect(record.digestText == "5b94e8ffc0313bdf7455213e5aa59ab15a1677c9f3f8ced13085fe4e5a55366e")
+  @Test func aRunOfAnOlderVersionIsRefused() throws {
+    let older = TemporaryDirectory()
+    let text = try Topology(yaml: Self.text, file: "test.yaml").yaml
+    try older.write(text.replacing("run_id: null\n", with: ""), to: "topology.yaml")
+    let failure = #expect(throws: RunDirectoryFailure.self) { try RunDirectory(path: older.path).readTopology() }
+    #expect(failure?.description.contains("an older version of byzsgd") == true)
   }
 }

@@ -21,7 +21,7 @@ import Testing
     topology = try Self.topology(keys)
   }
 
-  private static func topology(_ keys: [NodeID: SecretKey], signatures: String = "true") throws -> Topology {
+  private static func topology(_ keys: [NodeID: SecretKey], runID: String = "null") throws -> Topology {
     func list(_ role: Role) -> String {
       keys.filter { $0.key.role == role }.sorted { $0.key < $1.key }.map { node, key in
         let address = role == .server ? ", address: 'tcp://h:\(7000 + node.index)'" : ""
@@ -31,7 +31,8 @@ import Testing
     return try Topology(
       yaml: """
         model: {analytic: quadratic}
-        quorum: {signatures: \(signatures)}
+        run_id: \(runID)
+        quorum: {signatures: true}
         servers:
           byzantine: 1
           nodes:\(list(.server))
@@ -70,7 +71,7 @@ import Testing
     let path = "\(directory.path)/\(try #require(conviction.proof))"
     #expect(try EvidenceFile.read(path).check(in: topology) == evidence)
 
-    #expect(objection(path, in: try Self.topology(keys, signatures: "second-run"))?.contains("another run") == true)
+    #expect(objection(path, in: try Self.topology(keys, runID: "second-run"))?.contains("another run") == true)
     var others = keys
     others[.worker(3)] = SecretKey()
     #expect(objection(path, in: try Self.topology(others))?.contains("another run") == true)

@@ -23,14 +23,6 @@ import Testing
         """, file: "test.yaml", overriding: assignments)
   }
 
-  /// A file whose tensors have the numbers 1, 2 and so on.
-  private func file(of names: [String], notes: [String: String] = ["seed": "1"]) throws -> ExportedFile {
-    let tensors = names.map { ParameterShape(name: $0, shape: [1], fanIn: 1) }
-    let vector = Vector(names.indices.map { Float($0 + 1) })
-    try Safetensors.write([.init(vector: vector, tensors: tensors)], notes: notes, to: path)
-    return try ExportedFile(path: path)
-  }
-
   private func refusal(_ body: () throws -> Any) -> String {
     #expect(throws: Safetensors.Malformed.self) { try body() }?.reason ?? ""
   }
@@ -57,25 +49,16 @@ import Testing
     #expect(try topology().hash(ofModel: Vector(other)) != topology().hash(ofModel: parameters))
   }
 
-  @Test func anOldFileKeepsItsHash() throws {
-    let text = try file(of: ["a"]).text(for: topology("model.tensors={a: [1]}").model)
-    // From printf '\0\0\200\77' | b2sum -l 256.
-    #expect(text.hasPrefix("old model hash: 5030e918903d9b00"))
-  }
-
-  @Test func theOldFormatHidesNoTensor() throws {
-    let model = try topology().model
-    #expect(try file(of: ["a", "b"]).oldHash(for: model) != file(of: ["b", "a"]).oldHash(for: model))
-    #expect(
-      refusal { try file(of: ["a", "b", "c"], notes: ["seed": "1", "frozen:c": "[3.0]"]) }.hasSuffix("two roles"))
-    #expect(refusal { try file(of: ["a", "b", "c"]).checkAllTensors(in: topology()) }.contains("not cover 'c'"))
-    #expect(refusal { try file(of: ["a", "b", "d"]).checkFit(to: model) }.contains("'d', which the model lacks"))
-    #expect(refusal { try file(of: ["a"], notes: ["seed": "1", "classes": "[]"]) }.contains("'classes'"))
+  @Test func aFileWithoutAVersionIsRefused() throws {
+    try Safetensors.write(
+      [.init(vector: parameters, tensors: topology().model.tensors)], metadata: ["seed": "1"], to: path)
+    #expect(refusal { try ExportedFile(path: path) }.hasPrefix("it has no export_version"))
   }
 
   @Test(arguments: [
     ("model.columns=[[z, x]]", "its columns are 'x', 'z'"), ("model.classes=[well, ill]", "its classes are 'ill'"),
     ("model.tensors.c=[1]", "it lacks 'c'; write it again"),
+    ("model.tensors={a: [1]}", "it has a tensor 'b', which the model lacks"),
   ])
   func anotherModelIsRefused(change: String, reason: String) throws {
     try ExportedFile.write(parameters, of: topology(), to: path)

@@ -238,7 +238,7 @@ import Testing
     #expect(summary.modelSpread == nil)
   }
 
-  @Test func logsAreHarmlessOnATerminal() throws {
+  @Test func logsAreSanitizedOnATerminal() throws {
     let path = temporary["log.txt"]
     let lines = (0..<9).map { "line \($0) \u{1B}[31m\u{9B}\u{202E}\r\u{2028}é" }.joined(separator: "\n")
     try Data((lines + "\n" + String(repeating: "x", count: 1000)).utf8 + [0xFF]).write(to: URL(filePath: path))

@@ -32,7 +32,7 @@ final class SignedRun {
       yaml: """
         model: \(model)
         training: {steps: 3}
-        quorum: {signatures: \(name)}
+        run_id: \(name)
         servers: {byzantine: 1, nodes: [\((0..<5).map { entry(.server($0)) }.joined(separator: ", "))]}
         workers: {byzantine: 1, nodes: [\((0..<4).map { entry(.worker($0)) }.joined(separator: ", "))]}
         """, file: "test.yaml")

@@ -60,7 +60,7 @@ import Testing
       .rejected(step: 1, server: .server(1), .absent),
       estimate(1, .filtered),
       .rejected(step: 2, server: .server(4), .lipschitz(value: 5, bound: 2)),
-      .rejected(step: 2, server: .server(1), .digest),
+      .rejected(step: 2, server: .server(1), .hash),
       estimate(2, .filtered),
       .rejected(step: 3, server: .server(4), .outliers(value: 8, bound: 2)),
       estimate(3, .certified),
@@ -86,7 +86,7 @@ import Testing
     let summary = try summary(.worker(0), in: topology, reports)
     #expect(summary.step == 4 && summary.pulled == ["median": 1, "filtered": 2, "certified": 1])
     let expected = [
-      "server-1": ["absent": rejections(1), "digest": rejections(1)],
+      "server-1": ["absent": rejections(1), "hash": rejections(1)],
       "server-4": [
         "lipschitz": rejections(2, mean: 2, largest: 2.5), "outliers": rejections(1, mean: 4, largest: 4),
       ],
@@ -162,7 +162,7 @@ import Testing
       Report.rejected(step: step, server: .server(4), .outliers(value: step % 2 == 0 ? 2 : 4, bound: 1))
     }
     let refused: [Int: [Report]] = [
-      1: [.rejected(step: 7, server: .server(3), .digest)],
+      1: [.rejected(step: 7, server: .server(3), .hash)],
       2: lipschitz + outliers + [.rejected(step: 30, server: .server(4), .absent)],
     ]
     for worker in 0..<7 {

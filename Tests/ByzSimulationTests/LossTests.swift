@@ -25,7 +25,7 @@ private struct PatchyProblem: Workload {
   var failing: [Int: Int] = [:]
 
   var tensors: [ParameterShape] { problem.tensors }
-  var agreement: [String] { problem.agreement }
+  var digestInput: [String] { problem.digestInput }
   var yaml: [String] { problem.yaml }
 
   /// If a server has its own data directory, the directory's name is the loss of every model.

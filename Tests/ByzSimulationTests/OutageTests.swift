@@ -37,7 +37,7 @@ import Testing
   }
 
   /// With n_ps = 3 f_ps + 1 and a dead server, there cannot be 2 f_ps + 1 checkpoints of other servers.
-  @Test(arguments: [nil, "true"]) func aSynchronousRunResumesWithoutADeadServer(signatures: String?) {
+  @Test(arguments: [false, true]) func aSynchronousRunResumesWithoutADeadServer(isSigned: Bool) {
     let mode = TrainingMode.synchronous(.filtered)
     let draft = quadratic(steps: 20)
     let training = TrainingParameters(
@@ -45,7 +45,7 @@ import Testing
       evaluateEvery: 20)
     var settings = draft.settings
     settings.checkpointEvery = 3
-    settings.signatures = signatures
+    settings.areVectorsSigned = isSigned
     settings.delay = DelayBound(milliseconds: 50, floorMilliseconds: 50)
     let (result, occurrences) = watch(
       Topology(

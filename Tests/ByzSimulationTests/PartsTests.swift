@@ -101,7 +101,7 @@ import Testing
 
   @Test func tellsRefusalsApart() {
     let reasons: [ModelRejection] = [
-      .absent, .digest, .lipschitz(value: 3, bound: 2), .lipschitz(value: 4, bound: 2), .outliers(value: 3, bound: 2),
+      .absent, .hash, .lipschitz(value: 3, bound: 2), .lipschitz(value: 4, bound: 2), .outliers(value: 3, bound: 2),
     ]
     let reports = reasons.flatMap { reason in
       [(1, 0), (1, 1), (2, 0)].map { step, server in Report.rejected(step: step, server: .server(server), reason) }

@@ -252,7 +252,7 @@ private let reversed = FaultSpecification(name: "reversed")
       guard case .rejected(_, .server(2), let refusal) = report else { return nil }
       return refusal.name
     }
-    #expect(Set(reasons) == [pull.isCertified ? "digest" : "outliers"])
+    #expect(Set(reasons) == [pull.isCertified ? "hash" : "outliers"])
     for (_, report) in attacked.reports {
       guard case .estimated(_, _, let contributors, let source, _) = report, source != .median else { continue }
       #expect(!contributors.contains(.server(2)))
@@ -268,7 +268,7 @@ private let reversed = FaultSpecification(name: "reversed")
     #expect(attacked.models == spared.models)
     #expect(attacked.models[0] == attacked.models[1])
     // From step 1 on, worker j pulls from server 2 if 3 divides j + t - 2: at 10, 10 and 9 of 29 steps. The other two
-    // servers agree on another digest, and one of them sends the model.
+    // servers have sent another hash, and one of them sends the model.
     var refusals = [NodeID: Int]()
     var medians = 0
     var certified = 0
@@ -276,7 +276,7 @@ private let reversed = FaultSpecification(name: "reversed")
       switch report {
       case .rejected(_, let server, let refusal):
         #expect(server == .server(2))
-        #expect(refusal == .digest)
+        #expect(refusal == .hash)
         refusals[node, default: 0] += 1
       case .estimated(let step, _, let contributors, .median, _):
         #expect(step == 0)

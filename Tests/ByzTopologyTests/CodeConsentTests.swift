@@ -178,7 +178,7 @@ import Testing
     let moved = topology.movingCode { "/other/\(CodeFile.name(of: $0))" }
     #expect(moved.code().map(\.path) == ["/other/model.py", "/other/rules.py", "/other/a.py"])
     #expect(
-      moved.agreement == topology.agreement
+      moved.digestInput == topology.digestInput
         && moved.aggregation.preAggregations == topology.aggregation.preAggregations)
   }
 }

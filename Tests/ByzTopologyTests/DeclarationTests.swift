@@ -8,7 +8,7 @@ import Testing
 @Suite struct DeclarationTests {
   struct Declared: CustomTestStringConvertible {
     let path: String
-    let isAgreed: Bool
+    let isShared: Bool
     let schema: JSONValue
 
     var testDescription: String { path }
@@ -24,14 +24,14 @@ import Testing
   /// Every field that is declared, with its part of the schema.
   static let all =
     zip(TrainingParameters.fields, TrainingParameters.fields.schema(defaultValue: training)).map {
-      Declared(path: "training.\($0.key)", isAgreed: $0.isAgreed, schema: $1.value)
+      Declared(path: "training.\($0.key)", isShared: $0.isShared, schema: $1.value)
     }
     + zip(ProtocolSettings.fields, ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).map {
-      Declared(path: "quorum.\($0.key)", isAgreed: $0.isAgreed, schema: $1.value)
+      Declared(path: "quorum.\($0.key)", isShared: $0.isShared, schema: $1.value)
     }
     + zip(ProtocolSettings.checkpointFields, ProtocolSettings.checkpointFields.schema(defaultValue: ProtocolSettings()))
     .map {
-      Declared(path: "checkpoint.\($0.key)", isAgreed: $0.isAgreed, schema: $1.value)
+      Declared(path: "checkpoint.\($0.key)", isShared: $0.isShared, schema: $1.value)
     }
 
   /// A value that a field can have besides its default.
@@ -60,14 +60,14 @@ import Testing
     let previous = try Examples.read(Examples.documented, set: synchronous)
     let other = try Examples.read(Examples.documented, set: synchronous + [assignment])
     #expect(previous != other, "\(assignment) changes nothing")
-    #expect((previous.digest != other.digest) == field.isAgreed, "\(assignment)")
+    #expect((previous.digest != other.digest) == field.isShared, "\(assignment)")
     #expect(try Examples.read(other.yaml) == other)
   }
 
   /// A new field is in the digest only if it is not the default.
   @Test func aNewFieldDoesNotSeparateNodes() {
     let new = FieldDeclaration<ProtocolSettings>.integer(
-      "new", \.graceMilliseconds, in: 0...9, agreed: .neededUnlessDefault, "")
+      "new", \.graceMilliseconds, in: 0...9, scope: .shared, "")
     #expect([new].digestLines(of: ProtocolSettings(), defaultValue: ProtocolSettings()) == [])
     #expect(
       [new].digestLines(of: ProtocolSettings(graceMilliseconds: 7), defaultValue: ProtocolSettings()) == ["new 7"])

@@ -80,9 +80,4 @@ import Testing
     let shares = try #require(TopologyReport(topology, file: path).shares)
     #expect(shares.contains("training.balance: classes") == suggests)
   }
-
-  @Test func anOlderRunWithTooLongACooldownStaysReadable() throws {
-    let text = Examples.analytic + "\ntraining: {steps: 20, cooldown_steps: 50}"
-    #expect(try Topology(yaml: text, file: "/run/topology.yaml", isRecord: true).training.cooldownSteps == 50)
-  }
 }

@@ -50,7 +50,7 @@ import Testing
     "name=other", "data.path=/elsewhere", "training.evaluate_every=7", "quorum.grace_ms=1", "quorum.start_grace_ms=1",
     "quorum.retry_ms=1", "quorum.linger_ms=1", "quorum.delta_floor_ms=1",
     "training.pull=certified",
-    "training.lipschitz_batch=own", "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
+    "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
     "training.cooldown_steps=250", "training.balance=none",
     "workers.nodes=null", "simulation.delay_ms.to=5", "simulation.gradient_ms=7",
     "simulation.restarts=[{node: server-0, at_ms: 1}]", "simulation.adversary={delays: behind}",
@@ -70,7 +70,7 @@ import Testing
   @Test func pinned() throws {
     let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(
-      topology.agreement == """
+      topology.digestInput == """
         byzsgd topology 1
         seed 1
         model mlp 79510

@@ -24,7 +24,7 @@ import Testing
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (5, 1), workers: (7, 2)))
     var settings = ProtocolSettings(retainedSteps: 3)
-    settings.agreesOnInputs = true
+    settings.wantsAgreement = true
     #expect(topology.settings == settings)
     #expect(topology.nodes.count == 12)
     #expect(topology.nodes.values.allSatisfy { $0 == NodePlacement() })

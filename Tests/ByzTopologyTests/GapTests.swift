@@ -36,8 +36,8 @@ import Testing
   }
 
   @Test func theDigestNamesIDsOnlyIfTheyHaveGaps() throws {
-    #expect(try read("1", "0").agreement.contains("\nworkers 2 0 2\n"))
-    #expect(try read("2", "0").agreement.contains("\nworkers 2 0 2 ids 0 2\n"))
+    #expect(try read("1", "0").digestInput.contains("\nworkers 2 0 2\n"))
+    #expect(try read("2", "0").digestInput.contains("\nworkers 2 0 2 ids 0 2\n"))
   }
 
   @Test func remainingWorkersKeepTheirShares() throws {

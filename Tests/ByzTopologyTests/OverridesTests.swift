@@ -56,15 +56,15 @@ import Testing
     #expect(topology.settings.graceMilliseconds == 1)
   }
 
-  @Test(arguments: [("", "true"), ("\nquorum: {signatures: false}", nil), ("\nquorum: {grace_ms: 1}", "true")])
-  func givenFieldsReplaceAssumedOnes(more: String, signatures: String?) throws {
+  @Test(arguments: [("", true), ("\nquorum: {signatures: false}", false), ("\nquorum: {grace_ms: 1}", true)])
+  func givenFieldsReplaceAssumedOnes(more: String, isSigned: Bool) throws {
     func read(_ set: [String] = []) throws -> Topology {
       try Topology(
         yaml: Examples.smallest + more, file: "t.yaml", overriding: set, assuming: ["quorum.signatures=true"])
     }
-    #expect(try read().settings.signatures == signatures)
-    #expect(try read(["quorum.signatures=false"]).settings.signatures == nil)
-    #expect(try read(["quorum={grace_ms: 2}"]).settings.signatures == "true")
+    #expect(try read().settings.areVectorsSigned == isSigned)
+    #expect(try read(["quorum.signatures=false"]).settings.areVectorsSigned == false)
+    #expect(try read(["quorum={grace_ms: 2}"]).settings.areVectorsSigned)
   }
 
   @Test func theLastOneCounts() throws {

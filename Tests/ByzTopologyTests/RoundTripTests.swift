@@ -63,7 +63,7 @@ import Testing
       #expect(try Examples.read(joined.yaml) == joined)
     }
     // The file's directory may differ between hosts.
-    #expect(topology.agreement.contains("aggregation python:rules.py:middle\n"))
+    #expect(topology.digestInput.contains("aggregation python:rules.py:middle\n"))
     let module = try Examples.read(Examples.documented, set: ["training.aggregation=python:byzfl:TrMean"])
     #expect(module.aggregation.description == "python:byzfl:TrMean" && module.code() == [])
   }

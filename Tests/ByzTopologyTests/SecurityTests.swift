@@ -114,7 +114,7 @@ import Testing
     let changed = try Examples.read(text().replacing("\(Self.keys[3])", with: "\(other)"))
     #expect(topology.digest != changed.digest)
     #expect(
-      topology.agreement.hasSuffix(
+      topology.digestInput.hasSuffix(
         "retained steps 3\nsignatures true\nkey server-0 \(Self.keys[0])\nkey server-1 \(Self.keys[1])\n"
           + "key worker-0 \(Self.keys[2])\nkey worker-1 \(Self.keys[3])\n"
       ))

@@ -29,7 +29,7 @@ import Testing
     #expect(try topology(8, 2).digest != topology(8, 2, "quorum.signatures=false").digest)
   }
 
-  @Test(arguments: ["null", "false", "a-run"]) func aWrittenTopologyKeepsItsMeaning(signatures: String) throws {
+  @Test(arguments: ["null", "false", "true"]) func aWrittenTopologyKeepsItsMeaning(signatures: String) throws {
     let topology = try topology(8, 2, "quorum.signatures=\(signatures)")
     #expect(try Examples.read(topology.yaml) == topology)
   }
@@ -75,16 +75,21 @@ import Testing
   }
 
   @Test func keysThatComeLaterCount() throws {
-    #expect(try keyed(5, 1, "security=none").expectingKeys == keyed(5, 1))
-    #expect(try topology(5, 1, "training.gather_every=5").expectingKeys.training.gatherEvery == 5)
+    let text = "{model: {analytic: quadratic}, servers: {count: 5, byzantine: 1}, workers: {count: 3}}"
+    let draft = try TopologyDraft(yaml: text, file: "/t.yaml", overriding: ["quorum.agreement=false"]).topology
+    #expect(draft.settings.areVectorsSigned)
+    #expect(draft.training.gatherEvery == 10)
   }
 
-  @Test func anUnsignedRunStaysSoUnlessTheTopologyOrAStallDecides() throws {
-    #expect(try keyed(5, 1).continuingUnsigned == keyed(5, 1, "quorum.signatures=false"))
-    let paper = "quorum.agreement=false"
-    let unsigned = try keyed(5, 1, paper, "quorum.signatures=false", "training.gather_every=5")
-    #expect(try keyed(5, 1, paper).continuingUnsigned == unsigned)
-    #expect(try keyed(5, 1, "quorum.signatures=true").continuingUnsigned == nil)
-    #expect(try keyed(8, 2).continuingUnsigned == nil)
+  @Test(arguments: ["off", "no", "False", "0", "second-run"]) func noOtherWordTurnsThemOn(word: String) {
+    let error = #expect(throws: (any Error).self) { try topology(5, 1, "quorum.signatures=\(word)") }
+    #expect(String(describing: error).contains("false"))
+  }
+
+  @Test func aRunsIDChangesItsDigestAndNothingElse() throws {
+    let named = try topology(5, 1, "run_id=second-run")
+    #expect(try named.digest != topology(5, 1).digest)
+    #expect(try named.settings == topology(5, 1).settings)
+    #expect(try Examples.read(named.yaml) == named)
   }
 }

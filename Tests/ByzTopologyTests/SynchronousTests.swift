@@ -36,8 +36,6 @@ import Testing
       let switched = try Examples.read(Examples.documented, set: choice + ["training.mode=synchronous"])
       #expect(switched.training.mode == .synchronous(pull), "\(choice)")
     }
-    // As in the run directories of earlier versions.
-    #expect(try Examples.read(Self.minimal, set: ["training.lipschitz_batch=own"]) == Examples.read(Self.minimal))
   }
 
   /// All else is read as in any other run.
@@ -58,7 +56,7 @@ import Testing
     let usual = try Examples.read(Examples.documented)
     let ready = try Examples.read(Examples.documented, set: choice)
     #expect(ready.digest == usual.digest)
-    #expect(ready.agreement == usual.agreement)
+    #expect(ready.digestInput == usual.digestInput)
     let idle = "training.pull has no effect: "
     #expect(ready.warnings.count == 1 && ready.warnings[0].hasPrefix(idle), "\(ready.warnings)")
     // It stays in the file for a later switch.
@@ -270,11 +268,11 @@ import Testing
   }
 
   /// A change of this text separates nodes of different versions.
-  @Test func theAgreementNamesTheMode() throws {
+  @Test func theDigestInputNamesTheMode() throws {
     let names = ["filtered own", "certified own"]
-    let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).agreement
+    let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).digestInput
     for (name, choice) in zip(names, Self.choices) {
-      let agreement = try Examples.read(Self.documented, set: choice).agreement
+      let digestInput = try Examples.read(Self.documented, set: choice).digestInput
       #expect(agreement == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous \(name)\n"))
       #expect(agreement != usual)
     }

@@ -111,12 +111,12 @@ import Testing
     queue.credit = try OutgoingMessage(header: [1])
     #expect(try flushed() == Pieces.window + 9)
     // A vote has a deadline.
-    let ballot = Message.ballot(InputBallot(InputInstance(.momentum, step: 0)))
+    let message = Message.message(AgreementMessage(InstanceID(.momentum, step: 0)))
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: TrainingParameters(), settings: ProtocolSettings(),
       rule: MinimumDiameterAveraging(), dimension: 1)
     let codec = Codec(node: .server(0), digest: Array(0..<32), configuration: configuration)
-    queue.put(try OutgoingMessage(ballot, codec), in: 1, atMost: 1)
+    queue.put(try OutgoingMessage(message, codec), in: 1, atMost: 1)
     #expect(try flushed() == Pieces.window + 10)
   }
 }

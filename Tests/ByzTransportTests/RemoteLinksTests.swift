@@ -94,8 +94,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       #expect(try run(server, worker) { server.has(message, from: worker.id) })
     }
     let digest = Statement.Hash([UInt8](repeating: 9, count: 32))
-    try server.send(.digest(.model, step: 3, digest), to: worker.id)
-    #expect(try run(server, worker) { worker.has(.digest(.model, step: 3, digest), from: server.id) })
+    try server.send(.hash(.model, step: 3, digest), to: worker.id)
+    #expect(try run(server, worker) { worker.has(.hash(.model, step: 3, digest), from: server.id) })
     let silent = network.configuration.quorums.nodeIDs.filter { $0 > .server(0) && $0 != worker.id }
     #expect(
       try run(server, worker) {

@@ -36,7 +36,7 @@ final class TestNetwork: Sendable {
     training.precision = precision
     configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (3, 0), workers: (4, 1)), training: training,
-      settings: ProtocolSettings(signatures: isSigned ? "a-run" : nil), rule: CoordinatewiseMedian(),
+      settings: ProtocolSettings(areVectorsSigned: isSigned), rule: CoordinatewiseMedian(),
       dimension: dimension)
     let path = directory.path
     if sharesVectors { Transport.shareVectors(besideSocketsIn: path) }

@@ -23,7 +23,7 @@ import Testing
     (.request(.model, step: 1), .worker(1), 17, 1, 1, [1, 0, 0, 0, 0, 0, 0, 0], 0),
     (.request(.momentum, step: 2), .server(3), 18, 0, 3, [2, 0, 0, 0, 0, 0, 0, 0], 0),
     (.request(.gatherModel, step: 3), .server(4), 19, 0, 4, [3, 0, 0, 0, 0, 0, 0, 0], 0),
-    (.digest(.model, step: 6, Statement.Hash(otherDigest)), .server(1), 4, 0, 1, [6, 0, 0, 0, 0, 0, 0, 0], 0),
+    (.hash(.model, step: 6, Statement.Hash(otherDigest)), .server(1), 4, 0, 1, [6, 0, 0, 0, 0, 0, 0, 0], 0),
     // Larger than any run, to show the byte order.
     (.request(.model, step: 0x0102_0304), .worker(0), 17, 1, 0, [4, 3, 2, 1, 0, 0, 0, 0], 0),
     (.done, .worker(3), 32, 1, 3, [0, 0, 0, 0, 0, 0, 0, 0], 0),
@@ -93,9 +93,9 @@ import Testing
     let expected = Statement.Hash(bytes)
     for step in [0, 1, 99] {
       // The header does not depend on the digest.
-      let header = codec(.server(3)).header(of: .digest(.model, step: step, Statement.Hash(otherDigest)))
+      let header = codec(.server(3)).header(of: .hash(.model, step: step, Statement.Hash(otherDigest)))
       let read = try decode([header, bytes], misalignedBy: offset)
-      #expect(read == .message(.digest(.model, step: step, expected), claimed: .server(3)), "step \(step)")
+      #expect(read == .message(.hash(.model, step: step, expected), claimed: .server(3)), "step \(step)")
     }
   }
 

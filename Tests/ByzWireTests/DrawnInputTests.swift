@@ -89,9 +89,9 @@ import Testing
     guard configuration.quorums.contains(claimed), message.senders.contains(claimed.role) else { return false }
     switch message {
     case .vector(_, let step, let vector): return (0..<100).contains(step) && vector.count == 6
-    case .request(_, let step), .digest(_, let step, _), .left(let step): return (0..<100).contains(step)
+    case .request(_, let step), .hash(_, let step, _), .left(let step): return (0..<100).contains(step)
     // Vectors are not signed in this run, and servers do not agree on inputs.
-    case .forwarded, .statements, .ballot, .input: return false
+    case .forwarded, .statements, .agreement, .input: return false
     case .resumption(let vote):
       let steps = vote.saved.union(vote.ready)
       return steps.allSatisfy((0..<100).contains) && max(vote.saved.count, vote.ready.count) <= ResumeVote.maxSteps

@@ -8,7 +8,7 @@ import Testing
   private static let momentum = frames(
     of: .vector(.momentum, step: 7, Vector([1, 2, 3, 4, 5, 6])), from: .worker(4))
   private static let request = frames(of: .request(.model, step: 7), from: .worker(4))
-  private static let modelDigest = frames(of: .digest(.model, step: 7, Statement.Hash(otherDigest)), from: .server(2))
+  private static let modelHash = frames(of: .hash(.model, step: 7, Statement.Hash(otherDigest)), from: .server(2))
   private static let done = frames(of: .done, from: .worker(4))
   private static let hello = [codec(.worker(4)).hello]
   private static let refusal = [codec(.worker(4)).refusalHeader, otherDigest]
@@ -26,7 +26,7 @@ import Testing
 
   /// The other tests change these frames.
   @Test func theUnchangedAreValid() throws {
-    for frames in [Self.momentum, Self.request, Self.modelDigest, Self.done, Self.hello, Self.refusal] {
+    for frames in [Self.momentum, Self.request, Self.modelHash, Self.done, Self.hello, Self.refusal] {
       _ = try decode(frames)
     }
   }
@@ -79,7 +79,7 @@ import Testing
     for kind in [1, 3] as [UInt8] { expect(.sender, Self.changed(Self.momentum, at: 6, to: kind)) }
     for kind in [18, 19] as [UInt8] { expect(.sender, Self.changed(Self.request, at: 6, to: kind)) }
     // There is a worker-2, but workers send no digests.
-    expect(.sender, Self.changed(Self.modelDigest, at: 7, to: 1))
+    expect(.sender, Self.changed(Self.modelHash, at: 7, to: 1))
   }
 
   @Test func step() {
@@ -88,10 +88,10 @@ import Testing
     expect(.step(7 + 1 << 24), Self.changed(Self.request, at: 19, to: 1))
     expect(.step(0xFFFF_FFFF), Self.changed(Self.request, at: 16, to: 255, 255, 255, 255))
     expect(.step(7 + 1 << 31), Self.changed(Self.momentum, at: 19, to: 0x80))
-    expect(.step(101), Self.changed(Self.modelDigest, at: 16, to: 101))
-    expect(.step(7 + 1 << 24), Self.changed(Self.modelDigest, at: 19, to: 1))
-    expect(.step(7 + 1 << 31), Self.changed(Self.modelDigest, at: 19, to: 0x80))
-    expect(.step(0xFFFF_FFFF), Self.changed(Self.modelDigest, at: 16, to: 255, 255, 255, 255))
+    expect(.step(101), Self.changed(Self.modelHash, at: 16, to: 101))
+    expect(.step(7 + 1 << 24), Self.changed(Self.modelHash, at: 19, to: 1))
+    expect(.step(7 + 1 << 31), Self.changed(Self.modelHash, at: 19, to: 0x80))
+    expect(.step(0xFFFF_FFFF), Self.changed(Self.modelHash, at: 16, to: 255, 255, 255, 255))
     expect(.step(1), Self.changed(Self.done, at: 16, to: 1))
     expect(.step(1), Self.changed(Self.hello, at: 16, to: 1))
     expect(.step(1), Self.changed(Self.refusal, at: 16, to: 1))
@@ -105,9 +105,9 @@ import Testing
     expect(.dimension(6), Self.changed(Self.request, at: 24, to: 6))
     // A digest must have no dimension. Neither the model's dimension nor the payload's length is valid.
     for elements in [1, 6, 8, 32] as [UInt8] {
-      expect(.dimension(UInt64(elements)), Self.changed(Self.modelDigest, at: 24, to: elements))
+      expect(.dimension(UInt64(elements)), Self.changed(Self.modelHash, at: 24, to: elements))
     }
-    expect(.dimension(1 << 56), Self.changed(Self.modelDigest, at: 31, to: 1))
+    expect(.dimension(1 << 56), Self.changed(Self.modelHash, at: 31, to: 1))
     expect(.dimension(1), Self.changed(Self.done, at: 24, to: 1))
     expect(.dimension(1), Self.changed(Self.hello, at: 24, to: 1))
     expect(.dimension(1), Self.changed(Self.refusal, at: 24, to: 1))
@@ -122,13 +122,13 @@ import Testing
     expect(.payloadLength(0), Self.request + [[]])
     expect(.payloadLength(24), Self.done + [Self.momentum[1]])
     expect(.payloadLength(24), Self.hello + [Self.momentum[1]])
-    expect(.payloadLength(0), [Self.modelDigest[0]])
-    expect(.payloadLength(0), [Self.modelDigest[0], []])
-    expect(.payloadLength(31), [Self.modelDigest[0], Array(Self.modelDigest[1].dropLast())])
-    expect(.payloadLength(33), [Self.modelDigest[0], Self.modelDigest[1] + [0]])
+    expect(.payloadLength(0), [Self.modelHash[0]])
+    expect(.payloadLength(0), [Self.modelHash[0], []])
+    expect(.payloadLength(31), [Self.modelHash[0], Array(Self.modelHash[1].dropLast())])
+    expect(.payloadLength(33), [Self.modelHash[0], Self.modelHash[1] + [0]])
     // The payload of a vector of 6 elements, and 32 bytes for a vector.
-    expect(.payloadLength(24), [Self.modelDigest[0], Self.momentum[1]])
-    expect(.payloadLength(32), [Self.momentum[0], Self.modelDigest[1]])
+    expect(.payloadLength(24), [Self.modelHash[0], Self.momentum[1]])
+    expect(.payloadLength(32), [Self.momentum[0], Self.modelHash[1]])
     expect(.payloadLength(0), [Self.refusal[0]])
     expect(.payloadLength(31), [Self.refusal[0], Array(otherDigest.dropLast())])
     expect(.payloadLength(33), [Self.refusal[0], otherDigest + [0]])
@@ -178,7 +178,7 @@ import Testing
     #expect(try decode(Self.changed(foreign, at: 8, to: 7)) == .foreign(claimed: nil, theirs: otherDigest))
     #expect(try decode(Self.changed(foreign, at: 7, to: 2)) == .foreign(claimed: nil, theirs: otherDigest))
     expect(.version(1), Self.changed(foreign, at: 4, to: 1))
-    let digestOfIt = frames(of: .digest(.model, step: 7, Statement.Hash(digest)), from: .server(2), digest: otherDigest)
+    let digestOfIt = frames(of: .hash(.model, step: 7, Statement.Hash(digest)), from: .server(2), digest: otherDigest)
     #expect(try decode(digestOfIt) == .foreign(claimed: .server(2), theirs: otherDigest))
   }
 

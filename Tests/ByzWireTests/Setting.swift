@@ -49,8 +49,8 @@ func frames(of message: Message, from sender: NodeID, digest: [UInt8] = digest) 
   switch message {
   case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
     return [header, bytes(of: vector)]
-  case .digest(_, _, let digest): return [header, digest.bytes]
-  case .ballot(let ballot): return [header, ballot.bytes]
+  case .hash(_, _, let digest): return [header, digest.bytes]
+  case .agreement(let message): return [header, message.bytes]
   case .resumption(let vote): return [header, vote.bytes]
   case .generation(let vote): return [header, vote.bytes]
   case .statements(_, let statements): return [header, statements.flatMap(\.bytes)]
@@ -67,7 +67,7 @@ extension SeededGenerator {
     Vector((0..<configuration.dimension).map { _ in Float(bitPattern: UInt32(truncatingIfNeeded: next())) })
   }
 
-  mutating func modelDigest() -> Statement.Hash {
+  mutating func modelHash() -> Statement.Hash {
     Statement.Hash((0..<32).map { _ in UInt8(truncatingIfNeeded: next()) })
   }
 
@@ -94,7 +94,7 @@ extension SeededGenerator {
         ResumeVote(saved: Set(steps), ready: Set(steps.prefix(3)), isWaiting: index(below: 2) == 1))
     case 0, 1: return .vector(kind(), step: step, vector())
     case 2, 3: return .request(kind(), step: step)
-    case 4: return .digest(.model, step: step, modelDigest())
+    case 4: return .hash(.model, step: step, modelHash())
     default: return .done
     }
   }

@@ -62,13 +62,4 @@ import Testing
     #expect(try start("node", "worker-0").wait().errors.contains("the terms are not those"))
     #expect(try start("verdict").wait().status == 6)
   }
-
-  @Test func aRunFromBeforeTheDefaultOfSignaturesGetsItsVerdict() throws {
-    try writeTopology(model: "{analytic: quadratic, dimension: 2}", servers: 2)
-    _ = try Program.run("keys", topology)
-    let run = try start("launch", "--set", "quorum.signatures=false").wait()
-    try #require(run.status == 0, "\(run.errors)")
-    let verdict = try start("verdict", "--site", "beta").wait()
-    #expect(verdict.status == 6, "\(verdict.errors)")
-  }
 }

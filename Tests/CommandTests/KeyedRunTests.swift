@@ -8,7 +8,6 @@ import Testing
 @Suite struct KeyedRunTests {
   private let directory = TemporaryDirectory()
   private let topology: String
-  private let unsigned = ["--set", "quorum.signatures=false"]
 
   init() throws {
     let servers = try freePorts(2).enumerated().map { "{id: server-\($0), address: 'tcp://127.0.0.1:\($1)'}" }
@@ -37,19 +36,10 @@ import Testing
   @Test func aSecondRunIsToldItsNewName() throws {
     #expect(try !complete("first").contains("has already signed"))
     let node = try start("server-0", in: "second")
-    #expect(node.waits(for: " --set quorum.signatures=run-2"))
+    #expect(node.waits(for: " --set run_id=run-2"))
     node.process.interrupt()
     _ = try node.wait()
-    #expect(try !complete("second", ["--set", "quorum.signatures=run-2"]).contains("has already signed"))
-  }
-
-  @Test func nodesThatBeganUnsignedContinueSo() throws {
-    let longer = ["--set", "training.steps=20"]
-    try complete("run", unsigned)
-    #expect(try complete("run", longer).contains("began without signatures"))
-    let collect = ["collect", topology, directory["run"]] + longer + ["--run-directory"]
-    #expect(try Running(collect + [directory["refused"]]).wait().errors.contains("pass --set quorum.signatures=false"))
-    #expect(try Running(collect + [directory["whole"]] + unsigned).wait().status == 0)
+    #expect(try !complete("second", ["--set", "run_id=run-2"]).contains("has already signed"))
   }
 
   @Test func checkAndKeysWarnIfSignaturesAreOff() throws {

@@ -173,8 +173,6 @@ import Testing
     #expect(
       result.errors.contains("on another host: server-2, worker-2, worker-5\n  with another key: server-0"), "\(result)"
     )
-    // The run began unsigned.
-    #expect(result.errors.contains("warning: signatures are turned off"))
     #expect(try hosts.files.summary().steps == 200)
     #expect(try hosts.files.summary().lost.isEmpty)
     #expect(Hosts.servers.contains { hosts.files.log(of: $0).contains("its checkpoint of step 20") })

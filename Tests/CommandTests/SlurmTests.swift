@@ -105,7 +105,7 @@ import Testing
     let topology = try String(contentsOfFile: "\(files.path)/topology.yaml", encoding: .utf8)
     #expect(topology.contains("security: curve") && topology.contains(":10116") && topology.contains("host: n3"))
     // All nodes have keys, and sign.
-    #expect(topology.contains("signatures: \"run-") || topology.contains("signatures: run-"), "\(topology)")
+    #expect(topology.contains("run_id: \"run-") || topology.contains("run_id: run-"), "\(topology)")
     // Hosts share the directory in which Slurm starts them, and each has a part of its own.
     for host in ["n1", "n2", "n3"] {
       let run = try FileManager.default.contentsOfDirectory(atPath: "\(directory.path)/\(host)/byzsgd-runs").first ?? ""

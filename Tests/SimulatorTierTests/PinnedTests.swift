@@ -20,7 +20,7 @@ import Testing
   ) throws -> (Topology, Simulation.Result) {
     let topology = try TopologyFile(path: "\(directory)/\(name).yaml").read(overriding: assignments)
     var hooks = Simulation.Hooks.identity
-    if !backsOff { hooks.configure = { $0.maxRetryFactor = 1 } }
+    if !backsOff { hooks.configure = { $0.hooks.maxRetryFactor = 1 } }
     return (topology, Swarm.run(topology, hooks: hooks))
   }
 

@@ -14,11 +14,11 @@ import Testing
 
   /// A run of 60 steps of a little more than `gradient` milliseconds, with checkpoints every 10 steps.
   private func topology(
-    signatures: String?, faults: [NodeID: [String]] = [:], gradient: Double = 8, _ restarts: [Schedule.Restart] = []
+    isSigned: Bool, faults: [NodeID: [String]] = [:], gradient: Double = 8, _ restarts: [Schedule.Restart] = []
   ) -> Topology {
     let faults = faults.mapValues { FaultSpecification($0.map { Specification(name: $0) }) }
     return quadratic(faults: faults, schedule: Schedule(delay: 0.5...1, gradient: gradient, restarts: restarts)).with {
-      $0.settings.signatures = signatures
+      $0.settings.areVectorsSigned = isSigned
       $0.settings.checkpointEvery = 10
     }
   }
@@ -37,17 +37,17 @@ import Testing
     }
   }
 
-  @Test(arguments: [nil, "true"]) func anUndisturbedRunSaysNothingOfGenerations(signatures: String?) {
-    let (result, events) = watch(topology(signatures: signatures))
+  @Test(arguments: [false, true]) func anUndisturbedRunSaysNothingOfGenerations(isSigned: Bool) {
+    let (result, events) = watch(topology(isSigned: isSigned))
     #expect(result.violations.isEmpty)
     #expect(!events.contains { if case .sent(.generation, _) = $0.what { true } else { false } })
   }
 
   @Test(
-    arguments: [nil, "true"], [all, Array(all.prefix(5)), Array(all.suffix(4)), [.server(0), .server(1), .worker(0)]])
-  func anyNodesMayRestart(signatures: String?, nodes: [NodeID]) {
+    arguments: [false, true], [all, Array(all.prefix(5)), Array(all.suffix(4)), [.server(0), .server(1), .worker(0)]])
+  func anyNodesMayRestart(isSigned: Bool, nodes: [NodeID]) {
     let silent = FaultSpecification(name: "crash", parameters: ["step": 5])
-    let run = topology(signatures: signatures, restarts(of: nodes)).with {
+    let run = topology(isSigned: isSigned, restarts(of: nodes)).with {
       $0.faults = [.server(4): silent, .worker(3): silent]
     }
     let (result, events) = watch(run)
@@ -56,14 +56,14 @@ import Testing
   }
 
   /// The Byzantine server votes for the oldest step, and the vote on the newest cannot complete until server-3 is back.
-  private func lateServer(signatures: String?) -> Topology {
+  private func lateServer(isSigned: Bool) -> Topology {
     topology(
-      signatures: signatures, faults: [.server(4): ["rollback"]], gradient: 100,
+      isSigned: isSigned, faults: [.server(4): ["rollback"]], gradient: 100,
       restarts(of: Self.all.filter { $0 != .server(3) }, at: 4500) + restarts(of: [.server(3)], at: 4500, after: 900))
   }
 
-  @Test(arguments: [nil, "true"]) func aByzantineServerCannotRollARunBack(signatures: String?) {
-    let (result, events) = watch(lateServer(signatures: signatures))
+  @Test(arguments: [false, true]) func aByzantineServerCannotRollARunBack(isSigned: Bool) {
+    let (result, events) = watch(lateServer(isSigned: isSigned))
     #expect(result.violations.isEmpty, "\(result.violations)")
     let steps = resumedSteps(of: .server(0), in: events)
     #expect(steps.first ?? 0 <= 20 && steps.last ?? 0 >= 40, "\(steps)")
@@ -71,7 +71,7 @@ import Testing
   }
 
   @Test func theSimulatorFindsARollback() {
-    let result = Swarm.run(lateServer(signatures: nil), hooks: PlantedBug.firstAgreedStep.hooks)
+    let result = Swarm.run(lateServer(isSigned: false), hooks: PlantedBug.firstAgreedStep.hooks)
     #expect(result.violations.first?.invariant == .rollback, "\(result.violations.prefix(3))")
   }
 
@@ -88,13 +88,13 @@ import Testing
   /// A step takes five times as long as servers wait at first. They must not need new generations for every step.
   @Test func complaintsDoNotKeepSlowStepsFromCompleting() {
     let run = topology(
-      signatures: "true", faults: [.server(4): ["complain"], .worker(3): ["complain"]], gradient: 2000)
+      isSigned: true, faults: [.server(4): ["complain"], .worker(3): ["complain"]], gradient: 2000)
     let (result, events) = watch(run.with { $0.training.steps = 8 })
     #expect(result.violations.isEmpty && (1...4).contains(generations(in: events)), "\(generations(in: events))")
   }
 
   @Test func allServersSeeTheClaimOfAServerThatComplains() {
-    let run = topology(signatures: nil, faults: [.server(4): ["complain"]], gradient: 2000)
+    let run = topology(isSigned: false, faults: [.server(4): ["complain"]], gradient: 2000)
     let entries = watch(run.with { $0.training.steps = 2 }).occurrences.filter {
       if case .entered(1, [.server(4)]) = $0.what { $0.node.role == .server } else { false }
     }
@@ -102,7 +102,7 @@ import Testing
   }
 
   @Test func aConvictionOutlastsARestartOfAllNodes() {
-    let run = topology(signatures: "true", faults: [.worker(3): ["equivocation"]], restarts(of: Self.all))
+    let run = topology(isSigned: true, faults: [.worker(3): ["equivocation"]], restarts(of: Self.all))
     let (result, events) = watch(run)
     #expect(result.violations.isEmpty && generations(in: events) == 1, "\(result.violations)")
     for event in events.drop(while: { if case .stopped = $0.what { false } else { true } }) {
@@ -118,7 +118,7 @@ import Testing
   /// Workers have sent their last momentums. They must neither end before the servers are back, nor while all repeat
   /// the whole run, which takes longer than they would wait.
   @Test func workersWaitForServersThatRestartInTheLastStep() throws {
-    var run = topology(signatures: nil, gradient: 100)
+    var run = topology(isSigned: false, gradient: 100)
     run.settings.lingerMilliseconds = 20
     run.settings.checkpointEvery = 0
     let last = try time(in: run) { if case .event(.gradient) = $0 { true } else { false } }
@@ -159,7 +159,7 @@ import Testing
 
   /// With a silent server, scripts need the final model of a server that restarts around its last step.
   @Test(arguments: Array(stride(from: -12.0, through: 3, by: 1))) func scriptsGetTheFinalModel(offset: Double) throws {
-    var run = topology(signatures: "true")
+    var run = topology(isSigned: true)
     run.faults = [.server(4): FaultSpecification(name: "crash", parameters: ["step": 5])]
     run.schedule.leaves = [.worker(0): 60]
     run.settings.lingerMilliseconds = 100

@@ -1,11 +1,11 @@
 # Five organisations train model.py, and one of them may be hostile. See Documentation/hosts/organisations.md.
 name: hospitals
+# Each new run with the same keys needs another id.
+run_id: joint
 model: {python: model.py}
 data: {path: data}
 training: {steps: 40, evaluate_every: 10}
 quorum:
-  # The name of this run. Each new run with the same keys needs another.
-  signatures: joint
   # Once enough nodes are there, they wait up to ten minutes for the others before they begin.
   start_grace_ms: 600000
   # At the end, servers wait up to a minute for a site that still lacks the final model.

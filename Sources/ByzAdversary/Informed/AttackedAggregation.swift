@@ -11,7 +11,7 @@ struct AttackedAggregation {
   let copies: Int
   /// The f of the rule.
   let byzantine: Int
-  var round: Round
+  var context: AggregationContext
   var memory: RuleMemory
   var direction: Vector
 
@@ -30,7 +30,7 @@ struct AttackedAggregation {
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return -.infinity
     }
-    let damage = rule.aggregate(inputs, tolerating: byzantine, in: round, after: memory).vector.dot(direction)
+    let damage = rule.aggregate(inputs, tolerating: byzantine, in: context, after: memory).vector.dot(direction)
     return damage.isNaN ? -.infinity : damage
   }
 
@@ -56,10 +56,10 @@ struct AttackedAggregation {
   /// So there is time for a second base: the mean of the honest momentums that the attackers would like to be selected
   /// with, which are those furthest along `direction`.
   func strongest(of shapes: [Vector], against isotropic: any AggregationRule) -> [Vector] {
-    let short = Self.embedded(honest + shapes + [direction], round.distanceCache)
+    let short = Self.embedded(honest + shapes + [direction], context.distanceCache)
     var small = self
     small.rule = isotropic
-    small.round = Round(seed: round.seed)
+    small.context = AggregationContext(seed: context.seed)
     small.memory = RuleMemory()
     small.honest = Array(short.prefix(honest.count))
     small.direction = short[short.count - 1]

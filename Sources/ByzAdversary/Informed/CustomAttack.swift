@@ -46,7 +46,7 @@ struct CustomAttack: Sendable {
     let configuration = setting.configuration
     let group = setting.node.role == .server ? configuration.quorums.servers : configuration.quorums.workers
     var facts = CustomFunction.Facts(
-      n: group.count, f: group.byzantine, seed: configuration.round(at: observed.step).seed)
+      n: group.count, f: group.byzantine, seed: configuration.aggregationContext(at: observed.step).seed)
     facts.attack = CustomFunction.AttackFacts(
       step: observed.step, steps: configuration.training.steps, rate: configuration.training.rate(at: observed.step),
       rule: configuration.rule.specification.description, receiver: receiver?.description,
@@ -59,8 +59,8 @@ struct CustomAttack: Sendable {
     let attack: CustomAttack
 
     func rewrite(_ action: Action) -> [Action] {
-      if case .send(.digest(let kind, let step, let digest), let receivers) = action {
-        return [.send(.digest(kind, step: step, digest.complement), to: receivers)]
+      if case .send(.hash(let kind, let step, let hash), let receivers) = action {
+        return [.send(.hash(kind, step: step, hash.complement), to: receivers)]
       }
       guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
       let statistics = attack.setting.configuration.statistics

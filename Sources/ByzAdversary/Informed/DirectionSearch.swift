@@ -35,8 +35,8 @@ struct DirectionSearch: Sendable {
     for name: String, by node: NodeID, absent: Int = 0, in configuration: ProtocolConfiguration, faultPlan: FaultPlan
   ) {
     var configuration = configuration
-    distanceCache = configuration.distanceCache ?? DistanceCache()
-    configuration.distanceCache = distanceCache
+    distanceCache = configuration.resources.distanceCache ?? DistanceCache()
+    configuration.resources.distanceCache = distanceCache
     self.configuration = configuration
     let workers = configuration.quorums.workerIDs
     let attackers = workers.filter { $0 == node || faultPlan.faults[$0]?.contains(name) == true }
@@ -96,10 +96,10 @@ struct DirectionSearch: Sendable {
   }
 
   private func aggregation(along direction: Vector, among others: Others, memory: RuleMemory) -> AttackedAggregation {
-    let round = configuration.round(at: others.observed.step, of: others.senders)
+    let context = configuration.aggregationContext(at: others.observed.step, of: others.senders)
     return AttackedAggregation(
       rule: rule, honest: others.momentums, known: min(others.observed.samples.count, others.momentums.count),
-      copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, round: round, memory: memory,
+      copies: attackers.count, byzantine: configuration.quorums.workers.byzantine, context: context, memory: memory,
       direction: direction)
   }
 
@@ -141,8 +141,8 @@ struct DirectionSearch: Sendable {
     guard inputs.allSatisfy(\.isFinite), rule.violation(inputs: inputs.count, tolerating: byzantine) == nil else {
       return
     }
-    let round = configuration.round(at: others.observed.step, of: others.senders)
-    _ = rule.aggregate(inputs, tolerating: byzantine, in: round, updating: &memory)
+    let context = configuration.aggregationContext(at: others.observed.step, of: others.senders)
+    _ = rule.aggregate(inputs, tolerating: byzantine, in: context, updating: &memory)
     if configuration.gathers(after: others.observed.step) { memory.noteGather(nil) }
   }
 

@@ -6,7 +6,7 @@ struct Silent: Fault {
   let configuration: ProtocolConfiguration
 
   func rewrite(_ action: Action) -> [Action] {
-    if case .send(.digest, _) = action { return [] }
+    if case .send(.hash, _) = action { return [] }
     guard case .send(.vector(let kind, let step, _), let receivers) = action else { return [action] }
     // A momentum is also the request for the next model.
     guard kind == .momentum else { return [] }
@@ -80,7 +80,7 @@ struct Dawdle: Fault {
     case .vector(.model, let step, _):
       isPulled =
         !configuration.isReference(step) || (step > 0 && configuration.training.mode.pull?.isCertified == true)
-    case .digest: isPulled = true
+    case .hash: isPulled = true
     default: isPulled = false
     }
     return isPulled ? delta / Double(2 * (configuration.quorums.servers.byzantine + 1)) : delta

@@ -14,24 +14,24 @@ struct FalseVotes: Fault {
   let share: Float
   let configuration: ProtocolConfiguration
   let seed: UInt64
-  /// The newest views of the other servers, in the instances of the last steps.
-  private(set) var heard: [InputInstance: [NodeID: InputView]] = [:]
+  /// The newest hash vectors of the other servers, in the instances of the last steps.
+  private(set) var heard: [InstanceID: [NodeID: HashVector]] = [:]
   private(set) var held = HeldMessages()
 
   mutating func enterGeneration() { heard = [:] }
 
   mutating func intercept(_ event: Event) -> Interception {
-    if case .received(.ballot(let ballot), let sender, _) = event, let view = ballot.vote ?? ballot.announced {
-      heard[ballot.instance, default: [:]][sender] = view
-      heard = heard.filter { $0.key.step >= ballot.instance.step - configuration.settings.retainedSteps }
+    if case .received(.agreement(let message), let sender, _) = event, let hashes = message.vote ?? message.announced {
+      heard[message.instance, default: [:]][sender] = hashes
+      heard = heard.filter { $0.key.step >= message.instance.step - configuration.settings.retainedSteps }
     }
     return held.intercept(event)
   }
 
   mutating func rewrite(_ action: Action) -> [Action] {
     switch action {
-    case .send(.ballot(let ballot), let receivers):
-      return receivers.flatMap { mislead($0, with: ballot) }
+    case .send(.agreement(let message), let receivers):
+      return receivers.flatMap { mislead($0, with: message) }
     case .send(.input(let instance, let vector, let author), let receivers):
       let wrong = Message.input(instance, vector.scaled(by: -1), of: author)
       return instance.step.isMultiple(of: 2) ? [.send(wrong, to: receivers)] : []
@@ -40,26 +40,26 @@ struct FalseVotes: Fault {
     }
   }
 
-  private mutating func mislead(_ receiver: NodeID, with honest: InputBallot) -> [Action] {
+  private mutating func mislead(_ receiver: NodeID, with honest: AgreementMessage) -> [Action] {
     let instance = honest.instance
     var generator = SeededGenerator(
       seed: seed,
       path: [RandomPurpose.equivocation, UInt64(receiver.index), UInt64(instance.kind.rawValue), UInt64(instance.step)])
-    guard generator.uniform() < share else { return [.send(.ballot(honest), to: [receiver])] }
+    guard generator.uniform() < share else { return [.send(.agreement(honest), to: [receiver])] }
     // Half of the lies are in time, so that the others keep waiting for this server.
     let timing = generator.uniform() < 0.5 ? .atOnce : Timing.allCases[generator.index(below: Timing.allCases.count)]
-    let views = heard[instance, default: [:]].sorted { $0.key < $1.key }.map(\.value)
-    var ballot = honest.falsified(from: views, using: &generator)
+    let hashVectors = heard[instance, default: [:]].sorted { $0.key < $1.key }.map(\.value)
+    var message = honest.falsified(from: hashVectors, using: &generator)
     if generator.uniform() < 0.2, let position = configuration.quorums.position(of: receiver) {
       let senders = configuration.quorums.group(of: instance.kind.sender).count
-      ballot.requests = (0..<senders).map { InputBallot.Request(slot: $0, holder: position) }
+      message.requests = (0..<senders).map { AgreementMessage.Request(slot: $0, holder: position) }
     }
-    let sending = Action.send(.ballot(ballot), to: [receiver])
+    let sending = Action.send(.agreement(message), to: [receiver])
     let delta = Double(configuration.agreementDeltaMilliseconds)
     // The deadline of the second round is three times that of the votes.
-    let deadline = ballot.rounds.count > 1 && configuration.quorums.servers.byzantine > 1 ? 3 * delta : delta
+    let deadline = message.rounds.count > 1 && configuration.quorums.servers.byzantine > 1 ? 3 * delta : delta
     switch timing {
-    case _ where ballot.vote == nil, .atOnce: return [sending]
+    case _ where message.vote == nil, .atOnce: return [sending]
     case .beforeDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline - delta / 4))]
     case .atDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline))]
     case .afterDeadline: return [held.hold(sending, afterMilliseconds: Int(deadline + delta / 4))]
@@ -68,27 +68,27 @@ struct FalseVotes: Fault {
   }
 }
 
-extension InputBallot {
-  /// The same ballot with lies in all its parts.
+extension AgreementMessage {
+  /// The same agreement message with lies in all its parts.
   ///
-  /// - Parameter known: views that other servers have announced.
-  func falsified(from known: [InputView] = [], using generator: inout SeededGenerator) -> InputBallot {
-    func falsified(_ view: InputView) -> InputView {
-      let others = known.filter { $0.count == view.count } + [view]
-      let invented = InputEntry.hash(Statement.Hash(SIMD4(repeating: generator.next())))
+  /// - Parameter known: hash vectors that other servers have announced.
+  func falsified(from known: [HashVector] = [], using generator: inout SeededGenerator) -> AgreementMessage {
+    func falsified(_ hashes: HashVector) -> HashVector {
+      let others = known.filter { $0.count == hashes.count } + [hashes]
+      let invented = SlotEntry.hash(Statement.Hash(SIMD4(repeating: generator.next())))
       return switch generator.index(below: 4) {
-      case 0: view.map { _ in .empty }
-      case 1: view.map { [$0, $0, .empty, .convicted, invented][generator.index(below: 5)] }
-      case 2: view.indices.map { others[generator.index(below: others.count)][$0] }
+      case 0: hashes.map { _ in .empty }
+      case 1: hashes.map { [$0, $0, .empty, .convicted, invented][generator.index(below: 5)] }
+      case 2: hashes.indices.map { others[generator.index(below: others.count)][$0] }
       default: others[generator.index(below: others.count)]
       }
     }
-    var ballot = self
-    ballot.announced = announced.map(falsified)
-    ballot.rounds = rounds.map { table in table.map { $0.map(falsified) } }
-    ballot.decision = (decision ?? vote).map(falsified)
-    ballot.memory = memory.map { _ in Statement.Hash(SIMD4(repeating: UInt64(generator.index(below: 2)))) }
-    return ballot
+    var message = self
+    message.announced = announced.map(falsified)
+    message.rounds = rounds.map { table in table.map { $0.map(falsified) } }
+    message.decision = (decision ?? vote).map(falsified)
+    message.memory = memory.map { _ in Statement.Hash(SIMD4(repeating: UInt64(generator.index(below: 2)))) }
+    return message
   }
 }
 
@@ -183,7 +183,7 @@ struct ShutOut: Fault {
     // The late servers would wait for these as long as the start may take.
     case _ where step == 0:
       return [action]
-    case .ballot:
+    case .agreement:
       let delay = Int(Self.dawdling * Double(configuration.agreementDeltaMilliseconds))
       return onTime + late.map { held.hold($0, afterMilliseconds: delay) }
     case .vector where configuration.agreesOnInputs, .input:
@@ -212,7 +212,7 @@ struct WithheldModels: Fault {
     case .send(.vector(let kind, let step, let model), let receivers):
       var generator = SeededGenerator(seed: seed, path: [RandomPurpose.equivocation, UInt64(step)])
       let hash = generator.uniform() < falseShare ? model.hash.complement : model.hash
-      let naming = Action.send(.digest(kind, step: step, hash), to: receivers)
+      let naming = Action.send(.hash(kind, step: step, hash), to: receivers)
       return naming.restricted { kind == ($0.role == .worker ? .model : .gatherModel) }
     case .send(.input, _), .send(.statements(.finalModel, _), _), .persist:
       return []

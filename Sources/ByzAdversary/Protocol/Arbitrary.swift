@@ -42,8 +42,8 @@ struct Arbitrary: Fault {
     case .vector(let kind, let step, let vector): .vector(kind, step: step, distorted(vector))
     case .forwarded(let kind, let step, let vector, let author):
       .forwarded(kind, step: step, distorted(vector), of: author)
-    case .digest(let kind, let step, let digest): .digest(kind, step: step, digest.complement)
-    case .ballot(let ballot): .ballot(ballot.falsified(using: &generator))
+    case .hash(let kind, let step, let hash): .hash(kind, step: step, hash.complement)
+    case .agreement(let message): .agreement(message.falsified(using: &generator))
     case .input(let instance, let vector, let author): .input(instance, distorted(vector), of: author)
     case .resumption(let vote):
       .resumption(ResumeVote(saved: claimed(vote.saved), ready: claimed(vote.ready), isWaiting: true))
@@ -84,13 +84,13 @@ struct Arbitrary: Fault {
       return .forwarded(kind, step: max(step + shift, 0), vector, of: author)
     case .request(let kind, let step): return .request(kind, step: max(step + shift, 0))
     case .left(let step): return .left(step: max(step + shift, 0))
-    case .digest(let kind, let step, let digest): return .digest(kind, step: max(step + shift, 0), digest)
-    case .ballot(let ballot):
-      var moved = ballot
-      moved.instance = InputInstance(ballot.instance.kind, step: max(ballot.instance.step + shift, 0))
-      return .ballot(moved)
+    case .hash(let kind, let step, let hash): return .hash(kind, step: max(step + shift, 0), hash)
+    case .agreement(let message):
+      var moved = message
+      moved.instance = InstanceID(message.instance.kind, step: max(message.instance.step + shift, 0))
+      return .agreement(moved)
     case .input(let instance, let vector, let author):
-      return .input(InputInstance(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
+      return .input(InstanceID(instance.kind, step: max(instance.step + shift, 0)), vector, of: author)
     case .resumption, .generation, .statements, .counts, .done: return message
     case .arrival: return .arrival(Arrival(.late, quorumMicroseconds: generator.index(below: 10_000)))
     }

@@ -22,8 +22,8 @@ struct Drift: Fault {
       return [action]
     case .send(.vector(.model, let step, let model), let receivers):
       return [.send(.vector(.model, step: step, drifted(model, step)), to: receivers)]
-    case .send(.digest(let kind, let step, let digest), let receivers):
-      return [.send(.digest(kind, step: step, digest.complement), to: receivers)]
+    case .send(.hash(let kind, let step, let hash), let receivers):
+      return [.send(.hash(kind, step: step, hash.complement), to: receivers)]
     default:
       return [action]
     }
@@ -80,7 +80,7 @@ struct Unfair: Fault {
     let bad: Message
     switch message {
     case .vector(.model, let step, let model): bad = .vector(.model, step: step, model.scaled(by: factor))
-    case .digest(let kind, let step, let digest): bad = .digest(kind, step: step, digest.complement)
+    case .hash(let kind, let step, let hash): bad = .hash(kind, step: step, hash.complement)
     default: return [action]
     }
     func isDisfavoured(_ node: NodeID) -> Bool { node.role == .worker && (quorums.position(of: node) ?? 0) % 2 == 1 }

@@ -61,8 +61,8 @@ package final class DistanceCache: Sendable {
   }
 }
 
-extension Round {
-  /// The squared distances between `inputs`, with this round's threads and cache.
+extension AggregationContext {
+  /// The squared distances between `inputs`, with this context's threads and cache.
   func squaredDistances(between inputs: [Vector]) -> DistanceMatrix {
     distanceCache?.squaredDistances(between: inputs, threads: threads)
       ?? DistanceMatrix(squaredBetween: inputs, threads: threads)

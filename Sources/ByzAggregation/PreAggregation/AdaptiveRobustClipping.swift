@@ -30,10 +30,10 @@ public struct AdaptiveRobustClipping: PreAggregation {
       kappa: guarantee.kappa.map { $0 + k / (h - k) }, remark: guarantee.remark)
   }
 
-  public func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate] {
-    let norms = squaredNorms(of: inputs, threads: round.threads).map { $0.squareRoot() }
+  public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
+    let norms = squaredNorms(of: inputs, threads: context.threads).map { $0.squareRoot() }
     let limit = norms.sorted(by: >)[clippedCount(of: inputs.count, tolerating: f)]
-    return clipped(inputs, of: norms, to: limit, threads: round.threads)
+    return clipped(inputs, of: norms, to: limit, threads: context.threads)
   }
 
   /// k, the number of clipped inputs.

@@ -3,7 +3,7 @@ import ByzText
 
 /// Bucketing: assigns the inputs to random buckets, and replaces each bucket by its average.
 ///
-///     pi  = a permutation of the n indices, drawn from the round's seed
+///     pi  = a permutation of the n indices, drawn from the context's seed
 ///     y_b = the average of x_pi((b - 1) s + 1), ..., x_pi(b s)   for b = 1, ..., ceil(n / s); the last may have fewer
 ///
 /// - x_i: vectors of d elements, like the ceil(n / s) results.
@@ -40,13 +40,13 @@ public struct Bucketing: PreAggregation {
       kappa: guarantee.kappa.map { ($0 + 1) * Double(count - f) / (honest * smallest) }, remark: guarantee.remark)
   }
 
-  public func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate] {
-    var generator = SeededGenerator(seed: round.seed, path: [RandomPurpose.bucketing])
+  public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
+    var generator = SeededGenerator(seed: context.seed, path: [RandomPurpose.bucketing])
     let order = generator.permutation(of: inputs.count)
     return stride(from: 0, to: order.count, by: size).map { start in
       let members = order[start..<min(start + size, order.count)].sorted()
       if members.count == 1 { return Aggregate(vector: inputs[members[0]], selected: members) }
-      return Aggregate(vector: mean(of: members.map { inputs[$0] }, threads: round.threads), selected: members)
+      return Aggregate(vector: mean(of: members.map { inputs[$0] }, threads: context.threads), selected: members)
     }
   }
 }

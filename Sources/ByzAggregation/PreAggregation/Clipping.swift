@@ -29,9 +29,9 @@ public struct Clipping: PreAggregation {
     Guarantee(remark: "if all inputs are equal and longer than the norm, every rule returns a shorter vector")
   }
 
-  public func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate] {
-    let norms = squaredNorms(of: inputs, threads: round.threads).map { $0.squareRoot() }
-    return clipped(inputs, of: norms, to: norm, threads: round.threads)
+  public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
+    let norms = squaredNorms(of: inputs, threads: context.threads).map { $0.squareRoot() }
+    return clipped(inputs, of: norms, to: norm, threads: context.threads)
   }
 }
 

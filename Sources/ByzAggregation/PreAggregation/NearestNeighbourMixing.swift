@@ -27,12 +27,12 @@ public struct NearestNeighbourMixing: PreAggregation {
       kappa: guarantee.kappa.map { 8 * byzantine / h * ($0 + 1) }, remark: guarantee.remark)
   }
 
-  public func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate] {
-    let distances = round.squaredDistances(between: inputs)
+  public func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate] {
+    let distances = context.squaredDistances(between: inputs)
     var means: [[Int]: Vector] = [:]
     return inputs.indices.map { index in
       let nearest = ([index] + distances.others(nearestTo: index).prefix(inputs.count - f - 1)).sorted()
-      let vector = means[nearest] ?? mean(of: nearest.map { inputs[$0] }, threads: round.threads)
+      let vector = means[nearest] ?? mean(of: nearest.map { inputs[$0] }, threads: context.threads)
       means[nearest] = vector
       return Aggregate(vector: vector, selected: nearest)
     }

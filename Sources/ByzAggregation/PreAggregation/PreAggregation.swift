@@ -27,7 +27,7 @@ public protocol PreAggregation: Sendable {
   ///
   /// Byzantine inputs affect up to f output vectors in a way that the following rule must tolerate. Output vectors can
   /// be inputs themselves.
-  func apply(to inputs: [Vector], tolerating f: Int, in round: Round) -> [Aggregate]
+  func apply(to inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Aggregate]
 }
 
 /// A rule after one or more pre-aggregations, which is a rule itself.
@@ -82,22 +82,27 @@ public struct PreAggregatedRule: AggregationRule {
     return outer
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+  public func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  )
     -> Aggregate
   {
-    applySteps(to: inputs, tolerating: f, in: round) { rule.aggregate($0, tolerating: f, in: $1, updating: &memory) }
+    applySteps(to: inputs, tolerating: f, in: context) { rule.aggregate($0, tolerating: f, in: $1, updating: &memory) }
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
-    applySteps(to: inputs, tolerating: f, in: round) { rule.aggregate($0, tolerating: f, in: $1, after: memory) }
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
+    -> Aggregate
+  {
+    applySteps(to: inputs, tolerating: f, in: context) { rule.aggregate($0, tolerating: f, in: $1, after: memory) }
   }
 
   private func applySteps(
-    to inputs: [Vector], tolerating f: Int, in round: Round, then aggregate: ([Vector], Round) -> Aggregate
+    to inputs: [Vector], tolerating f: Int, in context: AggregationContext,
+    then aggregate: ([Vector], AggregationContext) -> Aggregate
   ) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     var vectors = inputs.enumerated().map { Aggregate(vector: $1, selected: [$0]) }
@@ -105,9 +110,9 @@ public struct PreAggregatedRule: AggregationRule {
     func traced(_ next: Aggregate) -> Aggregate {
       Aggregate(vector: next.vector, selected: Set(next.selected.flatMap { vectors[$0].selected }).sorted())
     }
-    for step in steps { vectors = step.apply(to: vectors.map(\.vector), tolerating: f, in: round).map(traced) }
-    var round = round
-    if steps.contains(where: { $0 is Bucketing }) { round.senders = nil }
-    return traced(aggregate(vectors.map(\.vector), round))
+    for step in steps { vectors = step.apply(to: vectors.map(\.vector), tolerating: f, in: context).map(traced) }
+    var context = context
+    if steps.contains(where: { $0 is Bucketing }) { context.senders = nil }
+    return traced(aggregate(vectors.map(\.vector), context))
   }
 }

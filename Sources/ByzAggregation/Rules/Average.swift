@@ -25,7 +25,9 @@ public struct Average: SelectingRule {
     return Guarantee(remark: "a single input can move the average anywhere")
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] { Array(inputs.indices) }
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
+    Array(inputs.indices)
+  }
 }
 
 /// The mean of at least one vector, summed in f64 in the given order and rounded to f32 once.

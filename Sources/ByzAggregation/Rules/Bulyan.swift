@@ -47,13 +47,13 @@ public struct Bulyan: AggregationRule {
       remark: "lambda and kappa ignore the selection by Krum, and are far from tight")
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
     let selected =
       f == 0
       ? Array(inputs.indices)
-      : Self.selection(by: round.squaredDistances(between: inputs), tolerating: f).sorted()
-    let vector = sortedFold(.around_median, dropping: 2 * f, of: selected.map { inputs[$0] }, threads: round.threads)
+      : Self.selection(by: context.squaredDistances(between: inputs), tolerating: f).sorted()
+    let vector = sortedFold(.around_median, dropping: 2 * f, of: selected.map { inputs[$0] }, threads: context.threads)
     return Aggregate(vector: vector, selected: selected)
   }
 

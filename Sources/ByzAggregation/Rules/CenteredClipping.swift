@@ -43,11 +43,13 @@ public struct CenteredClipping: AggregationRule {
         + "radius, a guarantee of another kind holds")
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+  public func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  )
     -> Aggregate
   {
     requireCondition(inputs: inputs.count, tolerating: f)
@@ -57,10 +59,10 @@ public struct CenteredClipping: AggregationRule {
     var weights = [Double](repeating: 0, count: inputs.count) + (previous == nil ? [] : [1])
     for step in 0..<iterations {
       let center = step == 0 && previous == nil ? nil : weights
-      let squares = squaredDistances(of: rows, fromCombination: center, threads: round.threads)
+      let squares = squaredDistances(of: rows, fromCombination: center, threads: context.threads)
       move(&weights, by: squares.prefix(inputs.count))
     }
-    let result = combination(of: rows, weights: weights, threads: round.threads)
+    let result = combination(of: rows, weights: weights, threads: context.threads)
     memory.saved = result
     return Aggregate(vector: result, selected: Array(inputs.indices))
   }

@@ -23,9 +23,9 @@ public struct ComparativeGradientElimination: SelectingRule {
       remark: "if all honest inputs are v and f Byzantine ones are 0, it returns (n - 2f) / (n - f) times v")
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
     if f == 0 { return Array(inputs.indices) }
-    let squares = squaredNorms(of: inputs, threads: round.threads)
+    let squares = squaredNorms(of: inputs, threads: context.threads)
     return inputs.indices.sorted { (squares[$0], $0) < (squares[$1], $1) }.prefix(inputs.count - f).sorted()
   }
 }

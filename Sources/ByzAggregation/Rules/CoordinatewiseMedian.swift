@@ -31,8 +31,8 @@ public struct CoordinatewiseMedian: MixingRule {
     Double((count + 1) / 2 - 1) / Double(count / 2 + 1 - f)
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
-    coordinatewiseMedian(of: inputs, threads: round.threads)
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector {
+    coordinatewiseMedian(of: inputs, threads: context.threads)
   }
 }
 

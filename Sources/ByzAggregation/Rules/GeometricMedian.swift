@@ -68,15 +68,15 @@ public struct GeometricMedian: MixingRule {
       kappa: 2 * (n - f) / (n - 2 * f), remark: "proven for the point that the steps converge to")
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
-    let start = coordinatewiseMedian(of: inputs, threads: round.threads)
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector {
+    let start = coordinatewiseMedian(of: inputs, threads: context.threads)
     let squares = squaredDistances(
-      of: inputs + [start], fromCombination: inputs.map { _ in 0.0 } + [1], threads: round.threads)
+      of: inputs + [start], fromCombination: inputs.map { _ in 0.0 } + [1], threads: context.threads)
     let distances = squares.prefix(inputs.count).map { $0.squareRoot() }
     let scale = distances.sorted()[inputs.count / 2]
     guard scale > 0 else { return start }
-    let weights = weights(of: inputs, startingAt: distances, scale: scale, threads: round.threads)
-    return combination(of: inputs, weights: weights, threads: round.threads)
+    let weights = weights(of: inputs, startingAt: distances, scale: scale, threads: context.threads)
+    return combination(of: inputs, weights: weights, threads: context.threads)
   }
 
   /// The weights of the inputs in the last point. The first point has these `distances` from them.

@@ -83,29 +83,33 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
       remark: "every coordinate is between honest values, whatever a server remembers")
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
-    if f == 0 { return mda.aggregate(inputs, tolerating: f, in: round) }
-    let state = memory.state as? State
-    let given = round.senders?.map { state?.deviations[$0] } ?? inputs.map { _ in nil }
-    return evaluate(inputs, deviations: given, tolerating: f, in: round, writingDeviationsTo: []).aggregate
-  }
-
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory)
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
     -> Aggregate
   {
-    guard let senders = round.senders else { return aggregate(inputs, tolerating: f, in: round) }
+    if f == 0 { return mda.aggregate(inputs, tolerating: f, in: context) }
+    let state = memory.state as? State
+    let given = context.senders?.map { state?.deviations[$0] } ?? inputs.map { _ in nil }
+    return evaluate(inputs, deviations: given, tolerating: f, in: context, writingDeviationsTo: []).aggregate
+  }
+
+  public func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  )
+    -> Aggregate
+  {
+    guard let senders = context.senders else { return aggregate(inputs, tolerating: f, in: context) }
     return memory.withState { (state: inout State) in
       if f == 0 {
         state.record([], of: [], Weights())
-        return mda.aggregate(inputs, tolerating: f, in: round)
+        return mda.aggregate(inputs, tolerating: f, in: context)
       }
       let updated = state.storage(for: senders, length: commonLength(of: inputs))
       let given = senders.map { state.deviations[$0] }
-      let result = evaluate(inputs, deviations: given, tolerating: f, in: round, writingDeviationsTo: updated)
+      let result = evaluate(inputs, deviations: given, tolerating: f, in: context, writingDeviationsTo: updated)
       state.record(updated, of: senders, result.weights)
       return result.aggregate
     }
@@ -123,7 +127,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
   ///   - given: the e_i. Nil stands for zeros.
   ///   - updated: the vectors that get the new e_i, which may be the given ones. Empty if these are not needed.
   private func evaluate(
-    _ inputs: [Vector], deviations given: [Vector?], tolerating f: Int, in round: Round,
+    _ inputs: [Vector], deviations given: [Vector?], tolerating f: Int, in context: AggregationContext,
     writingDeviationsTo updated: [Vector]
   ) -> (aggregate: Aggregate, weights: Weights) {
     requireCondition(inputs: inputs.count, tolerating: f)
@@ -132,10 +136,10 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     let zeros = given.contains { $0 == nil } ? Vector(repeating: 0, count: length) : nil
     let deviations = given.compactMap { $0 ?? zeros }
 
-    let distances = round.squaredDistances(between: inputs)
+    let distances = context.squaredDistances(between: inputs)
     let selected = DiameterSearch(distances: distances, excluding: f).subset()
-    let center = mean(of: selected.map { inputs[$0] }, threads: round.threads)
-    let lasting = round.squaredDistances(between: deviations).guardWeights(tolerating: f)
+    let center = mean(of: selected.map { inputs[$0] }, threads: context.threads)
+    let lasting = context.squaredDistances(between: deviations).guardWeights(tolerating: f)
     let total = lasting.reduce(0, +)
     let step = Step(
       network: SelectionNetwork(for: .middle, dropping: f, of: inputs.count), dropped: f,
@@ -147,7 +151,7 @@ public struct GuardedMinimumDiameterAveraging: AggregationRule {
     Vector.overwrite([result] + updated) { outputs in
       // Threads write to disjoint chunks.
       nonisolated(unsafe) let outputs = outputs
-      CoordinateChunks.forEach(of: length, threads: round.threads) { _, chunk in
+      CoordinateChunks.forEach(of: length, threads: context.threads) { _, chunk in
         for start in stride(from: chunk.lowerBound, to: chunk.upperBound, by: Step.length) {
           let part = start..<min(start + Step.length, chunk.upperBound)
           withElements(of: rows, in: part) {

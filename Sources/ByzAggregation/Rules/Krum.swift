@@ -29,8 +29,8 @@ public struct Krum: SelectingRule {
     .ofKrum(inputs: count, tolerating: f, selecting: 1)
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
     // The mean of one vector is a copy of it.
-    MultiKrum(keep: 1).selection(of: inputs, tolerating: f, in: round)
+    MultiKrum(keep: 1).selection(of: inputs, tolerating: f, in: context)
   }
 }

@@ -32,7 +32,7 @@ public struct MeanAroundMedian: MixingRule {
       centreKappa: CoordinatewiseMedian.kappa(inputs: count, tolerating: f))
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
-    sortedFold(.around_median, dropping: f, of: inputs, threads: round.threads)
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector {
+    sortedFold(.around_median, dropping: f, of: inputs, threads: context.threads)
   }
 }

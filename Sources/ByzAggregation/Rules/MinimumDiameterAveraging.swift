@@ -48,9 +48,9 @@ public struct MinimumDiameterAveraging: SelectingRule {
       remark: "it averages the n - f momentums that are closest together")
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
     if f == 0 { return Array(inputs.indices) }
     // Squares have the same order as distances. Roots could turn different values into ties.
-    return DiameterSearch(distances: round.squaredDistances(between: inputs), excluding: f).subset()
+    return DiameterSearch(distances: context.squaredDistances(between: inputs), excluding: f).subset()
   }
 }

@@ -32,12 +32,12 @@ public struct MultiBulyan: AggregationRule {
     f == 0 ? .ofPlainAverage : Guarantee(remark: "no bounds are proven for averages of Krum's selections")
   }
 
-  public func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
+  public func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
     requireCondition(inputs: inputs.count, tolerating: f)
-    if f == 0 { return Average().aggregate(inputs, tolerating: 0, in: round) }
-    let choices = Self.choices(by: round.squaredDistances(between: inputs), tolerating: f)
-    let averages = choices.map { choice in mean(of: choice.map { inputs[$0] }, threads: round.threads) }
-    let vector = sortedFold(.around_median, dropping: 2 * f, of: averages, threads: round.threads)
+    if f == 0 { return Average().aggregate(inputs, tolerating: 0, in: context) }
+    let choices = Self.choices(by: context.squaredDistances(between: inputs), tolerating: f)
+    let averages = choices.map { choice in mean(of: choice.map { inputs[$0] }, threads: context.threads) }
+    let vector = sortedFold(.around_median, dropping: 2 * f, of: averages, threads: context.threads)
     return Aggregate(vector: vector, selected: Set(choices.joined()).sorted())
   }
 

@@ -37,9 +37,9 @@ public struct MultiKrum: SelectingRule {
     .ofKrum(inputs: count, tolerating: f, selecting: keep ?? count - f - 2)
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
     let nearest = inputs.count - f - 2
-    let scores = KrumScores(distances: round.squaredDistances(between: inputs))
+    let scores = KrumScores(distances: context.squaredDistances(between: inputs))
     return scores.best(keep ?? nearest, nearest: nearest).sorted()
   }
 }

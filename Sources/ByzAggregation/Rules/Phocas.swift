@@ -29,7 +29,7 @@ public struct Phocas: MixingRule {
       inputs: count, tolerating: f, dimension: dimension, centreKappa: Double(f) / Double(count - 2 * f))
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
-    sortedFold(.around_middle, dropping: f, of: inputs, threads: round.threads)
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector {
+    sortedFold(.around_middle, dropping: f, of: inputs, threads: context.threads)
   }
 }

@@ -61,8 +61,8 @@ public struct SmallestMaximumEigenvalueAveraging: SelectingRule {
       remark: "kappa holds in every direction, for the honest inputs' largest variance over all directions")
   }
 
-  func selection(of inputs: [Vector], tolerating f: Int, in round: Round) -> [Int] {
+  func selection(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> [Int] {
     if f == 0 { return Array(inputs.indices) }
-    return SpreadSearch.subset(of: round.squaredDistances(between: inputs), excluding: f)
+    return SpreadSearch.subset(of: context.squaredDistances(between: inputs), excluding: f)
   }
 }

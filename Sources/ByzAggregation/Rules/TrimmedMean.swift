@@ -30,7 +30,7 @@ public struct TrimmedMean: MixingRule {
       kappa: Double(f) / Double(count - 2 * f), remark: "no rule can have a smaller kappa, f / (n - 2f)")
   }
 
-  func mixture(of inputs: [Vector], tolerating f: Int, in round: Round) -> Vector {
-    sortedFold(.middle, dropping: f, of: inputs, threads: round.threads)
+  func mixture(of inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Vector {
+    sortedFold(.middle, dropping: f, of: inputs, threads: context.threads)
   }
 }

@@ -64,7 +64,7 @@ struct PodFiles {
     }
     let links = agreed.paths.filter { !named.contains($0) }.compactMap { Self.link(to: $0, below: agreed.directory) }
     if let link = links.first {
-      throw Failure(description: "\(link.harmless) is a link; if the pods may have that file, copy it there")
+      throw Failure(description: "\(link.sanitized) is a link; if the pods may have that file, copy it there")
     }
   }
 

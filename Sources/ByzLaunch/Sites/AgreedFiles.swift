@@ -70,7 +70,7 @@ package struct AgreedFiles {
       let cache = LocalModules.cache(of: path)
       guard Self.removeFiles(in: cache, beginningWith: CodeFile.name(of: path).dropLast("py".count)) else {
         throw Failure(
-          description: "cannot empty \(cache.harmless), whose files Python would run in place of the sources that you "
+          description: "cannot empty \(cache.sanitized), whose files Python would run in place of the sources that you "
             + "have read; delete that directory")
       }
     }

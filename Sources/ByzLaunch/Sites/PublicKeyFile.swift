@@ -28,9 +28,9 @@ extension PublicKeyFile {
     do {
       text = String(decoding: try readNamedFile(path, atMost: Self.maxBytes), as: UTF8.self)
     } catch {
-      throw Failure(description: "cannot read \(path.harmless): \(error)")
+      throw Failure(description: "cannot read \(path.sanitized): \(error)")
     }
-    try self.init(text, name: path.harmless)
+    try self.init(text, name: path.sanitized)
   }
 
   /// - Parameter name: the file's name, for errors.

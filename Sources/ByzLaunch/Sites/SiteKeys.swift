@@ -11,7 +11,6 @@ extension KeyDirectory {
   ///
   /// No topology has a say in this, not even by the names of its nodes.
   package var isOfSite: Bool {
-    // The keys of earlier versions have no mark.
     access(Terms.file(in: path), F_OK) == 0 || entries.contains { isMarkedForSite(String($0.prefix { $0 != "." })) }
   }
 }
@@ -86,7 +85,7 @@ package struct SiteKeys {
     let isBeside =
       RunDirectory.absolute(directory.path) == RunDirectory.absolute(KeyDirectory.beside(topology: path).path)
     let topology = TopologyFile(path: path).isInRun ? "TOPOLOGY" : path.shellQuoted
-    return "byzsgd keys \(topology) --site \(site.shellQuoted.harmless)"
+    return "byzsgd keys \(topology) --site \(site.shellQuoted.sanitized)"
       + (isBeside ? "" : " --keys \(directory.path.shellQuoted)")
   }
 
@@ -104,7 +103,7 @@ package struct SiteKeys {
     throw Failure(
       description: "this account has no record that byzsgd keys --site made \(foreign). If it came with the proposal, "
         + "its sender could act in your name: delete it, and warn the other sites. Only if you made it yourself, in "
-        + "another directory or with an earlier version, run \(command) --adopt")
+        + "another directory, run \(command) --adopt")
   }
 
   private func checkSecrets(of nodes: [NodeID], in topology: Topology) throws {
@@ -132,7 +131,7 @@ package struct SiteKeys {
     var known = draft.topology.nodes.compactMapValues(\.publicKey).mapValues { (key: $0, source: path) }
     var added: [NodeID: PublicKey] = [:]
     for filePath in files {
-      let name = filePath.harmless
+      let name = filePath.sanitized
       let file = try PublicKeyFile(at: filePath)
       try checkNodes(of: file, named: name, in: draft.topology)
       for (node, key) in file.keys.sorted(by: { $0.key < $1.key }) where known[node]?.key != key {
@@ -159,7 +158,7 @@ package struct SiteKeys {
     let expected = (try? topology.nodes(ofSite: file.site)) ?? []
     guard expected.isEmpty || Set(expected) != Set(file.keys.keys) else { return }
     func list(_ nodes: [NodeID]) -> String {
-      nodes.isEmpty ? "no node" : nodes.map(\.description).joined(separator: ", ").harmless
+      nodes.isEmpty ? "no node" : nodes.map(\.description).joined(separator: ", ").sanitized
     }
     throw Failure(
       description: "\(name) has keys for \(list(file.keys.keys.sorted())), but in \(path), the site "

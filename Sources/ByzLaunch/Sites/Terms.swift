@@ -88,7 +88,7 @@ package struct Terms {
   package func changes(since previous: Terms) -> [String] {
     let removed = Set(previous.lines).subtracting(lines).sorted().prefix(5)
     let added = Set(lines).subtracting(previous.lines).sorted().prefix(5)
-    return removed.map { "before: \($0.harmless)" } + added.map { "now: \($0.harmless)" }
+    return removed.map { "before: \($0.sanitized)" } + added.map { "now: \($0.sanitized)" }
   }
 
   /// Checks the terms before a site's nodes start, and deletes the compiled copies of their modules.
@@ -106,7 +106,7 @@ package struct Terms {
 
   private func checkShown(to site: String, by keys: KeyDirectory, advice: String?) throws(Failure) {
     let steps =
-      "run byzsgd keys TOPOLOGY --site \(site.shellQuoted.harmless), and compare its value with every other site"
+      "run byzsgd keys TOPOLOGY --site \(site.shellQuoted.sanitized), and compare its value with every other site"
       + (advice.map { ". \($0)" } ?? "")
     guard let shown = try Terms(savedIn: keys.path) else {
       throw Failure(description: "\(Self.file(in: keys.path)) is missing; \(steps)")

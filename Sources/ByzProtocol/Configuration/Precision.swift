@@ -67,8 +67,8 @@ public struct VectorEncoding: Sendable {
     case .input(_, let vector, _):
       precision == .bfloat16 && vector.count > statistics && vector.isRoundedToHalf(keeping: statistics)
         ? halvedByteCount(elements: vector.count) : 4 * vector.count
-    case .digest: Statement.Hash.length
-    case .ballot(let ballot): ballot.byteCount
+    case .hash: Statement.Hash.length
+    case .agreement(let message): message.byteCount
     case .resumption(let vote): vote.bytes.count
     case .generation: GenerationVote.length
     case .statements(_, let statements): SignedStatement.length * statements.count
@@ -81,7 +81,7 @@ public struct VectorEncoding: Sendable {
 extension FieldDeclaration<TrainingParameters> {
   static var precision: Self {
     choice(
-      "precision", of: Precision.allCases.map(\.rawValue), agreed: .neededUnlessDefault,
+      "precision", of: Precision.allCases.map(\.rawValue), scope: .shared,
       "The number format in which servers and workers send vectors to each other. `bfloat16` halves that "
         + "traffic.",
       name: { $0.precision.rawValue }, take: { $1.precision = Precision(rawValue: $0) ?? .float32 })

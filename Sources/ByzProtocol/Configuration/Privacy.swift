@@ -31,7 +31,7 @@ public struct Privacy: Hashable, Sendable, Encodable {
 extension FieldDeclaration<TrainingParameters> {
   static var privacy: Self {
     FieldDeclaration(
-      "privacy", agreed: .neededUnlessDefault,
+      "privacy", scope: .shared,
       "Turns on [differential privacy](../guides/privacy.md) (DP-SGD) for a program that calls `byzsgd.train`. "
         + "Workers clip each example's gradient to the norm `clip`, and add noise. Set either `epsilon`, the budget "
         + "of the whole run, or `noise`, the noise multiplier. `delta` (default 1e-5) is the probability that the "

@@ -3,6 +3,30 @@ import ByzNumerics
 
 /// What a machine needs to know about its run.
 public struct ProtocolConfiguration: Sendable {
+  /// Switches with which tests plant bugs or restore the timing of one. No real run changes them.
+  package struct Hooks: Sendable {
+    /// Replaces `Quorums.adoptionQuorum`.
+    package var adoptionQuorum: Int?
+    /// Replaces f_ps + 1, the number of servers that must vote for a generation before a node believes them.
+    package var generationQuorum: Int?
+    /// How many steps a server may be behind before it adopts the others' models.
+    package var toleratedLag = 0
+    /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
+    package var awaitsDecisions = true
+    /// Where steps are fast, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
+    package var maxRetryFactor = 4
+  }
+
+  /// What a process offers its machines to save time. No result depends on it.
+  package struct Resources: Sendable {
+    /// How many threads an aggregation may use now.
+    package var threads: @Sendable () -> Int = { 1 }
+    /// Nil if the process never compares vectors twice.
+    package var distanceCache: DistanceCache?
+    /// Returns an equal model that another server of this process has, so that it is hashed once.
+    package var sharedModel: @Sendable (Vector) -> Vector = { $0 }
+  }
+
   public package(set) var quorums: Quorums
   public let training: TrainingParameters
   public package(set) var settings: ProtocolSettings
@@ -22,32 +46,16 @@ public struct ProtocolConfiguration: Sendable {
   public package(set) var loop: TrainingLoop
   /// The full work of a step.
   public let work: WorkSize
-  /// How many *other* servers' models of one step a server needs in order to adopt their median
-  /// (`Quorums.adoptionQuorum`).
-  package var adoptionQuorum: Int
-  /// How many servers must vote for a generation before a node believes them: f_ps + 1.
-  package var generationQuorum: Int
-  /// How many steps a server may be behind before it adopts the others' models.
-  package var toleratedLag = 0
-  /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
-  package var awaitsDecisions = true
-  /// How many threads an aggregation may use now. Results do not depend on it.
-  package var threads: @Sendable () -> Int = { 1 }
-  /// Nil if the process never compares vectors twice. Results do not depend on it.
-  package var distanceCache: DistanceCache?
-  /// Returns an equal model that another server of this process has, so that it is hashed once. Results do not depend
-  /// on it.
-  package var sharedModel: @Sendable (Vector) -> Vector = { $0 }
-  /// Where steps are quick, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
-  package var maxRetryFactor = 4
+  public let kind: ProtocolKind
+  package var hooks = Hooks()
+  package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.
   package var sendsWholeModels = false
 
   public init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
-    dimension: Int,
-    statistics: Int = 0, seed: UInt64 = 0, usesFilters: Bool = true,
-    loop: TrainingLoop = .node, work: WorkSize? = nil
+    dimension: Int, statistics: Int = 0, seed: UInt64 = 0, usesFilters: Bool = true, loop: TrainingLoop = .node,
+    work: WorkSize? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -66,16 +74,22 @@ public struct ProtocolConfiguration: Sendable {
     self.usesFilters = usesFilters
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
-    adoptionQuorum = quorums.adoptionQuorum
-    generationQuorum = quorums.servers.byzantine + 1
+    kind = ProtocolKind(quorums, in: training.mode, settings)
   }
 
-  /// The round in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
-  public func round(at step: Int, of senders: [NodeID] = []) -> Round {
+  /// Whether servers agree on the inputs of each step and gather.
+  public var agreesOnInputs: Bool { kind == .agreed }
+
+  /// How many *other* servers' models of one step a server needs in order to adopt their median.
+  package var adoptionQuorum: Int { hooks.adoptionQuorum ?? quorums.adoptionQuorum }
+
+  /// The context in which the momentums of `senders` are aggregated at `step`. Its seed is equal on all servers.
+  public func aggregationContext(at step: Int, of senders: [NodeID] = []) -> AggregationContext {
     var generator = SeededGenerator(seed: seed, path: [RandomPurpose.aggregation, UInt64(step)])
-    var round = Round(seed: generator.next(), senders: senders.map(\.index), threads: threads())
-    round.distanceCache = distanceCache
-    return round
+    var context = AggregationContext(
+      seed: generator.next(), senders: senders.map(\.index), threads: resources.threads())
+    context.distanceCache = resources.distanceCache
+    return context
   }
 
   var startGraceMilliseconds: Int {
@@ -150,7 +164,7 @@ public struct ProtocolConfiguration: Sendable {
 
   private var countingInterval: Int { (10 + training.gatherEvery - 1) / training.gatherEvery * training.gatherEvery }
 
-  private func takesDigests(of kind: VectorKind) -> Bool {
+  private func takesHashes(of kind: VectorKind) -> Bool {
     kind == .model ? agreesOnInputs || training.mode.pull?.isCertified == true : agreesOnInputs && kind == .gatherModel
   }
 
@@ -160,7 +174,7 @@ public struct ProtocolConfiguration: Sendable {
     guard quorums.contains(sender), sender != receiver, message.senders.contains(sender.role),
       message.receivers.contains(receiver.role)
     else { return .unexpected }
-    if case .digest(let kind, _, _) = message, !takesDigests(of: kind) { return .unexpected }
+    if case .hash(let kind, _, _) = message, !takesHashes(of: kind) { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
     if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
@@ -170,9 +184,10 @@ public struct ProtocolConfiguration: Sendable {
     if let step = message.step, !(0..<steps(of: message)).contains(step) { return .outOfRange }
     switch message {
     case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
-    case .ballot(let ballot): return shape(of: ballot.instance).map(ballot.fits) == true ? nil : .unexpected
+    case .agreement(let message):
+      return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
     case .input(let instance, let vector, let author):
-      guard shape(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }
+      guard agreementParameters(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }
       return vector.count == dimension ? nil : .wrongDimension
     default: return nil
     }

@@ -17,7 +17,7 @@ public enum TrainingMode: Hashable, Sendable {
 public enum ModelPull: String, CaseIterable, Sendable {
   /// With the Lipschitz filter and the outliers filter (El-Mhamdi et al., PODC 2020, the synchronous algorithm).
   case filtered
-  /// With the digests of the other servers, or with the filters if these do not agree.
+  /// With the hashes of the other servers, or with the filters if these do not agree.
   case certified
 
   public var isCertified: Bool { self == .certified }
@@ -29,7 +29,7 @@ public enum ModelSource: String, CaseIterable, Sendable {
   case median
   /// One server's model that the filters accepted.
   case filtered
-  /// A model that f_ps + 1 distinct servers sent, or confirmed by their digests.
+  /// A model that f_ps + 1 distinct servers sent, or confirmed by their hashes.
   case certified
 }
 
@@ -40,28 +40,22 @@ public enum ModelSource: String, CaseIterable, Sendable {
 extension FieldDeclaration<TrainingParameters> {
   static var mode: Self {
     choice(
-      "mode", of: ["asynchronous", "synchronous"], agreed: .needed,
+      "mode", of: ["asynchronous", "synchronous"], scope: .shared,
       "An `asynchronous` run assumes nothing about how long messages take. A "
         + "[`synchronous`](../concepts/synchrony.md) run assumes that honest messages arrive within "
         + "`quorum.delta_ms`. In return, a worker usually needs only one server's model in a step, which saves "
         + "traffic.",
       name: { $0.mode.isSynchronous ? "synchronous" : "asynchronous" },
-      digest: { training in
-        // The last word is of a retired field. Without it, earlier runs would have another digest.
-        training.mode.pull.map { "synchronous \($0.rawValue) own" } ?? "asynchronous"
-      },
-      take: { name, training in
-        training.mode = name == "synchronous" ? .synchronous(.filtered) : .asynchronous
-      })
+      take: { name, training in training.mode = name == "synchronous" ? .synchronous(.filtered) : .asynchronous })
   }
 
   static var pull: Self {
     choice(
-      "pull", of: ModelPull.allCases.map(\.rawValue), agreed: .needed,
+      "pull", of: ModelPull.allCases.map(\.rawValue), scope: .shared,
       "How a worker of a synchronous run checks the model that one server sends. With `certified`, it compares "
         + "it with hashes from other servers. With `filtered`, it tests whether the model has changed plausibly. "
         + "Default: `filtered`.",
-      name: { $0.mode.pull?.rawValue ?? $0.idlePull }, digest: { _ in nil },
+      name: { $0.mode.pull?.rawValue ?? $0.idlePull }, digest: { $0.mode.pull?.rawValue },
       take: { name, training in
         if training.mode.isSynchronous, let pull = ModelPull(rawValue: name) {
           training.mode = .synchronous(pull)

@@ -1,5 +1,4 @@
 import ByzFields
-import ByzText
 
 /// The learning rate of a step: eta_t = initial / (1 + t / decaySteps).
 public struct LearningRate: Hashable, Sendable {
@@ -89,12 +88,8 @@ public struct TrainingParameters: Hashable, Sendable {
   public var warmupSteps = 0
   /// The learning rate falls towards zero over this many final gradients.
   public var cooldownSteps = 0
-  /// Whether the topology does not mention a cooldown, and the default awaits the model on which it depends.
-  package var isCooldownUndecided = false
   /// How gradients accumulate over steps; nil for plain stochastic gradients.
   public var momentum: Momentum? = .default
-  /// Whether the topology does not mention momentum, and the default awaits the model on which it depends.
-  package var isMomentumUndecided = false
   /// The largest Euclidean norm of a gradient; nil for no clipping.
   public var gradientClip: Double?
   /// lambda: lambda * theta is added to each gradient before clipping.
@@ -144,15 +139,6 @@ public struct TrainingParameters: Hashable, Sendable {
   /// The cooldown of a topology that does not mention one, unless workers have their own optimizer.
   package var defaultCooldownSteps: Int { gradientCount / 2 }
 
-  /// Sets the momentum and the cooldown if the topology does not mention them. Workers with their own optimizer get
-  /// neither.
-  package mutating func resolveDefaults(hasOwnOptimizer: Bool) {
-    if isMomentumUndecided { momentum = hasOwnOptimizer ? nil : .default }
-    if isCooldownUndecided { cooldownSteps = hasOwnOptimizer ? 0 : defaultCooldownSteps }
-    isMomentumUndecided = false
-    isCooldownUndecided = false
-  }
-
   /// Whether a server evaluates its model after `step`.
   public func evaluates(after step: Int) -> Bool { step % evaluateEvery == 0 || step == steps }
 }
@@ -168,38 +154,38 @@ extension TrainingParameters {
   package static let fields: [FieldDeclaration<Self>] = [
     .mode, .pull,
     .integer(
-      "steps", \.steps, in: 1...NumberBounds.largest, agreed: .needed,
+      "steps", \.steps, in: 1...NumberBounds.largest, scope: .shared,
       "The length of the run: how often each server updates its model. Other federated systems call these "
         + "rounds."),
     .integer(
-      "batch", \.batch, in: 1...1_000_000, agreed: .needed,
+      "batch", \.batch, in: 1...1_000_000, scope: .shared,
       "The batch size: how many examples a worker draws, with replacement, for one gradient. With `privacy`, it "
         + "is the average size. A script with its own loop makes its own batches."),
     .choice(
-      "balance", of: Balance.allCases.map(\.rawValue), agreed: .neededUnlessDefault,
+      "balance", of: Balance.allCases.map(\.rawValue), scope: .shared,
       "With `classes`, each worker [draws its own classes equally often](../guides/unequal-data.md). That protects "
         + "sites with unequal classes, but the model then predicts as if all classes were equally frequent.",
       name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
     .integer(
-      "local_steps", \.localSteps, in: 1...maxLocalSteps, agreed: .neededUnlessDefault,
+      "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
       "How many batches a worker trains on, with its own copy of the model, before it sends the result. With 10 "
         + "local steps, the same number of batches needs a tenth of the traffic."),
     .number(
-      "local_learning_rate", \.localLearningRate, in: .positive, agreed: .neededUnlessDefault,
+      "local_learning_rate", \.localLearningRate, in: .positive, scope: .shared,
       "The learning rate of a worker's local steps. By default, it is `learning_rate`."),
     .precision, .learningRate,
     .integer(
-      "warmup_steps", \.warmupSteps, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
+      "warmup_steps", \.warmupSteps, in: 0...NumberBounds.largest, scope: .shared,
       "The number of steps at the start over which the learning rate rises to its full value. Each local step "
         + "counts."),
     .cooldown,
     .momentum,
     .number(
-      "gradient_clip", \.gradientClip, in: .positive, agreed: .needed,
+      "gradient_clip", \.gradientClip, in: .positive, scope: .shared,
       "The largest Euclidean norm of a gradient. Workers scale longer ones down. By default, nothing is "
         + "clipped."),
     .number(
-      "weight_decay", \.weightDecay, in: .notNegative, agreed: .needed,
+      "weight_decay", \.weightDecay, in: .notNegative, scope: .shared,
       "The strength of L2 regularisation: the parameters times this number are added to each gradient, before "
         + "clipping."),
     .privacy,
@@ -216,22 +202,18 @@ extension FieldDeclaration<TrainingParameters> {
   fileprivate static var cooldown: Self {
     let range = 0...NumberBounds.largest * TrainingParameters.maxLocalSteps
     return FieldDeclaration(
-      "cooldown_steps", agreed: .neededUnlessDefault,
+      "cooldown_steps", scope: .shared,
       "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
         + "counts. A cooldown is part of the defence, since it calms a model that attackers make oscillate. "
         + "Default: half of the run, or 0 for a program with its own optimizer.",
-      schema: .integer(in: range), hasFixedDefault: false,
-      yaml: { $0.isCooldownUndecided ? nil : "\($0.cooldownSteps)" },
-      read: { field, training in
-        training.isCooldownUndecided = field.value == nil
-        training.cooldownSteps = field.integer(in: range, defaultValue: 0)
-      })
+      schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.cooldownSteps)" },
+      read: { field, training in training.cooldownSteps = field.integer(in: range, defaultValue: 0) })
   }
 
   fileprivate static var gatherEvery: Self {
     let range = 1...NumberBounds.largest
     return FieldDeclaration(
-      "gather_every", agreed: .needed,
+      "gather_every", scope: .shared,
       "The number of steps between gathers, in which the servers pull their models back together by taking "
         + "their median. Default: \(TrainingParameters.protectiveGatherInterval) in an asynchronous run without "
         + "signatures and agreed inputs in which a server may be Byzantine, and otherwise "
@@ -242,7 +224,7 @@ extension FieldDeclaration<TrainingParameters> {
 
   fileprivate static var learningRate: Self {
     FieldDeclaration(
-      "learning_rate", agreed: .needed,
+      "learning_rate", scope: .shared,
       "A number gives a rate that only warmup and cooldown change. With a mapping, the rate also decays: after "
         + "a worker's t-th batch, it is `initial / (1 + t / decay_steps)`.",
       schema: .either(
@@ -274,7 +256,7 @@ extension FieldDeclaration<TrainingParameters> {
   /// With `at: none`, the other fields are checked but have no effect, so that one `--set` can switch momentum off.
   fileprivate static var momentum: Self {
     FieldDeclaration(
-      "momentum", agreed: .needed,
+      "momentum", scope: .shared,
       "Workers send a moving average m of their gradients g, which has less noise for attackers to hide in. "
         + "With the `coefficient` b, the form `dampened` computes `m = b m + (1 - b) g`, and `classical` computes "
         + "`m = b m + g`. `nesterov` does the latter, but uses `g + b m`. `at: server` averages only after the "
@@ -285,8 +267,7 @@ extension FieldDeclaration<TrainingParameters> {
         "at": .choice(of: Momentum.Location.allCases.map(\.rawValue) + ["none"]),
       ]),
       yaml: { training in
-        if training.isMomentumUndecided { return nil }
-        return training.momentum.map {
+        training.momentum.map {
           "{coefficient: \($0.coefficient), form: \($0.form.rawValue), at: \($0.location.rawValue)}"
         } ?? "{at: none}"
       },
@@ -297,7 +278,6 @@ extension FieldDeclaration<TrainingParameters> {
         } ?? "none"
       },
       read: { field, training in
-        training.isMomentumUndecided = field.value == nil
         let section = Section<String>(field, known: ["coefficient", "form", "at"])
         let defaultValue = Momentum.default
         let coefficient = section["coefficient"].number(in: .belowOne, defaultValue: defaultValue.coefficient)
@@ -308,148 +288,4 @@ extension FieldDeclaration<TrainingParameters> {
         training.momentum = location.map { Momentum(coefficient: coefficient, form: form, at: $0) }
       })
   }
-}
-
-/// How long a node waits, in milliseconds, how much it keeps, whether it signs, and how often it saves checkpoints.
-public struct ProtocolSettings: Hashable, Sendable {
-  /// The longest time that a node with a quorum waits for the other vectors.
-  public var graceMilliseconds: Int
-  /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was
-  /// complete.
-  public var graceShare = 0.25
-  /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
-  public var adaptAboveMilliseconds = 50
-  /// `graceMilliseconds` at step 0, where processes start one after the other.
-  public var startGraceMilliseconds: Int
-  /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
-  public var delay: DelayBound
-  /// The shortest interval at which a waiting node repeats its requests.
-  public var retryMilliseconds: Int
-  /// How long a node that has reached the last step serves the others.
-  public var lingerMilliseconds: Int
-  /// R: the number of recent steps whose vectors a node keeps for others.
-  public var retainedSteps: Int
-  /// The name of the run in signed statements; nil if vectors are not signed. With a new name for each run,
-  /// earlier signatures are useless.
-  public var signatures: String?
-  /// Whether servers agree on their inputs where they can (`ProtocolConfiguration.agreesOnInputs`).
-  public var agreesOnInputs = false
-  /// The number of steps after which such servers compare the memories of their rules.
-  public var memoryCheckEvery = 100
-  /// The number of steps between checkpoints; 0 for none.
-  public var checkpointEvery: Int
-  /// The number of its best evaluated models that a server keeps.
-  public var keptBestModels = 3
-
-  public init(
-    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
-    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3,
-    signatures: String? = nil, checkpointEvery: Int = 100
-  ) {
-    self.graceMilliseconds = graceMilliseconds
-    self.startGraceMilliseconds = startGraceMilliseconds
-    self.delay = delay
-    self.retryMilliseconds = retryMilliseconds
-    self.lingerMilliseconds = lingerMilliseconds
-    self.retainedSteps = retainedSteps
-    self.signatures = signatures
-    self.checkpointEvery = checkpointEvery
-  }
-}
-
-extension ProtocolSettings {
-  /// Whether nodes sign their vectors.
-  public var areVectorsSigned: Bool { signatures != nil }
-
-  /// One day.
-  private static let maxWait = 86_400_000
-
-  /// The section `quorum` of a topology, except the quorums themselves.
-  package static let fields: [FieldDeclaration<Self>] = [
-    .integer(
-      "grace_ms", \.graceMilliseconds, in: 0...maxWait,
-      "The upper limit of the grace period. The period is usually far shorter: a share of the time that the "
-        + "step has taken, which is `grace_share` for momentums and an eighth for models."),
-    .number(
-      "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
-      "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum "
-        + "was complete. A larger share admits slower workers, and lets Byzantine ones prolong each step by as much."),
-    .integer(
-      "adapt_above_ms", \.adaptAboveMilliseconds, in: 0...maxWait,
-      "In an asynchronous run, [late workers compute less](../guides/slow-sites.md) if their work and the steps take "
-        + "at least this long; 0 for never."),
-    .integer(
-      "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
-      "The grace period of the first step, which gives all nodes time to start."),
-    .integer(
-      "delta_ms", \.delay.milliseconds, in: 0...maxWait,
-      "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
-        + "all nodes must have the same value. A node of a synchronous run with a quorum waits up to this long for the "
-        + "other vectors, or for a fraction of the step's time if that is longer."),
-    FieldDeclaration(
-      "delta_floor_ms",
-      "Nodes of a synchronous run lower Delta to fit the delays that they measure, but not below this value. "
-        + "Set it to `delta_ms` for a fixed Delta.",
-      schema: .integer(in: 0...maxWait), yaml: { "\($0.delay.floorMilliseconds)" },
-      read: { field, settings in
-        let maxDelay = settings.delay.milliseconds
-        let minDelay = field.integer(in: 0...maxWait, defaultValue: min(settings.delay.floorMilliseconds, maxDelay))
-        if minDelay > maxDelay {
-          field.report(
-            "must be at most delta_ms (\(maxDelay)), not \(minDelay); if both are equal, Delta is not measured")
-        }
-        settings.delay.floorMilliseconds = minDelay
-      }),
-    .integer(
-      "retry_ms", \.retryMilliseconds, in: 1...maxWait,
-      "The shortest interval at which a waiting node repeats its requests. Within a step, the interval doubles up to "
-        + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
-    .integer(
-      "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
-      "How long a node stays after its last step, to answer nodes that have not finished yet. Servers [stay longer]"
-        + "(../concepts/protocol.md#the-end-of-a-run) while workers may lack the final model."),
-    .integer(
-      "retained_steps", \.retainedSteps, in: 2...1000, agreed: .needed,
-      "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),
-    FieldDeclaration(
-      "signatures", agreed: .neededUnlessDefault,
-      "With `true`, nodes [sign their vectors](../concepts/signatures.md), which exposes a node that tells "
-        + "different things to different nodes. Instead of `true`, you can give a name for this run; `launch` "
-        + "chooses a new one each time. Without this field, an asynchronous run signs if it has keys and several "
-        + "servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise stall. Keys "
-        + "do not change a run that began unsigned.",
-      schema: ["type": ["boolean", "string", "null"]], hasFixedDefault: false, yaml: { $0.signatures ?? "false" },
-      read: { field, settings in
-        guard let name = field.text() else { return }
-        let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
-        if !isPlain || !(1...64).contains(name.utf8.count) {
-          field.report("must be true, false or a name of at most 64 letters, digits and '-', not '\(name.shown())'")
-        }
-        settings.signatures = name == "false" ? nil : name
-      }),
-    FieldDeclaration(
-      "agreement", agreed: .neededUnlessDefault,
-      "With `true`, servers [agree on the inputs](../concepts/agreement.md) of each step, so that the honest ones hold "
-        + "the same model. `false` is the protocol of the ByzSGD paper. Only an asynchronous run with one or two "
-        + "Byzantine servers and the default quorum of servers can agree, and it does by default.",
-      schema: ["type": ["boolean", "null"]], hasFixedDefault: false, yaml: { "\($0.agreesOnInputs)" },
-      digest: { $0.agreesOnInputs ? "within \($0.delay.milliseconds) ms" : "false" },
-      read: { field, settings in settings.agreesOnInputs = field.bool() }),
-    .integer(
-      "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.largest / 10, agreed: .neededUnlessDefault,
-      "With `agreement`, the number of steps after which servers compare what their aggregation rule remembers. They "
-        + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
-  ]
-
-  /// The section `checkpoint` of a topology.
-  package static let checkpointFields: [FieldDeclaration<Self>] = [
-    .integer(
-      "every", \.checkpointEvery, in: 0...NumberBounds.largest, agreed: .neededUnlessDefault,
-      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. With "
-        + "`training.privacy`, the default is at most a fifth of the steps that its `reserve` pays for."),
-    .integer(
-      "keep_best", \.keptBestModels, in: 0...100, agreed: .neededUnlessDefault,
-      "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "
-        + "for none."),
-  ]
 }

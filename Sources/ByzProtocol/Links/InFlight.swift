@@ -37,7 +37,7 @@ public struct InFlight: Sendable {
     switch message {
     case .request:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .digest, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done:
+    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done:
       return receivers.map { ($0, 0) }
     case .vector(_, let step, _), .forwarded(_, let step, _, _):
       let slot = message.slot(retaining: retainedSteps)
@@ -56,7 +56,7 @@ public struct InFlight: Sendable {
     switch message {
     case .vector, .forwarded: endOfVector(number: number, from: peer)
     case .request: acknowledged[peer] = number
-    case .digest, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: break
+    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: break
     }
   }
 

@@ -9,7 +9,7 @@ extension Message {
   /// The slot in the send queue where this message waits for a peer that does not read. A newer message replaces an
   /// older one in the same slot.
   ///
-  /// Vectors of one kind have R slots, for consecutive steps, and so have their digests. In a single slot, older
+  /// Vectors of one kind have R slots, for consecutive steps, and so have their hashes. In a single slot, older
   /// vectors for a lagging server would replace the newest, which is sent first and would never arrive over a slow
   /// link. Of other messages, except reported statements, only the newest matters.
   ///
@@ -17,14 +17,14 @@ extension Message {
   /// the sender replace a message that is still needed.
   public func slot(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorSlots(retaining: retainedSteps)
-    let digests = vectors + VectorKind.allCases.count + 10
-    let others = digests + vectors
-    let ballotSteps = 2 * (retainedSteps + InputInstance.maxExtraSteps)
+    let hashes = vectors + VectorKind.allCases.count + 10
+    let others = hashes + vectors
+    let agreementSteps = 2 * (retainedSteps + InstanceID.maxExtraSteps)
     switch self {
     case .vector(let kind, let step, _): return kind.slot(ofStep: step, retaining: retainedSteps)
     case .request(let kind, _): return vectors + Int(kind.rawValue - 1)
     case .done: return vectors + VectorKind.allCases.count
-    case .digest(let kind, let step, _): return digests + kind.slot(ofStep: step, retaining: retainedSteps)
+    case .hash(let kind, let step, _): return hashes + kind.slot(ofStep: step, retaining: retainedSteps)
     case .statements(.finalModel, _): return vectors + VectorKind.allCases.count + 1
     case .resumption: return vectors + VectorKind.allCases.count + 2
     case .statements(.incarnation, _): return vectors + VectorKind.allCases.count + 3
@@ -39,16 +39,16 @@ extension Message {
       let accused = statements.first?.statement.author ?? .server(0)
       return others + 4 * accused.index + (accused.role == .server ? 1 : 2)
     case .forwarded(let kind, _, _, let server): return others + 4 * server.index + (kind == .model ? 3 : 0)
-    // Agreements have the negative slots, first those of ballots.
-    case .ballot(let ballot): return -1 - ballot.instance.slot(amongSteps: ballotSteps)
+    // Agreements have the negative slots, first those of agreement messages.
+    case .agreement(let message): return -1 - message.instance.slot(amongSteps: agreementSteps)
     case .input(let instance, let vector, let author):
-      let steps = 2 + InputInstance.extraSteps(dimension: vector.count)
-      return -1 - 2 * (ballotSteps + steps * author.index) - instance.slot(amongSteps: steps)
+      let steps = 2 + InstanceID.extraSteps(dimension: vector.count)
+      return -1 - 2 * (agreementSteps + steps * author.index) - instance.slot(amongSteps: steps)
     }
   }
 }
 
-extension InputInstance {
+extension InstanceID {
   fileprivate func slot(amongSteps count: Int) -> Int { 2 * (step % count) + (kind == .momentum ? 0 : 1) }
 }
 

@@ -37,7 +37,7 @@ public struct Envelope: Hashable, Sendable {
 public struct Session: Sendable {
   /// Why a message does not reach the machine.
   public enum ReceiveError: String, Error {
-    /// A vector or digest has no valid signature of its author, or has one where vectors are not signed.
+    /// A vector or hash has no valid signature of its author, or has one where vectors are not signed.
     case signature
     /// Workers do not accept forwarded vectors.
     case unexpected

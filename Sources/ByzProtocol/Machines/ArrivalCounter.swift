@@ -103,7 +103,3 @@ struct ArrivalCounter {
     return Dictionary(uniqueKeysWithValues: entries)
   }
 }
-
-extension Duration {
-  fileprivate var wholeMicroseconds: Int { Int(self / .microseconds(1)) }
-}

@@ -18,7 +18,7 @@ struct Departures {
   /// at a later step than the run has gone back to. No quorum needs them, but no node stops because of them.
   private(set) var unheard: Set<NodeID>
 
-  init(_ quorums: Quorums, inheriting state: LastingState.Durable = LastingState.Durable()) {
+  init(_ quorums: Quorums, inheriting state: CrossGenerationState.Durable = CrossGenerationState.Durable()) {
     self.quorums = quorums
     steps = state.departures
     inherited = Set(state.departures.keys)

@@ -86,13 +86,13 @@ public enum Event: Sendable {
 public enum Timer: Hashable, Sendable {
   /// A part of the grace period is over.
   case grace(VectorKind, step: Int)
-  /// A part of the wait for a pulled model or for digests is over. `attempt` counts the servers tried in this step,
+  /// A part of the wait for a pulled model or for hashes is over. `attempt` counts the servers tried in this step,
   /// from 0.
   case pull(step: Int, attempt: Int)
   /// Missing vectors must be requested again.
   case retry(VectorKind, step: Int)
   /// A wait within an agreement on inputs is over.
-  case inputs(InputInstance, InputWait)
+  case inputs(InstanceID, AgreementTimer)
   /// Votes and checkpoints for resuming must be requested again.
   case resume
   /// The vote about generations must be sent again.
@@ -132,7 +132,7 @@ public enum Action: Sendable {
   /// Tell the operator.
   indirect case warn(ResumeWarning)
   /// Persist what the node's next process must know.
-  indirect case promise(LastingState.Durable)
+  indirect case promise(CrossGenerationState.Durable)
   /// Move the links to this generation, cancel all timers except those of faults, and write the checkpoints to disk.
   /// The next event must be `restored`. `claimants` have claimed a restart in the generation that ends.
   case enter(generation: Int, saving: [Checkpoint], claimants: [NodeID])

@@ -46,9 +46,7 @@ public enum StatementTopic: UInt8, CaseIterable, Sendable {
 public enum Message: Hashable, Sendable {
   /// A vector of one step.
   ///
-  /// A momentum also requests what the worker needs for the next step, so a normal step needs no other messages. In an
-  /// asynchronous run, that is a model of the next step or a newer one, or its digest (`ProtocolConfiguration.names`).
-  /// In a synchronous run, see `ProtocolConfiguration.reply`.
+  /// A momentum also requests the next model or its hash (`ModelDelivery`), so a normal step needs no requests.
   case vector(VectorKind, step: Int, Vector)
   /// A model or checkpoint of another server, with that server's signature. It counts as sent by that server.
   indirect case forwarded(VectorKind, step: Int, Vector, of: NodeID)
@@ -64,11 +62,11 @@ public enum Message: Hashable, Sendable {
   case request(VectorKind, step: Int)
   /// The hash of the sender's model or gather model, for a receiver that gets the same vector elsewhere. The sender
   /// signs it as it would sign the vector.
-  indirect case digest(VectorKind, step: Int, Statement.Hash)
+  indirect case hash(VectorKind, step: Int, Statement.Hash)
   /// What the sender, a server, has said in an agreement on inputs.
-  indirect case ballot(InputBallot)
-  /// A decided vector that the receiver has requested in its ballot. Only its hash shows that the given node made it.
-  indirect case input(InputInstance, Vector, of: NodeID)
+  indirect case agreement(AgreementMessage)
+  /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node made it.
+  indirect case input(InstanceID, Vector, of: NodeID)
   /// The steps from which the sender, a restarted server, can resume.
   indirect case resumption(ResumeVote)
   /// The sender's generation, and whether it wants another one.
@@ -85,13 +83,13 @@ public enum Message: Hashable, Sendable {
   /// The sender needs nothing more: it reached the last step, or is a worker whose servers have stopped.
   case done
 
-  /// The step of the vector or digest that is sent or requested, or at which the sender left.
+  /// The step of the vector or hash that is sent or requested, or at which the sender left.
   package var step: Int? {
     switch self {
-    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .digest(_, let step, _),
+    case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .hash(_, let step, _),
       .left(let step):
       step
-    case .ballot(let ballot): ballot.instance.step
+    case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
     case .resumption, .generation, .statements, .counts, .arrival, .done: nil
     }
@@ -101,27 +99,27 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): vector
-    case .request, .digest, .ballot, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .hash, .agreement, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
-  /// The hash of the vector that the message has or names.
-  var vectorHash: Statement.Hash? { if case .digest(_, _, let hash) = self { hash } else { vector?.hash } }
+  /// The hash of the vector that the message has, or in whose place it is sent.
+  var vectorHash: Statement.Hash? { if case .hash(_, _, let hash) = self { hash } else { vector?.hash } }
 
-  /// The step of the sender's own vector, which the message has or names, if it may sign only one such vector.
+  /// The step of the sender's own vector or hash in the message, if it may sign only one such vector.
   package var committedStep: Int? {
     switch self {
-    case .vector(let kind, let step, _), .digest(let kind, let step, _): kind == .checkpoint ? nil : step
+    case .vector(let kind, let step, _), .hash(let kind, let step, _): kind == .checkpoint ? nil : step
     default: nil
     }
   }
 
-  /// What the author of the message's vector or digest signs; nil for messages that are never signed.
+  /// What the author of the message's vector or hash signs; nil for messages that are never signed.
   public var subject: Statement.Subject? {
     switch self {
-    case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .digest(let kind, let step, _):
+    case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .hash(let kind, let step, _):
       .vector(kind, step: step)
-    case .request, .ballot, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
     }
   }
 
@@ -130,7 +128,7 @@ public enum Message: Hashable, Sendable {
   public var isBoundToGeneration: Bool {
     switch self {
     case .generation, .statements, .done: false
-    case .vector, .forwarded, .request, .digest, .ballot, .input, .resumption, .counts, .arrival, .left: true
+    case .vector, .forwarded, .request, .hash, .agreement, .input, .resumption, .counts, .arrival, .left: true
     }
   }
 
@@ -153,7 +151,7 @@ public enum Message: Hashable, Sendable {
     case .vector(let kind, _, _): [kind.sender]
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
-    case .digest, .ballot, .input, .resumption, .counts, .arrival: [.server]
+    case .hash, .agreement, .input, .resumption, .counts, .arrival: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }
@@ -165,9 +163,9 @@ public enum Message: Hashable, Sendable {
     case .forwarded: [.server]
     case .request(.model, _), .request(.momentum, _): Role.allCases
     case .request(let kind, _): [kind.sender]
-    case .digest(let kind, _, _): [kind == .model ? .worker : .server]
+    case .hash(let kind, _, _): [kind == .model ? .worker : .server]
     case .counts, .arrival: [.worker]
-    case .ballot, .input, .resumption: [.server]
+    case .agreement, .input, .resumption: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }

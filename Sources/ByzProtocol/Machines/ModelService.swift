@@ -6,8 +6,7 @@ struct ModelService {
   struct Request {
     /// The oldest step that the worker can use.
     let step: Int
-    /// Whether it wants only the model's digest.
-    var isDigest = false
+    let delivery: ModelDelivery
   }
 
   /// The models with which the last R steps began.
@@ -43,11 +42,12 @@ struct ModelService {
   func awaitedStep(of worker: NodeID) -> Int? { waiting[worker]?.step }
 
   /// Momentums can overtake each other. The worker's request for the newest step counts, and at the same step that for
-  /// a model rather than a digest.
+  /// a model rather than a hash.
   mutating func postpone(_ request: Request, of worker: NodeID) {
-    if let known = waiting[worker], known.step > request.step || (known.step == request.step && request.isDigest) {
-      return
-    }
+    // A request for the next model may have overtaken the momentum, and remains valid.
+    if request.delivery == .nothing { return dropRequest(of: worker, upTo: request.step - 1) }
+    let known = waiting[worker]?.step ?? -1
+    if known > request.step || (known == request.step && request.delivery == .hash) { return }
     waiting[worker] = request
   }
 
@@ -62,22 +62,13 @@ struct ModelService {
     models.keep(model, of: step)
     let due = waiting.filter { $0.value.step <= step }
     for worker in due.keys { waiting[worker] = nil }
-    let receivers = due.filter { !$0.value.isDigest }.keys.sorted()
-    let others = due.filter { $0.value.isDigest }.keys.sorted()
-    return (send(model, of: step, to: receivers) + send(digestOf: model, of: step, to: others), receivers + others)
+    let actions = [ModelDelivery.model, .hash].flatMap { delivery in
+      send(delivery, of: model, step: step, to: due.filter { $0.value.delivery == delivery }.keys.sorted())
+    }
+    return (actions, Array(due.keys))
   }
 
   // MARK: Answers
-
-  /// Sends `worker` the digest of the model of `step`, now or when that exists.
-  mutating func serve(_ worker: NodeID, digestOf step: Int) -> [Action] {
-    guard let model = models[step] else {
-      postpone(Request(step: step, isDigest: true), of: worker)
-      return []
-    }
-    dropRequest(of: worker, upTo: step)
-    return send(digestOf: model, of: step, to: [worker])
-  }
 
   /// Sends `peer` those of the vectors that it has requested which it did not get a moment ago.
   mutating func answer(_ peer: NodeID, with messages: [Message], at time: Duration) -> [Action] {
@@ -93,19 +84,20 @@ struct ModelService {
     }
   }
 
-  mutating func send(_ model: Vector, of step: Int, to workers: [NodeID]) -> [Action] {
-    workers.isEmpty ? [] : [.send(.vector(.model, step: step, rounded(model, of: step)), to: workers)]
+  mutating func send(_ delivery: ModelDelivery, of model: Vector, step: Int, to workers: [NodeID]) -> [Action] {
+    workers.isEmpty ? [] : [.send(message(delivery, of: model, step: step), to: workers)]
+  }
+
+  mutating func message(_ delivery: ModelDelivery, of model: Vector, step: Int) -> Message {
+    let model = rounded(model, of: step)
+    return delivery == .hash ? .hash(.model, step: step, model.hash) : .vector(.model, step: step, model)
   }
 
   /// `model` in the precision in which workers get it.
-  mutating func rounded(_ model: Vector, of step: Int) -> Vector {
+  private mutating func rounded(_ model: Vector, of step: Int) -> Vector {
     if encoding.precision == .float32 { return model }
-    let rounded = roundedModels[step] ?? encoding.rounded(model).lasting
+    let rounded = roundedModels[step] ?? encoding.rounded(model).spilled
     roundedModels[step] = rounded
     return rounded
-  }
-
-  private mutating func send(digestOf model: Vector, of step: Int, to workers: [NodeID]) -> [Action] {
-    workers.isEmpty ? [] : [.send(.digest(.model, step: step, rounded(model, of: step).hash), to: workers)]
   }
 }

@@ -11,7 +11,7 @@ extension ProtocolConfiguration {
   ///   - signing: the node's signer and signing record; nil where vectors are not signed.
   ///   - initialModel: makes theta_0, of d elements. Only a server without `checkpoints` calls it.
   package func honestMachine(
-    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: LastingState.Durable? = nil,
+    of id: NodeID, resuming checkpoints: [Checkpoint]? = nil, after previous: CrossGenerationState.Durable? = nil,
     workShare: Double = 1, signing: Signing? = nil, initialModel: () throws -> Vector
   ) rethrows -> any Machine {
     let start: GenerationMachine.Start = previous.map { .restart($0) } ?? (checkpoints == nil ? .first : .unknown)

@@ -1,25 +1,26 @@
 /// Requests for the vectors that a server lacks.
 extension ServerMachine {
-  var missing: [NodeID] { awaited?.missing(step) ?? [] }
+  var missing: [NodeID] { isTraining ? inputs.awaited.missing(step) : [] }
 
   func ask(_ peers: [NodeID]) -> [Action] {
-    peers.isEmpty ? [] : [.send(.request(wait.kind, step: step), to: peers)]
+    peers.isEmpty ? [] : [.send(.request(inputs.wait.kind, step: step), to: peers)]
   }
 
   mutating func retry() -> [Action] {
-    wait.requestCount += 1
-    wait.retriedAt = now
+    inputs.wait.requestCount += 1
+    inputs.wait.retriedAt = now
     return stopIfLeftBehind() ?? reportStall() + requestAgain()
   }
 
   private mutating func requestAgain() -> [Action] {
-    let again = [waitPolicy.scheduleRetry(of: wait, at: now)] + (agreement?.askAgain(at: now) ?? [])
+    let again =
+      [inputs.waitPolicy.scheduleRetry(of: inputs.wait, at: now)] + (inputs.agreement?.askAgain(at: now) ?? [])
     // Unless the step is late, the missing vectors may well be in flight.
-    guard waitPolicy.isLate(at: now) else { return ask(missing) + again }
-    if agreement?.isUnderWay(currentInstance) == true, !isPastAgreement { return ask(missing) + again }
+    guard inputs.waitPolicy.isLate(at: now) else { return ask(missing) + again }
+    if inputs.agreement?.isUnderWay == true, !isPastAgreement { return ask(missing) + again }
     if isHonestWorker(past: step) {
-      if wait.requestsWhileBehind == 0 { wait.behindSince = now }
-      wait.requestsWhileBehind += 1
+      if inputs.wait.requestsWhileBehind == 0 { inputs.wait.behindSince = now }
+      inputs.wait.requestsWhileBehind += 1
     }
     // The requested momentums did not arrive. The models that other servers send for the next Gather round may replace
     // them.
@@ -37,7 +38,8 @@ extension ServerMachine {
     // A closure would copy the whole machine.
     var ahead = 0
     for worker in workers
-    where max(momentums.inbox.newestStep(from: worker) ?? -1, (service.awaitedStep(of: worker) ?? 0) - 1) > step {
+    where max(inputs.momentums.inbox.newestStep(from: worker) ?? -1, (service.awaitedStep(of: worker) ?? 0) - 1) > step
+    {
       ahead += 1
     }
     return ahead > configuration.quorums.workers.byzantine
@@ -46,8 +48,8 @@ extension ServerMachine {
   /// If an honest worker is past this step, its momentum was lost or overtaken, and is requested before the retry
   /// timer. If the worker no longer keeps it, only other servers can help.
   mutating func askIfBehind() -> [Action] {
-    guard !wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
-    wait.hasRequestedEarly = true
+    guard !inputs.wait.hasRequestedEarly, isHonestWorker(past: step) else { return [] }
+    inputs.wait.hasRequestedEarly = true
     let isForgotten = isHonestWorker(past: step + configuration.settings.retainedSteps - 1)
     return ask(missing) + (isForgotten && isPastAgreement ? requestHistory() : [])
   }

@@ -2,41 +2,33 @@ import ByzNumerics
 
 /// Which model a request gets (`ModelService`).
 extension ServerMachine {
-  /// Sends `worker` a model of step `first` or newer.
-  ///
-  /// - Parameter exactly: whether to prefer the model of `first`, so that a worker that asks several servers gets
-  ///   models of one step. A momentum requests the newest model, and may get only its digest.
-  mutating func serve(_ worker: NodeID, modelFrom first: Int, exactly: Bool) -> [Action] {
-    guard first <= step, !isResuming else {
-      // The worker may have restarted, and its explicit request replaces earlier ones.
-      if exactly { service.dropRequest(of: worker) }
-      let isDigest = !exactly && configuration.names(modelOf: id, to: worker, at: first)
-      service.postpone(ModelService.Request(step: first, isDigest: isDigest), of: worker)
-      return []
-    }
-    guard let kept = exactly ? service.models.vector(of: first) : service.models.newest else { return [] }
-    service.dropRequest(of: worker, upTo: kept.step)
-    arrivals.modelSent(of: kept.step, to: worker, at: now)
-    if !exactly, configuration.names(modelOf: id, to: worker, at: kept.step) {
-      return service.serve(worker, digestOf: kept.step) + lingering.resendDone(to: worker)
-    }
-    let model = Message.vector(.model, step: kept.step, service.rounded(kept.vector, of: kept.step))
-    return service.answer(worker, with: [model], at: now) + lingering.resendDone(to: worker)
+  /// Answers a request with the model of `first`, so that a worker that asks several servers gets models of one step.
+  /// If the server no longer keeps that, it sends its newest.
+  mutating func serve(_ worker: NodeID, modelFrom first: Int) -> [Action] {
+    // The worker may have restarted, and its explicit request replaces earlier ones.
+    if first > step || isResuming { service.dropRequest(of: worker) }
+    return deliver(.model, of: first, to: worker)
   }
 
-  /// Sends `worker` what its momentum of `step` requests: the next model if it is this server's turn, or the digest.
-  mutating func serve(_ worker: NodeID, whatFollows step: Int) -> [Action] {
-    let next = step + 1
-    switch configuration.reply(of: id.index, to: worker.index, at: next) {
-    case .model:
-      return serve(worker, modelFrom: next, exactly: false)
-    case .digest:
-      return service.serve(worker, digestOf: next)
-    case .nothing:
-      // A request for the next model may have overtaken this momentum, and remains valid.
-      service.dropRequest(of: worker, upTo: step)
+  /// Answers a momentum of `step`, which requests the next model or a newer one.
+  mutating func serve(_ worker: NodeID, whatFollows step: Int, isLate: Bool) -> [Action] {
+    let next = max(step + 1, service.models.newest?.step ?? 0)
+    // A synchronous worker that is late cannot know whose turn it is.
+    let isOutOfTurn = isLate && configuration.kind == .synchronous
+    return deliver(isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next), of: next, to: worker)
+  }
+
+  /// Sends `worker` the model of `first` or a newer one, or its hash, as soon as there is one.
+  private mutating func deliver(_ delivery: ModelDelivery, of first: Int, to worker: NodeID) -> [Action] {
+    guard first <= step, !isResuming else {
+      service.postpone(ModelService.Request(step: first, delivery: delivery), of: worker)
       return []
     }
+    guard let kept = service.models.vector(of: first) else { return [] }
+    service.dropRequest(of: worker, upTo: kept.step)
+    inputs.arrivals.modelSent(of: kept.step, to: worker, at: now)
+    let reply = service.message(delivery, of: kept.vector, step: kept.step)
+    return service.answer(worker, with: [reply], at: now) + lingering.resendDone(to: worker)
   }
 
   mutating func serve(_ server: NodeID, gatherModelOf step: Int) -> [Action] {

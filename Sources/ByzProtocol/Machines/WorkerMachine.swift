@@ -5,7 +5,7 @@ import ByzNumerics
 ///
 /// The model is the coordinate-wise median of a quorum of servers' models. Where servers agree on inputs, most of them
 /// send only a hash, which stands for an equal model of another server. In a synchronous run, it is one server's
-/// model if filters or digests accept it (`WorkerMachine+Pulling.swift`). The worker completes the run only with the
+/// model if filters or hashes accept it (`WorkerMachine+Pulling.swift`). The worker completes the run only with the
 /// final model, the one after the last step, which is always a median.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
@@ -187,7 +187,7 @@ public struct WorkerMachine: Machine {
 
   private mutating func receive(_ message: Message, from sender: NodeID) -> [Action] {
     switch message {
-    case .vector where models.convicted.contains(sender), .digest where models.convicted.contains(sender):
+    case .vector where models.convicted.contains(sender), .hash where models.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(_, let step, let model):
       waitPolicy.vectorArrived(.model, step: step, during: wait)
@@ -196,8 +196,8 @@ public struct WorkerMachine: Machine {
         return [.reject(from: sender, rejection)]
       }
       return proceed()
-    case .digest(_, let step, let hash):
-      if let rejection = models.inbox.take(name: hash, step: step, from: sender) {
+    case .hash(_, let step, let hash):
+      if let rejection = models.inbox.take(hash: hash, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
       }
       return proceed()
@@ -214,7 +214,7 @@ public struct WorkerMachine: Machine {
     case .arrival(let arrival):
       workPolicy.note(arrival, from: sender, at: now)
       return []
-    case .ballot, .input, .resumption, .forwarded, .statements, .generation:
+    case .agreement, .input, .resumption, .forwarded, .statements, .generation:
       // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
@@ -265,7 +265,7 @@ extension WorkerMachine {
   }
 
   private func askIfNotSent(_ step: Int) -> [Action] {
-    let senders = Set(configuration.modelSenders(to: id.index, at: step))
+    let senders = configuration.modelSenders(to: id.index, at: step)
     return ask(missing.filter { !senders.contains($0) })
   }
 
@@ -283,7 +283,7 @@ extension WorkerMachine {
 
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
-    if configuration.agreesOnInputs { models.inbox.resolveNames() }
+    if configuration.agreesOnInputs { models.inbox.resolveHashes() }
     let quorum = models.quorum(of: models.wanted)
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
@@ -308,8 +308,8 @@ extension WorkerMachine {
 
   /// The newest step for which `server` has answered.
   private func newestStep(of server: NodeID) -> Int? {
-    let named = configuration.agreesOnInputs ? models.inbox.newestNamedStep(by: server) : nil
-    return [models.inbox.newestStep(from: server), named].compactMap(\.self).max()
+    let hashed = configuration.agreesOnInputs ? models.inbox.newestHashedStep(by: server) : nil
+    return [models.inbox.newestStep(from: server), hashed].compactMap(\.self).max()
   }
 
   private mutating func estimate(at step: Int) -> [Action] {
@@ -380,7 +380,7 @@ extension WorkerMachine {
     }
     guard newest.count >= quorum else { return [] }
     // One of these servers had to send its whole model. So it is Byzantine, or the servers' models differ.
-    let requests = configuration.agreesOnInputs ? models.requestNamed() : []
+    let requests = configuration.agreesOnInputs ? models.requestUnresolved() : []
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
     wait.hasRequestedEarly = true
@@ -460,7 +460,7 @@ extension WorkerMachine {
     let encoding = configuration.encoding
     let momentum = encoding.rounded(
       estimator.update(gradient: gradient, at: parameters, share: workPolicy.currentShare))
-    if momentum.isFinite { return (momentum.lasting, true) }
+    if momentum.isFinite { return (momentum.spilled, true) }
     let statistics = configuration.statistics
     var own = momentum.dropLast(statistics)
     if !own.isFinite {

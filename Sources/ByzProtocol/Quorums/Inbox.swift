@@ -4,17 +4,22 @@ import ByzNumerics
 ///
 /// The inbox keeps at most two vectors of each peer: that of the wanted step, and the newest. Keeping only the newest
 /// would evict a vector that is still needed when its sender is ahead. More vectors are useless, because a node that
-/// cannot finish its step moves to a newer one.
+/// cannot finish its step moves to a newer one. Only a server that agrees on inputs takes every step although it lags,
+/// and so keeps all vectors below a `horizon`.
 ///
-/// A peer may also *name* its vector, by sending only the hash. That counts once the node has a vector with this hash.
+/// A peer may also send only the hash of its vector. That counts once the node has a vector with this hash, and is
+/// *unresolved* until then.
 struct Inbox: ReceivedVectors {
   private(set) var wanted: Int
+  var horizon = 0
   private var current: [NodeID: Vector] = [:]
   private var newest: [NodeID: (step: Int, vector: Vector)] = [:]
-  /// The names of vectors that are not here. As of vectors, a peer has one of the wanted step and one of a newer step.
-  private var names: [Name] = []
+  /// By step: the vectors between `wanted` and `horizon`.
+  private var ahead: [Int: [NodeID: Vector]] = [:]
+  /// As of vectors, a peer has one hash of the wanted step and one of a newer step.
+  private var unresolved: [UnresolvedHash] = []
 
-  private struct Name {
+  private struct UnresolvedHash {
     let peer: NodeID
     let step: Int
     let hash: Statement.Hash
@@ -38,15 +43,17 @@ struct Inbox: ReceivedVectors {
 
   mutating func insert(_ vector: Vector, step: Int, from peer: NodeID) {
     if step == wanted { current[peer] = vector } else { newest[peer] = (step, vector) }
-    names.removeAll { $0.peer == peer && $0.step == step }
+    if step > wanted, step < horizon { ahead[step, default: [:]][peer] = vector }
+    unresolved.removeAll { $0.peer == peer && $0.step == step }
   }
 
   mutating func want(_ step: Int) {
     precondition(step >= wanted, "a node's step never decreases, but \(step) came after \(wanted)")
     guard step > wanted else { return }
     wanted = step
-    current.removeAll(keepingCapacity: true)
-    names.removeAll { $0.step < step }
+    current = ahead[step] ?? [:]
+    ahead = ahead.filter { $0.key > step }
+    unresolved.removeAll { $0.step < step }
     for (peer, held) in newest where held.step <= step {
       if held.step == step { current[peer] = held.vector }
       newest[peer] = nil
@@ -92,27 +99,27 @@ struct Inbox: ReceivedVectors {
 // MARK: - Hashes in place of vectors
 
 extension Inbox {
-  mutating func take(name hash: Statement.Hash, step: Int, from peer: NodeID) -> Rejection? {
+  mutating func take(hash: Statement.Hash, step: Int, from peer: NodeID) -> Rejection? {
     if let rejection = rejection(of: step, from: peer) { return rejection }
-    if isNamed(step, by: peer) { return .duplicate }
+    if isUnresolved(step, by: peer) { return .duplicate }
     if step > wanted {
-      if newestNamedStep(by: peer) ?? 0 > step { return .superseded }
-      names.removeAll { [wanted] in $0.peer == peer && $0.step > wanted }
+      if newestHashedStep(by: peer) ?? 0 > step { return .superseded }
+      unresolved.removeAll { [wanted] in $0.peer == peer && $0.step > wanted }
     }
-    names.append(Name(peer: peer, step: step, hash: hash))
+    unresolved.append(UnresolvedHash(peer: peer, step: step, hash: hash))
     return nil
   }
 
-  func isNamed(_ step: Int, by peer: NodeID) -> Bool { names.contains { $0.peer == peer && $0.step == step } }
+  func isUnresolved(_ step: Int, by peer: NodeID) -> Bool { unresolved.contains { $0.peer == peer && $0.step == step } }
 
-  /// Whether the vector of `step` or its name has arrived.
-  func hasAnswer(_ step: Int, from peer: NodeID) -> Bool { holds(step, from: peer) || isNamed(step, by: peer) }
+  /// Whether the vector of `step` or its hash has arrived.
+  func hasAnswer(_ step: Int, from peer: NodeID) -> Bool { holds(step, from: peer) || isUnresolved(step, by: peer) }
 
-  func newestNamedStep(by peer: NodeID) -> Int? { names.lazy.filter { $0.peer == peer }.map(\.step).max() }
+  func newestHashedStep(by peer: NodeID) -> Int? { unresolved.lazy.filter { $0.peer == peer }.map(\.step).max() }
 
-  /// The names of `step` whose vectors are not here.
-  func names(of step: Int) -> [NodeID: Statement.Hash] {
-    names.reduce(into: [:]) { if $1.step == step { $0[$1.peer] = $1.hash } }
+  /// The hashes of `step` whose vectors are not here.
+  func unresolvedHashes(of step: Int) -> [NodeID: Statement.Hash] {
+    unresolved.reduce(into: [:]) { if $1.step == step { $0[$1.peer] = $1.hash } }
   }
 
   /// An equal vector of `step` that is here, or else `vector`. Equal ones then share their memory and their hash.
@@ -120,30 +127,31 @@ extension Inbox {
     vectors(of: step).first { $0.vector == vector }?.vector ?? vector
   }
 
-  /// Replaces each name by a vector of its step with that hash.
+  /// Replaces each unresolved hash by a vector of its step with that hash.
   ///
   /// - Parameter own: the node's own vector of the wanted step.
   /// - Returns: the new vectors.
-  @discardableResult mutating func resolveNames(own: Vector? = nil) -> [(sender: NodeID, step: Int, vector: Vector)] {
-    let pending = names
-    return pending.compactMap { name in
-      let known = (name.step == wanted ? [own].compactMap(\.self) : []) + vectors(of: name.step).map(\.vector)
-      guard rejection(of: name.step, from: name.peer) == nil, let vector = known.first(where: { $0.hash == name.hash })
+  @discardableResult mutating func resolveHashes(own: Vector? = nil) -> [(sender: NodeID, step: Int, vector: Vector)] {
+    let pending = unresolved
+    return pending.compactMap { entry in
+      let known = (entry.step == wanted ? [own].compactMap(\.self) : []) + vectors(of: entry.step).map(\.vector)
+      guard rejection(of: entry.step, from: entry.peer) == nil,
+        let vector = known.first(where: { $0.hash == entry.hash })
       else { return nil }
-      insert(vector, step: name.step, from: name.peer)
-      return (name.peer, name.step, vector)
+      insert(vector, step: entry.step, from: entry.peer)
+      return (entry.peer, entry.step, vector)
     }
   }
 
-  /// The peers that must still be asked for the named vectors of the wanted step, so that `count` are for each hash.
+  /// The peers that must still be asked for the unresolved hashes of the wanted step, so that `count` are for each.
   mutating func takePeersToAsk(_ count: Int, besides convicted: Set<NodeID>) -> [NodeID] {
     var peers: [NodeID] = []
-    for (index, name) in names.enumerated()
-    where name.step == wanted && !name.isRequested && !convicted.contains(name.peer)
-      && names.count(where: { $0.step == wanted && $0.hash == name.hash && $0.isRequested }) < count
+    for (index, entry) in unresolved.enumerated()
+    where entry.step == wanted && !entry.isRequested && !convicted.contains(entry.peer)
+      && unresolved.count(where: { $0.step == wanted && $0.hash == entry.hash && $0.isRequested }) < count
     {
-      names[index].isRequested = true
-      peers.append(name.peer)
+      unresolved[index].isRequested = true
+      peers.append(entry.peer)
     }
     return peers.sorted()
   }

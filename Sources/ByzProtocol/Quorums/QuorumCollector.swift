@@ -48,9 +48,9 @@ struct QuorumCollector {
   /// How many convicted peers have no vector of `step`. None will be accepted from them.
   func missingConvicted(at step: Int) -> Int { convicted.count { !inbox.holds(step, from: $0) } }
 
-  /// Requests the vectors of the wanted step that peers have only named. Of the f_ps + 1 that are asked for a hash, one
-  /// is honest.
-  mutating func requestNamed() -> [Action] {
+  /// Requests the vectors of the wanted step of which peers have sent only hashes. Of the f_ps + 1 that are asked for
+  /// each, one is honest.
+  mutating func requestUnresolved() -> [Action] {
     let asked = inbox.takePeersToAsk(quorums.servers.byzantine + 1, besides: convicted)
     guard !asked.isEmpty else { return [] }
     return [.send(.request(kind, step: wanted), to: asked), .report(.inputs(step: wanted, .requested(asked.count)))]

@@ -13,8 +13,6 @@ struct QuorumWait {
   private var share: Share?
   /// Whether vectors were requested before the retry timer, because other nodes are ahead.
   var hasRequestedEarly = false
-  /// Whether a server has told its agreement on inputs that the grace period is over.
-  var isAnnounced = false
   /// How many times the retry timer caused a request.
   var requestCount = 0
   /// How many of these requests a server has sent while an honest worker was past its step.
@@ -231,7 +229,7 @@ struct WaitPolicy {
     // With signatures, a server asks one worker after the other, and f_w of them may be silent.
     let requestCount = 3 + (configuration.areVectorsSigned ? configuration.quorums.workers.byzantine : 0)
     let maxPause = min(
-      configuration.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
+      configuration.hooks.maxRetryFactor * shortest, configuration.settings.lingerMilliseconds / requestCount)
     return max(shortest, min(Int(elapsed / .milliseconds(1)), maxPause))
   }
 
@@ -273,10 +271,10 @@ struct WaitPolicy {
 
   mutating func close(_ wait: QuorumWait) { closed[wait.kind] = (wait.step, wait.passed) }
 
-  /// How long a worker waits for one server's model before it tries the next server, and once in a step for digests:
+  /// How long a worker waits for one server's model before it tries the next server, and once in a step for hashes:
   /// parts in milliseconds.
   ///
-  /// Waits for f_ps servers and for digests take at most half of Delta together, so that a worker which waited for
+  /// Waits for f_ps servers and for hashes take at most half of Delta together, so that a worker which waited for
   /// silent servers is still in time for the other nodes. This delay is measured separately from Delta, because it
   /// starts when the worker has finished the previous step, and others may be slower.
   ///

@@ -15,3 +15,8 @@ package struct RecentTimes {
     median = times.upperMedian
   }
 }
+
+extension Duration {
+  var wholeMilliseconds: Int { Int(self / .milliseconds(1)) }
+  var wholeMicroseconds: Int { Int(self / .microseconds(1)) }
+}

@@ -39,7 +39,7 @@ struct Completion {
   private var timer: Action { .schedule(.linger, afterMilliseconds: configuration.settings.lingerMilliseconds) }
 
   /// Follows a new machine.
-  mutating func begin(with state: LastingState) -> [Action] {
+  mutating func begin(with state: CrossGenerationState) -> [Action] {
     stage = .training
     return state.result == nil ? [] : [timer]
   }
@@ -50,7 +50,9 @@ struct Completion {
 
   /// Records that `machine` says in `actions` that it takes no further step, and returns what must precede them. Others
   /// end when a server says that it is done, so its model must be on its disk by then.
-  mutating func noteFarewell(of machine: any Machine, in actions: [Action], _ state: inout LastingState) -> [Action] {
+  mutating func noteFarewell(of machine: any Machine, in actions: [Action], _ state: inout CrossGenerationState)
+    -> [Action]
+  {
     stage = .lingering
     let last = Array(machine.checkpoints.suffix(1))
     let hasReachedLastStep =
@@ -67,7 +69,7 @@ struct Completion {
 
   /// Whether an honest worker waits for the final model, which restarted servers may be unable to sign. Only servers
   /// know that.
-  func mayLackFinalModels(_ state: LastingState, knowsOfRestart: Bool) -> Bool {
+  func mayLackFinalModels(_ state: CrossGenerationState, knowsOfRestart: Bool) -> Bool {
     guard id.role == .server, state.result != nil else { return false }
     let workers = configuration.quorums.workers
     let waiting = workers.count - state.finished.count { $0.role == .worker }
@@ -77,7 +79,9 @@ struct Completion {
   /// What a node with a result does when its timer has ended; nil if its machine shall end the node.
   ///
   /// - Parameter isStalled: whether the run has made no step for long. Steps that are repeated may be slow.
-  mutating func endWait(_ state: LastingState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration) -> [Action]? {
+  mutating func endWait(_ state: CrossGenerationState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration)
+    -> [Action]?
+  {
     let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
     if lacksServers || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
       if stage == .lingering || isStalled { idleWaits += 1 }
@@ -92,7 +96,7 @@ struct Completion {
   }
 
   /// Whether a peer that is not done has sent anything recently. One that keeps sending can only double the wait.
-  private mutating func waitsOutOutage(_ state: LastingState, at time: Duration) -> Bool {
+  private mutating func waitsOutOutage(_ state: CrossGenerationState, at time: Duration) -> Bool {
     let linger = configuration.settings.lingerMilliseconds
     let unfinished = lastHeard.filter { !state.finished.contains($0.key) && !state.convicted.contains($0.key) }
     let hasHonestWorker = unfinished.keys.count { $0.role == .worker } > configuration.quorums.workers.byzantine

@@ -38,7 +38,7 @@ struct GenerationAgreement {
     inherited = record
     self.role = role
     quorums = configuration.quorums
-    withHonestServer = configuration.generationQuorum
+    withHonestServer = configuration.hooks.generationQuorum ?? quorums.servers.byzantine + 1
     lifetime = StallTimeout.minimum(in: configuration)
     servers = Array(repeating: Peer(), count: quorums.servers.count)
     workers = Array(repeating: Peer(), count: role == .server ? quorums.workers.count : 0)

@@ -6,7 +6,7 @@ import ByzAggregation
 /// A restart can leave a run without a quorum for good: a node signs nothing for steps that it may have signed before,
 /// and servers that lost steps cannot serve the workers that are past them. The servers then agree on a new
 /// *generation* (`GenerationAgreement`), in which every node starts over with a new machine and resumes from its
-/// checkpoints (`Resumption`) and its `LastingState`.
+/// checkpoints (`Resumption`) and its `CrossGenerationState`.
 /// Links drop the messages of other generations (`Session`).
 ///
 /// A server complains if it has completed no step for a while (`StallTimeout`), and any node has said that it was
@@ -22,16 +22,16 @@ public struct GenerationMachine: Machine {
     /// The node has no record of this run, but may have lost it.
     case unknown
     /// The node has taken part before.
-    case restart(LastingState.Durable)
+    case restart(CrossGenerationState.Durable)
 
     /// The state with which the node starts.
-    public var state: LastingState {
-      if case .restart(let found) = self { LastingState(found) } else { LastingState() }
+    public var state: CrossGenerationState {
+      if case .restart(let found) = self { CrossGenerationState(found) } else { CrossGenerationState() }
     }
   }
 
   /// Makes the machine of a new generation, which resumes from the given checkpoints.
-  public typealias Factory = @Sendable ([Checkpoint], LastingState) -> any Machine
+  public typealias Factory = @Sendable ([Checkpoint], CrossGenerationState) -> any Machine
 
   /// Whether the node has lost something that this generation may need.
   private enum Standing: Equatable {
@@ -61,7 +61,7 @@ public struct GenerationMachine: Machine {
   private let configuration: ProtocolConfiguration
   private let peers: [NodeID]
   private let makeMachine: Factory
-  private var lasting: LastingState
+  private var state: CrossGenerationState
   private var agreement: GenerationAgreement
   private var stallTimeout: StallTimeout
   private var completion: Completion
@@ -86,8 +86,8 @@ public struct GenerationMachine: Machine {
     self.configuration = configuration
     self.makeMachine = makeMachine
     peers = configuration.quorums.peers(of: id)
-    lasting = start.state
-    agreement = GenerationAgreement(of: id.role, from: lasting.durable.generations, in: configuration)
+    state = start.state
+    agreement = GenerationAgreement(of: id.role, from: state.durable.generations, in: configuration)
     stallTimeout = StallTimeout(configuration, highestStep: newest?.step ?? 0)
     completion = Completion(of: id, in: configuration)
     standing =
@@ -96,13 +96,13 @@ public struct GenerationMachine: Machine {
       case .unknown: .uncertain(witnesses: [])
       case .restart: .restarted
       }
-    if lasting.durable.hasCompleted, let newest, newest.step == configuration.training.steps {
-      lasting.result = [newest]
+    if state.durable.hasCompleted, let newest, newest.step == configuration.training.steps {
+      state.result = [newest]
     }
   }
 
   public var checkpoints: [Checkpoint] {
-    completion.stage == .lingering ? machine.checkpoints : lasting.result ?? machine.checkpoints
+    completion.stage == .lingering ? machine.checkpoints : state.result ?? machine.checkpoints
   }
 
   public func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
@@ -118,8 +118,8 @@ public struct GenerationMachine: Machine {
   /// - Invariant: the node says of generations only what it has promised on its disk.
   /// - Invariant: a node that claims a restart repeats its vote.
   public func checkInvariants() -> String? {
-    if lasting.durable.generations != agreement.record {
-      return "votes \(agreement.record), and has promised \(lasting.durable.generations)"
+    if state.durable.generations != agreement.record {
+      return "votes \(agreement.record), and has promised \(state.durable.generations)"
     }
     if standing == .restarted, voting == .dormant { return "claims a restart, and does not repeat its vote" }
     return agreement.checkInvariants() ?? machine.checkInvariants()
@@ -131,7 +131,7 @@ public struct GenerationMachine: Machine {
     switch event {
     case .start:
       stallTimeout.restart(at: time)
-      return (standing == .restarted ? announce() : []) + completion.begin(with: lasting) + process(event)
+      return (standing == .restarted ? announce() : []) + completion.begin(with: state) + process(event)
     case .restored(let checkpoints):
       return resume(from: checkpoints)
     case .cannotSign:
@@ -139,19 +139,19 @@ public struct GenerationMachine: Machine {
     case .received(.generation(let vote), let sender, _):
       return receive(vote, from: sender)
     case .received(let message, let sender, _):
-      if message.isFarewell, peers.contains(sender) { lasting.finished.insert(sender) }
+      if message.isFarewell, peers.contains(sender) { state.finished.insert(sender) }
       return showsLostRecord(message, from: sender)
         ? claimRestart() + process(event, of: sender) : process(event, of: sender)
     case .timer(.generation):
       return tick()
-    case .timer(.linger) where lasting.result != nil:
+    case .timer(.linger) where state.result != nil:
       let isStalled = stallTimeout.isOver(at: time)
-      return completion.endWait(lasting, knowsOfRestart: knowsOfRestart, isStalled: isStalled, at: time)
+      return completion.endWait(state, knowsOfRestart: knowsOfRestart, isStalled: isStalled, at: time)
         ?? process(event)
     case .reconnected(let peer):
       return (voting == .dormant ? [] : sendVote(to: [peer], isWaiting: true)) + process(event, of: peer)
     case .convicted(let peer):
-      lasting.convicted.append(peer)
+      state.convicted.append(peer)
       return process(event)
     case .saved, .gradient, .left, .ignoresWork, .timer, .overheard:
       return process(event)
@@ -178,7 +178,7 @@ public struct GenerationMachine: Machine {
       case .send(let message, _) where message.committedStep != nil:
         if case .uncertain = standing { standing = .intact }
       case .send(let message, _) where message.isFarewell && completion.stage == .training:
-        preceding += completion.noteFarewell(of: machine, in: actions, &lasting)
+        preceding += completion.noteFarewell(of: machine, in: actions, &state)
       default: break
       }
     }
@@ -194,11 +194,11 @@ public struct GenerationMachine: Machine {
   private mutating func process(_ event: Event, of peer: NodeID) -> [Action] {
     var actions = process(event)
     let step = machine.departure(of: peer)
-    guard step != lasting.durable.departures[peer] else { return actions }
-    lasting.durable.departures[peer] = step
+    guard step != state.durable.departures[peer] else { return actions }
+    state.durable.departures[peer] = step
     writesForPeer[peer, default: 0] += 1
     guard writesForPeer[peer, default: 0] <= Self.maxWritesForPeer else { return actions }
-    let promise = Action.promise(lasting.durable)
+    let promise = Action.promise(state.durable)
     // The event may have completed the run. That promise lacks the change, and must stay behind the checkpoint.
     guard let index = actions.firstIndex(where: { if case .promise = $0 { true } else { false } }) else {
       return [promise] + actions
@@ -208,15 +208,15 @@ public struct GenerationMachine: Machine {
   }
 
   private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
-    var inherited = lasting
+    var inherited = state
     inherited.ruleMemory = machine.ruleMemory
     machine = makeMachine(checkpoints, inherited)
     if standing == .restarted { standing = .intact }
     voting = .dormant
     writesForPeer = [:]
     stallTimeout.restart(at: now)
-    var actions = announce() + completion.begin(with: lasting) + process(.start)
-    for peer in lasting.convicted { actions += process(.convicted(peer)) }
+    var actions = announce() + completion.begin(with: state) + process(.start)
+    for peer in state.convicted { actions += process(.convicted(peer)) }
     return actions
   }
 }
@@ -286,7 +286,7 @@ extension GenerationMachine {
       // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
       // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
       if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
-      guard completion.mayLackFinalModels(lasting, knowsOfRestart: knowsOfRestart) else { return false }
+      guard completion.mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) else { return false }
     }
     return stallTimeout.isOver(at: now) && knowsOfRestart && agreement.hasWorkers
   }
@@ -299,12 +299,12 @@ extension GenerationMachine {
     agreement.update(isComplaining: voting == .complaining, at: now)
     let record = agreement.record
     if record == previous { return voting == previousVoting ? [] : sendVote(to: peers) }
-    lasting.durable.generations = record
-    guard record.entered > previous.entered else { return [.promise(lasting.durable)] + sendVote(to: peers) }
+    state.durable.generations = record
+    guard record.entered > previous.entered else { return [.promise(state.durable)] + sendVote(to: peers) }
     stallTimeout.enterGeneration(at: now)
     let claimants = agreement.claimants(since: previous.entered) + (standing == .restarted ? [id] : [])
     return [
-      .promise(lasting.durable),
+      .promise(state.durable),
       .enter(generation: record.entered, saving: machine.checkpoints, claimants: claimants.sorted()),
     ]
   }

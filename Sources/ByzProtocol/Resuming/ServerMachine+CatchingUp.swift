@@ -12,7 +12,7 @@ extension ServerMachine {
   /// If vectors are signed, requests models from one worker after another, since each keeps a quorum of them.
   func requestFromWorker(modelsFrom first: Int) -> [Action] {
     guard configuration.areVectorsSigned, first < configuration.modelSteps else { return [] }
-    let worker = workers[(id.index + wait.requestCount) % workers.count]
+    let worker = workers[(id.index + inputs.wait.requestCount) % workers.count]
     return [.send(.request(.model, step: first), to: [worker])]
   }
 
@@ -57,7 +57,7 @@ extension ServerMachine {
   /// Adopts the median of the newest step of which enough models have arrived.
   mutating func adopt(orFromRemainingServers acceptsFewer: Bool = false) -> [Action] {
     let complete = catchUp.newestCompleteStep.flatMap {
-      isResuming || ($0 > step + configuration.toleratedLag && mayAdopt) ? $0 : nil
+      isResuming || ($0 > step + configuration.hooks.toleratedLag && mayAdopt) ? $0 : nil
     }
     guard let newest = complete ?? (acceptsFewer ? stepOfRemainingServers : nil) else {
       if !isResuming { catchUp.fillGaps(in: &service, upTo: step) }
@@ -79,9 +79,9 @@ extension ServerMachine {
   /// median.
   private var stepOfRemainingServers: Int? {
     let settings = configuration.settings
-    let retries = wait.requestsWhileBehind - 1
+    let retries = inputs.wait.requestsWhileBehind - 1
     guard !configuration.quorums.hasServerMajority, mayAdopt, retries >= 4,
-      wait.retriedAt - wait.behindSince >= .milliseconds(4 * settings.delay.milliseconds)
+      inputs.wait.retriedAt - inputs.wait.behindSince >= .milliseconds(4 * settings.delay.milliseconds)
     else { return nil }
     // A model of step t exists only after an honest worker's momentum of step t - 1.
     return catchUp.models.steps(heldFrom: 1).filter { $0 > step && isHonestWorker(past: $0 - 2) }
@@ -90,7 +90,7 @@ extension ServerMachine {
 
   /// Keeps the others' models of a gather that this server is about to skip.
   private mutating func keepGatherModels(before step: Int) {
-    for (sender, gatherStep, model) in gatherModels.inbox.entries(before: step)
+    for (sender, gatherStep, model) in inputs.gatherModels.inbox.entries(before: step)
     where service.gatherModels[gatherStep] == nil {
       _ = catchUp.take(gatherModel: model, of: gatherStep, from: sender)
     }
@@ -98,28 +98,47 @@ extension ServerMachine {
 
   /// Joins the next gather with the median of the others' models, since they may wait for this server's.
   mutating func adoptGatherModel() -> [Action]? {
-    let momentumCount = momentums.inbox.count(of: step)
+    let momentumCount = inputs.momentums.inbox.count(of: step)
     guard case .collecting = phase, momentumCount < configuration.quorums.workers.quorum else { return nil }
-    let gatherStep = gatherModels.wanted
-    let models = gatherModels.inbox.vectors(of: gatherStep)
-    guard mayAdopt, models.count >= configuration.adoptionQuorum, gatherStep >= step + configuration.toleratedLag,
+    let gatherStep = inputs.gatherModels.wanted
+    let models = inputs.gatherModels.inbox.vectors(of: gatherStep)
+    guard mayAdopt, models.count >= configuration.adoptionQuorum, gatherStep >= step + configuration.hooks.toleratedLag,
       // If vectors are signed, the server would never have a model of that step to serve.
       gatherStep == step || !configuration.areVectorsSigned
     else { return nil }
     step = gatherStep
     aggregated = nil
-    gatherModels.inbox.want(gatherStep)
+    inputs.gatherModels.inbox.want(gatherStep)
     return gather(coordinatewiseMedian(of: models.map(\.vector)))
   }
 
   /// Whether this server may adopt others' models. In a synchronous run it must have waited for its quorum for Delta:
   /// then it is one of the f_ps servers that may be late.
   var mayAdopt: Bool {
-    guard let awaited else { return false }
-    if !configuration.training.mode.isSynchronous { return isPastAgreement }
-    let settings = configuration.settings
-    return awaited.inbox.count(of: step) < awaited.quorum(of: step, after: departures)
-      && wait.retriedAt - wait.startedAt >= .milliseconds(settings.delay.milliseconds)
-      && wait.requestCount > 0
+    guard isTraining else { return false }
+    guard configuration.kind == .synchronous else { return isPastAgreement }
+    let waited = inputs.wait.retriedAt - inputs.wait.startedAt
+    return !inputs.hasQuorum && inputs.wait.requestCount > 0
+      && waited >= .milliseconds(configuration.settings.delay.milliseconds)
+  }
+
+  var awaitsDecision: Bool { inputs.agreement?.hasFailed == false }
+
+  /// Whether the server may replace its model by the others'. That leaves its rule's memory different from theirs, so
+  /// it does not while a decision can still come, unless it would repeat steps that it had saved before a restart.
+  var isPastAgreement: Bool {
+    guard awaitsDecision, configuration.hooks.awaitsDecisions, step >= resumption.newestOnDisk else { return true }
+    let reach =
+      inputs.agreement?.isFetching == true ? configuration.agreementReach : configuration.settings.retainedSteps
+    return isHonestWorker(past: step + reach - 1)
+  }
+
+  /// Servers that have passed this step may never vote in it. They have if this one could adopt their models.
+  mutating func limitAgreementIfPassed() -> [Action] {
+    let hasLaterModels = catchUp.newestCompleteStep ?? step > step
+    let hasGatherModels =
+      inputs.gatherModels.inbox.count(of: inputs.gatherModels.wanted) >= configuration.adoptionQuorum
+    guard hasLaterModels || (inputs.wait.kind == .momentum && hasGatherModels) else { return [] }
+    return inputs.agreement?.limitWait() ?? []
   }
 }

@@ -6,14 +6,14 @@ extension ServerMachine {
   var isResuming: Bool { if case .resuming = phase { true } else { false } }
 
   mutating func startResuming() -> [Action] {
-    wait = waitPolicy.wait(for: .model, step: 0)
+    inputs.wait = inputs.waitPolicy.wait(for: .model, step: 0)
     return retryResuming()
   }
 
   /// Continues after this server has resumed, as long as the servers may agree on a later step.
   mutating func retryResuming() -> [Action] {
     guard resumption.retry(isWaiting: isResuming) else { return [] }
-    if isResuming { wait.requestCount += 1 }
+    if isResuming { inputs.wait.requestCount += 1 }
     let warning = isResuming ? resumption.warningOfWait.map { [Action.warn($0)] } : nil
     return negotiateResumption() + (warning ?? [])
       + [.schedule(.resume, afterMilliseconds: configuration.settings.retryMilliseconds)] + resumeFromAgreedStep()
@@ -39,7 +39,7 @@ extension ServerMachine {
     // Only servers that wait get a reply, and only from those that have resumed. So no reply causes another one.
     let reply = isReadyForMore ? sendVote(to: others) : vote.isWaiting && !isResuming ? sendVote(to: [server]) : []
     let resumed = resumeFromAgreedStep()
-    return reply + resumed + (!resumption.isRetrying && awaited != nil ? retryResuming() : [])
+    return reply + resumed + (!resumption.isRetrying && isTraining ? retryResuming() : [])
   }
 
   /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers
@@ -60,6 +60,17 @@ extension ServerMachine {
     // A server that has kept running is still ready for step 0, and with f_ps attackers it makes all others ready.
     guard newest > 0 || !resumption.delaysStart else { return [] }
     return resume(from: checkpoint, model)
+  }
+
+  private mutating func resume(from checkpoint: Checkpoint, _ model: Vector) -> [Action] {
+    recursion = MomentumRecursion(configuration.training, at: .server, state: checkpoint.momentum)
+    // The rule's other state stays, like that of a server that catches up.
+    ruleMemory.saved = checkpoint.aggregate
+    aggregated = nil
+    if let signed = resumption.signedCheckpoints(of: checkpoint.step, at: id) { catchUp.keptQuorum = signed }
+    let warning = resumption.noteResuming(from: checkpoint.step)
+    return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning
+      + move(to: checkpoint.step, with: model)
   }
 
   mutating func serve(_ server: NodeID, checkpointOf step: Int) -> [Action] {

@@ -5,7 +5,7 @@ public enum ModelRejection: Hashable, Sendable {
   /// The model's distance to the expected one was `value`, not below `bound`.
   case outliers(value: Double, bound: Double)
   /// f_ps + 1 distinct servers agree on another model.
-  case digest
+  case hash
   /// The model did not arrive in time, or the server has already sent one of a newer step.
   case absent
 
@@ -14,7 +14,7 @@ public enum ModelRejection: Hashable, Sendable {
     switch self {
     case .lipschitz: "lipschitz"
     case .outliers: "outliers"
-    case .digest: "digest"
+    case .hash: "hash"
     case .absent: "absent"
     }
   }
@@ -23,7 +23,7 @@ public enum ModelRejection: Hashable, Sendable {
   public var measurement: (value: Double, bound: Double)? {
     switch self {
     case .lipschitz(let value, let bound), .outliers(let value, let bound): (value, bound)
-    case .digest, .absent: nil
+    case .hash, .absent: nil
     }
   }
 

@@ -2,12 +2,12 @@ import ByzNumerics
 
 /// A worker's search for one server's model of a step: it tries one server after another.
 struct PullAttempt {
-  enum Agreement {
+  enum Certification {
     /// f_ps + 1 distinct servers have the model, among them its sender.
     case certified
     /// f_ps + 1 distinct servers have another model.
     case contradicted
-    /// The missing digests can still certify or contradict the model.
+    /// The missing hashes can still certify or contradict the model.
     case undecided
     case impossible
   }
@@ -32,13 +32,13 @@ struct PullAttempt {
   /// Whether honest servers were known to have the model when the timeout began.
   private var wasModelKnown = false
   private var startTimes: [NodeID: Duration]
-  private(set) var areDigestsTimedOut = false
+  private(set) var areHashesTimedOut = false
   private var moves = 0
   private var tried: Set<NodeID> = []
   /// The servers that have timed out. Perhaps no server has the model yet.
   private var late: Set<NodeID> = []
   private var rejected: [Rejected] = []
-  /// The digests of models that have arrived.
+  /// The hashes of models that have arrived.
   private var computed: [NodeID: Statement.Hash] = [:]
 
   init(step: Int, order: [NodeID], waitingInParts parts: [Int], at time: Duration) {
@@ -55,12 +55,12 @@ struct PullAttempt {
 
   var startPart: Action { .schedule(timer, afterMilliseconds: parts[passed]) }
 
-  /// Ends a part of the timeout; returns whether there is another one. After the last, `server` or the wait for digests
+  /// Ends a part of the timeout; returns whether there is another one. After the last, `server` or the wait for hashes
   /// has timed out.
   mutating func endPart(isModelHere: Bool) -> Bool {
     passed += 1
     if passed < parts.count { return true }
-    if isModelHere { areDigestsTimedOut = true } else { isTimedOut = true }
+    if isModelHere { areHashesTimedOut = true } else { isTimedOut = true }
     return false
   }
 
@@ -131,16 +131,16 @@ struct PullAttempt {
     return rejected[index]
   }
 
-  /// Compares the `model` of `server` with others' digests. Those of `convicted` servers are not waited for.
-  mutating func agreement(
-    on model: Vector, _ digests: [NodeID: Statement.Hash], besides convicted: Set<NodeID>,
+  /// Compares the `model` of `server` with others' hashes. Those of `convicted` servers are not waited for.
+  mutating func certification(
+    of model: Vector, _ hashes: [NodeID: Statement.Hash], besides convicted: Set<NodeID>,
     in configuration: ProtocolConfiguration
-  ) -> Agreement {
+  ) -> Certification {
     let needed = configuration.quorums.servers.byzantine + 1
     if needed == 1 { return .certified }
     let own = model.hash
     computed[server] = own
-    let holders = holders(digests)
+    let holders = holders(hashes)
     if holders[own, default: []].count >= needed { return .certified }
     if holders.values.contains(where: { $0.count >= needed }) { return .contradicted }
     let known = holders.values.reduce(into: convicted) { $0.formUnion($1) }
@@ -149,14 +149,14 @@ struct PullAttempt {
   }
 
   func certifiedHolders(
-    _ digests: [NodeID: Statement.Hash], in configuration: ProtocolConfiguration
+    _ hashes: [NodeID: Statement.Hash], in configuration: ProtocolConfiguration
   ) -> Set<NodeID> {
     let needed = configuration.quorums.servers.byzantine + 1
-    return holders(digests).values.filter { $0.count >= needed }.reduce(into: []) { $0.formUnion($1) }
+    return holders(hashes).values.filter { $0.count >= needed }.reduce(into: []) { $0.formUnion($1) }
   }
 
-  /// The servers that have each model. A computed digest replaces the one that the server claims.
-  private func holders(_ digests: [NodeID: Statement.Hash]) -> [Statement.Hash: Set<NodeID>] {
-    digests.merging(computed) { $1 }.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
+  /// The servers that have each model. A computed hash replaces the one that the server claims.
+  private func holders(_ hashes: [NodeID: Statement.Hash]) -> [Statement.Hash: Set<NodeID>] {
+    hashes.merging(computed) { $1 }.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
   }
 }

@@ -1,9 +1,9 @@
 import ByzNumerics
 
-/// Pulling one server's model in a synchronous run. The worker checks a model by digests or filters, and tries the next
+/// Pulling one server's model in a synchronous run. The worker checks a model by hashes or filters, and tries the next
 /// server if the check fails. If no model passes, it uses the median of a quorum.
 ///
-/// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), the synchronous algorithm. Digests are this project's.
+/// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), the synchronous algorithm. Hashes are this project's.
 extension WorkerMachine {
   mutating func startPull() -> [Action] {
     var pull = PullAttempt(
@@ -35,7 +35,7 @@ extension WorkerMachine {
   /// Whether f_ps + 1 servers, and so an honest one, are known to have reached `step`.
   private func isKnownToExist(_ step: Int) -> Bool {
     servers.count { server in
-      [models.inbox.newestStep(from: server), models.inbox.newestNamedStep(by: server), reached[server]]
+      [models.inbox.newestStep(from: server), models.inbox.newestHashedStep(by: server), reached[server]]
         .contains { $0 ?? -1 >= step }
     } > configuration.quorums.servers.byzantine
   }
@@ -69,11 +69,11 @@ extension WorkerMachine {
 
   private mutating func check(_ model: Vector, of pull: inout PullAttempt) -> [Action] {
     if configuration.training.mode.pull?.isCertified == true {
-      let digests = models.inbox.names(of: pull.step)
-      switch pull.agreement(on: model, digests, besides: models.convicted, in: configuration) {
+      let hashes = models.inbox.unresolvedHashes(of: pull.step)
+      switch pull.certification(of: model, hashes, besides: models.convicted, in: configuration) {
       case .certified: return accept(model, of: pull, as: .certified)
-      case .contradicted: return tryNextServer(of: &pull, after: .digest)
-      case .undecided where !pull.areDigestsTimedOut:
+      case .contradicted: return tryNextServer(of: &pull, after: .hash)
+      case .undecided where !pull.areHashesTimedOut:
         phase = .pulling(pull)
         return []
       case .undecided, .impossible: break
@@ -129,9 +129,9 @@ extension WorkerMachine {
     if isNew { filters.observe(reason) }
     if reason != .absent { notePresent(rejected) }
     let report = Action.report(.rejected(step: pull.step, server: rejected, reason))
-    let digests = models.inbox.names(of: pull.step)
+    let hashes = models.inbox.unresolvedHashes(of: pull.step)
     let isLeft = pull.moveToNext(
-      preferring: pull.certifiedHolders(digests, in: configuration), excluding: suspected(at: pull.step), at: now,
+      preferring: pull.certifiedHolders(hashes, in: configuration), excluding: suspected(at: pull.step), at: now,
       isModelKnown: isKnownToExist(pull.step))
     phase = .pulling(pull)
     guard isLeft else { return [report] + collectFromAll(afterPulling: true) }

@@ -24,10 +24,10 @@ struct CollectionGaps: Codable {
         "the servers' collected files are of generations \(oldest) to \(newest), so the run may have replaced some of "
           + "these models after a restart")
     }
-    if !topology.publicKeys.isEmpty && !topology.settings.areVectorsSigned {
+    if !topology.publicKeys.isEmpty && !topology.settings.areVectorsSigned && topology.runID == nil {
       warnings.append(
         "the collected files may be of an earlier run with the same topology and keys; to rule that out, give each "
-          + "run a name in quorum.signatures")
+          + "run its own run_id")
     }
     return warnings
   }

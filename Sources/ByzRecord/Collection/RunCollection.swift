@@ -140,7 +140,7 @@ extension Display {
   /// Shows the first few of the untrusted `names`, followed by `reason`.
   func show(skipped names: [String], in path: String, _ reason: String = "") {
     guard !names.isEmpty else { return }
-    let shown = names.prefix(5).map { $0.harmless }.joined(separator: ", ")
+    let shown = names.prefix(5).map { $0.sanitized }.joined(separator: ", ")
     let more = names.count > 5 ? " and \(names.count - 5) more" : ""
     show("\(path): skipped \(shown)\(more)\(reason)")
   }

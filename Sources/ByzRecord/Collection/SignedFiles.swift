@@ -57,15 +57,10 @@ struct SignedFiles {
       do {
         let data = try source.file(NodeFile.list.name).read(atMost: NodeFile.list.limit(in: topology))
         let list = try FileList(data, of: node, in: topology)
-        // The user decides: a partner could present the files of an earlier run.
-        if list.run == topology.continuingUnsigned?.digestText {
-          throw Failure(
-            description: "it is of a run without signatures; if you mean that run, pass --set quorum.signatures=false")
-        }
         guard list.run == topology.digestText else {
           throw Failure(
             description: "it is of a run of another topology, whose digest begins with "
-              + "\(String(list.run.prefix(8)).harmless), not with \(topology.digestText.prefix(8))")
+              + "\(String(list.run.prefix(8)).sanitized), not with \(topology.digestText.prefix(8))")
         }
         lists.append((list, data, path))
       } catch {

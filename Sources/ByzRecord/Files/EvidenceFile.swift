@@ -57,11 +57,11 @@ public struct EvidenceFile: Codable, Sendable {
   public func check(in topology: Topology) throws(Failure) -> Evidence {
     func fail(_ reason: String) -> Failure { Failure(description: reason) }
     guard let node = NodeID(node), topology.quorums.contains(node) else {
-      throw fail("there is no node '\(node.harmless)' in the topology")
+      throw fail("there is no node '\(node.sanitized)' in the topology")
     }
     guard run == topology.digestText else {
       throw fail(
-        "it is from another run: its topology has the digest \(run.harmless), and this one \(topology.digestText)")
+        "it is from another run: its topology has the digest \(run.sanitized), and this one \(topology.digestText)")
     }
     guard topology.publicKeys[node] != nil else { throw fail("the topology has no public key of \(node)") }
     guard let kind = VectorKind.allCases.first(where: { $0.signedName == self.kind }), vectors.count == 2 else {

@@ -16,7 +16,7 @@ enum FileFormat {
     var nodeStatus: Int32 { ExitStatus.usage }
 
     var description: String {
-      "\(path) has format version \(String(theirs.unicodeScalars.prefix(20)).harmless), and this byzsgd reads only "
+      "\(path) has format version \(String(theirs.unicodeScalars.prefix(20)).sanitized), and this byzsgd reads only "
         + "version \(version): use the byzsgd that wrote it, or move it away to continue without it"
     }
   }

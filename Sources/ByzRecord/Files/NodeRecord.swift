@@ -147,7 +147,7 @@ package final class NodeRecord {
   /// Records how good the model of step 0 is.
   package func note(initial result: Evaluation) {
     known.addWarnings(result.warnings)
-    known.initialLoss = Plausible.isMetric(result.loss) ? result.loss : nil
+    known.initialLoss = Bounds.isMetric(result.loss) ? result.loss : nil
   }
 
   private func watchModel(in report: Report) {
@@ -383,8 +383,8 @@ extension NodeSummary {
   mutating func take(_ evaluation: Evaluation, step: Int) {
     accuracy = evaluation.accuracy.flatMap { $0.isFinite ? $0 : nil }
     if let accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
-    loss = Plausible.isMetric(evaluation.loss) ? evaluation.loss : nil
-    metrics = evaluation.metrics.filter { Plausible.isMetric($0.value) }
+    loss = Bounds.isMetric(evaluation.loss) ? evaluation.loss : nil
+    metrics = evaluation.metrics.filter { Bounds.isMetric($0.value) }
     evaluatedStep = step
   }
 }

@@ -225,7 +225,13 @@ extension RunDirectory {
     guard let text = String(validating: data, as: UTF8.self) else {
       throw RunDirectoryFailure(description: "cannot read \(topology): not UTF-8 text")
     }
-    return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults, isRecord: true)
+    // byzsgd writes all fields that it knows, up to the section `simulation`.
+    if text.contains("\nsimulation:\n"), !text.contains("\nrun_id:") {
+      throw RunDirectoryFailure(
+        description: "\(topology) has no run_id, so an older version of byzsgd has written this run. Use that version "
+          + "to read or resume it, or to export its model, which a new run can take as initial_model")
+    }
+    return try Topology(yaml: text, file: topology, overriding: assignments, faults: faults)
   }
 }
 
@@ -241,9 +247,6 @@ extension RunDirectory {
   public func isUnfinished(for node: NodeID, in topology: Topology) -> Bool {
     access(metrics(of: node), F_OK) == 0 && !hasCompleted(node, in: topology)
   }
-
-  /// Whether `node` has run here without signatures. Otherwise its restart record is beside its key.
-  package func hasRunUnsigned(_ node: NodeID) -> Bool { names(of: node).contains(NodeFile.generations.name) }
 
   /// Whether `node` has completed the run here.
   public func hasCompleted(_ node: NodeID, in topology: Topology) -> Bool {

@@ -67,7 +67,7 @@ package struct VectorPlacement {
       directory: chosenDirectory ?? RunDirectory.absolute(directory.nodeDirectory(of: node)))
     settings.headroom = Int(topology.footprint(of: neighbours).checkpoint) + VectorStore.minBytes
     settings.memoryBytes = Int(min(budget, 0x1p60))
-    settings.movesLastingVectors = budget < topology.footprint(of: node.role).vectors
+    settings.spillsVectors = budget < topology.footprint(of: node.role).vectors
     return settings
   }
 
@@ -112,7 +112,7 @@ extension VectorPlacement {
     let inMemory = min((budget / vector).rounded(.down) * vector, own.received + own.computed)
     return Needs(
       memory: own.programs + inMemory, disk: own.vectors - inMemory,
-      writesPerStep: max(own.lastingPerStep, own.transientPerStep - inMemory))
+      writesPerStep: max(own.retainedPerStep, own.transientPerStep - inMemory))
   }
 
   /// A warning if hostile peers can fill the disk of `store`, which would end `node`.

@@ -20,7 +20,7 @@ struct HarmWarnings {
 
   private var decline: String? {
     if run.topology.hasLocalLayers { return nil }
-    let remedy = "; byzsgd export --best writes the model with the best \(run.topology.training.bestBy.name.harmless)"
+    let remedy = "; byzsgd export --best writes the model with the best \(run.topology.training.bestBy.name.sanitized)"
     let cause = run.attackAsCause ?? "an attack, too high a learning rate and overfitting can each cause this"
     return (fallenAccuracy ?? risenLoss).map {
       "the last model is far worse than the best: \($0); \(cause)"
@@ -67,7 +67,7 @@ struct HarmWarnings {
       .filter { 2 * $0.value.count > servers.count }.compactMapValues { median(of: $0.map(\.value)) }
     if shares.isEmpty || run.topology.rule.name == "mda" { return nil }
     return "aggregation \(run.topology.aggregation) discarded \(range(of: Array(shares.values), percent)) of some "
-      + "workers' updates of \(shortList(shares.keys.sorted().map(\.harmless))): it suppresses coordinates that at "
+      + "workers' updates of \(shortList(shares.keys.sorted().map(\.sanitized))): it suppresses coordinates that at "
       + "most \(run.topology.quorums.workers.byzantine) of the workers change, such as rare rows of an embedding; "
       + "so the model may not have learned what only few sites' data contain" + localAdvice(for: shares)
   }
@@ -77,7 +77,7 @@ struct HarmWarnings {
     guard run.topology.model.python != nil, let worst = shares.max(by: { ($0.value, $0.key) < ($1.value, $1.key) })
     else { return "" }
     return "; if each site has rows of its own, such as those of its users, keep that tensor at the sites: pass "
-      + "local=\"\(worst.key.harmless)\""
+      + "local=\"\(worst.key.sanitized)\""
       + (run.topology.model.hasOwnOptimizer ? " to byzsgd.train or byzsgd.join" : " and optimizer= to byzsgd.train")
   }
 }

@@ -11,7 +11,7 @@ extension Topology {
     let attackers = faults.filter { $0.value.forgesVectors(by: step) }
     if attackers.isEmpty { return nil }
     let attacks = nodesByFault(among: attackers.keys).map { fault, nodes in
-      "\(fault.harmless) by \(shortList(nodes.map(\.description)))"
+      "\(fault.sanitized) by \(shortList(nodes.map(\.description)))"
     }
     return "the likely cause is the injected attack (\(shortList(attacks)))"
   }

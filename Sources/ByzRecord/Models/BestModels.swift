@@ -70,11 +70,11 @@ package final class BestModels: Sendable {
       if node.role == .server { removeDisplaced() }
       for entry in wanted {
         guard let model = entry.model else { continue }
-        var notes = directory.notes(of: node, step: entry.step, in: topology)
-        notes[topology.training.bestBy.noteKey] = "\(entry.cost)"
+        var metadata = directory.metadata(of: node, step: entry.step, in: topology)
+        metadata[topology.training.bestBy.noteKey] = "\(entry.cost)"
         try Safetensors.write(
           [Safetensors.TensorGroup(vector: model, tensors: topology.model.tensors)],
-          notes: notes,
+          metadata: metadata,
           to: directory.path(of: file, node, step: entry.step))
         entries.withLock { entries in
           if let index = entries.firstIndex(where: { $0.id == entry.id }) { entries[index].model = nil }

@@ -33,12 +33,13 @@ package struct CertificateCheck: Encodable {
     do {
       try check(ExportedFile(path: path), in: topology)
     } catch {
-      reason = "\(error)".harmless(atMost: 1_000)
+      reason = "\(error)".sanitized(atMost: 1_000)
     }
   }
 
   private mutating func check(_ file: ExportedFile, in topology: Topology) throws {
-    guard let text = file.notes.certificate, let hash = try file.commonHash() else {
+    let hash = try file.commonHash()
+    guard let text = file.metadata.certificate else {
       throw Failure(
         description: "the file has no certificate. Servers sign only the model after the last step, in runs with "
           + "signatures and agreed inputs")
@@ -57,9 +58,9 @@ package struct CertificateCheck: Encodable {
     let signers = certificate.signers(ofModel: hash, in: topology)
     signedBy = signers.map(\.description)
     invalidSignatures = Set(certificate.signatures.keys).subtracting(signers).sorted().map(\.description)
-    let notes = file.notes
-    addedTensors = notes.added.sorted().map(\.text)
-    lackingTensors = notes.local.union(notes.frozen.keys).subtracting(notes.added).sorted().map(\.text)
+    let metadata = file.metadata
+    addedTensors = metadata.added.sorted().map(\.text)
+    lackingTensors = metadata.local.union(metadata.frozen.keys).subtracting(metadata.added).sorted().map(\.text)
     guard !signers.isEmpty else {
       throw Failure(description: "no server has signed this model: the file or its certificate was changed")
     }

@@ -19,13 +19,13 @@ extension ExportedFile {
     let data = try additions.map { try Data(contentsOf: URL(filePath: $0), options: .alwaysMapped) } ?? Data()
     let header = try additions.map { try Safetensors.File(data, path: $0).header }
     let added = header?.tensors.values.sorted { $0.name < $1.name } ?? []
-    try withCommonModel(parameters, of: topology) { common, notes in
-      var notes = notes
-      notes[ExportNotes.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
-      notes[ExportNotes.certificateKey] = certificate?.text
+    try withCommonModel(parameters, of: topology) { common, metadata in
+      var metadata = metadata
+      metadata[ExportMetadata.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
+      metadata[ExportMetadata.certificateKey] = certificate?.text
       try data.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
         let others = added.map { $0.with(UnsafeRawBufferPointer(rebasing: bytes[$0.elements])) }
-        try Safetensors.write(tensors: common + others, notes: notes, to: path)
+        try Safetensors.write(tensors: common + others, metadata: metadata, to: path)
       }
     }
   }
@@ -39,16 +39,16 @@ extension ExportedFile {
     let all = Safetensors.TensorGroup(vector: parameters, tensors: shapes).contents
     let common = zip(all, shapes).filter { !$1.isPlaceholder }.map(\.0)
     let names = topology.model.python?.names ?? DataNames()
-    var notes: [ExactText: String] = [
-      ExportNotes.versionKey: ExportNotes.version, "seed": "\(topology.seed)",
+    var metadata: [ExactText: String] = [
+      ExportMetadata.versionKey: ExportMetadata.version, "seed": "\(topology.seed)",
       "common": StrictJSON.texts(common.map(\.name).sorted().map(\.text)).written,
       "columns": StrictJSON.list(names.columns.map(StrictJSON.texts)).written,
       "classes": StrictJSON.texts(names.classes).written,
     ]
     for (tensor, range) in shapes.withRanges where tensor.isPlaceholder {
-      notes[ExactText(tensor.name)] = "\(parameters.part(range).elements)"
+      metadata[ExactText(tensor.name)] = "\(parameters.part(range).elements)"
     }
-    return try withExtendedLifetime(parameters) { try body(common, notes) }
+    return try withExtendedLifetime(parameters) { try body(common, metadata) }
   }
 }
 
@@ -58,8 +58,8 @@ extension Topology {
 
   /// The same hash, as servers sign it.
   package func exportedHash(of parameters: Vector) -> Statement.Hash {
-    ExportedFile.withCommonModel(parameters.decoded, of: self) { tensors, notes in
-      ExportedFile.hash(of: tensors, notes: notes) { $1.append($0) }
+    ExportedFile.withCommonModel(parameters.decoded, of: self) { tensors, metadata in
+      ExportedFile.hash(of: tensors, metadata: metadata) { $1.append($0) }
     }
   }
 }

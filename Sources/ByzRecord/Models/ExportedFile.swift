@@ -10,7 +10,7 @@ import Foundation
 /// A file that `byzsgd export` has written, or that an attacker presents as one.
 package struct ExportedFile {
   let file: Safetensors.File
-  let notes: ExportNotes
+  let metadata: ExportMetadata
 
   /// - Throws: the reason why `path` is not a valid exported file.
   package init(path: String) throws {
@@ -23,9 +23,9 @@ package struct ExportedFile {
 
   init(_ file: Safetensors.File) throws {
     self.file = file
-    do { notes = try ExportNotes(file.header) } catch { throw file.malformed("\(error)") }
+    do { metadata = try ExportMetadata(file.header) } catch { throw file.malformed("\(error)") }
     for tensor in file.header.tensors.values {
-      if notes.common.contains(tensor.name) {
+      if metadata.common.contains(tensor.name) {
         guard tensor.type == .float32 else { throw file.malformed("its common tensor \(tensor.name) is not F32") }
         try file.checkFinite(tensor.elements)
       } else if tensor.type == .bool {
@@ -37,13 +37,13 @@ package struct ExportedFile {
   }
 
   /// The seed of the run, from which frozen layers may follow.
-  package var seed: UInt64 { notes.seed }
+  package var seed: UInt64 { metadata.seed }
 
   /// The columns and classes, as far as the run knew them. They are untrusted text.
-  package var names: DataNames { notes.names }
+  package var names: DataNames { metadata.names }
 
   /// Whether the run had local tensors that no site has added.
-  package var lacksLocalTensors: Bool { !notes.local.isSubset(of: notes.added) }
+  package var lacksLocalTensors: Bool { !metadata.local.isSubset(of: metadata.added) }
 
   /// The model of `topology` with the numbers of this file, which must be its `initialModel` if it has frozen tensors.
   ///
@@ -69,14 +69,14 @@ package struct ExportedFile {
   func checkFit(to model: any Workload) throws {
     for tensor in model.tensors where !tensor.isPlaceholder {
       let name = ExactText(tensor.name)
-      if !notes.added.contains(name), notes.frozen[name] != nil || notes.local.contains(name) {
-        let option = notes.local.contains(name) ? " --local" : ""
+      if !metadata.added.contains(name), metadata.frozen[name] != nil || metadata.local.contains(name) {
+        let option = metadata.local.contains(name) ? " --local" : ""
         throw file.malformed("it lacks \(name); write it again with byzsgd export RUN FILE PROGRAM\(option)")
       }
       _ = try file.modelRange([tensor])
     }
     let known = model.tensors.map { ExactText($0.name) }.map { $0.after("frozen:") ?? $0.after("local:") ?? $0 }
-    if let name = notes.common.union(notes.frozen.keys).subtracting(known).min() {
+    if let name = metadata.common.union(metadata.frozen.keys).subtracting(known).min() {
       throw file.malformed("it has a tensor \(name), which the model lacks")
     }
     if let difference = model.python?.names.difference(fromFile: names) { throw file.malformed(difference) }
@@ -86,14 +86,7 @@ package struct ExportedFile {
   ///
   /// - Throws: for example if the two names of a tied tensor have different numbers.
   package func checkAllTensors(in topology: Topology) throws {
-    // The old hash covers only the tensors that the run has exchanged.
-    let exchanged = topology.model.tensors.filter { !$0.isPlaceholder }.map { ExactText($0.name) }
-    if notes.isOld, let name = notes.common.subtracting(exchanged).min() {
-      throw file.malformed(
-        "it has the old format, whose hash would not cover \(name), since this program does not train that in common; "
-          + "name the program of its run, or export the run again")
-    }
-    guard let name = notes.added.min() else { return }
+    guard let name = metadata.added.min() else { return }
     guard let program = topology.model.python else {
       throw file.malformed("it has a tensor \(name), which the model lacks")
     }

@@ -30,7 +30,7 @@ package struct InitialModel {
   package func names() -> DataNames? { try? readingFile(\.names) }
 
   /// Whether the file has a certificate, which only the topology of its own run can check.
-  package var hasCertificate: Bool { (try? readingFile { $0.notes.certificate != nil }) == true }
+  package var hasCertificate: Bool { (try? readingFile { $0.metadata.certificate != nil }) == true }
 
   /// The SHA-256 of the file in hexadecimal; nil if the topology names none.
   ///

@@ -45,7 +45,7 @@ extension RunDirectory {
     guard !ranked.isEmpty else {
       throw RunDirectoryFailure(
         description:
-          "--best: at no step have \(needed) servers measured '\(metric.harmless)' (training.best_by) on test "
+          "--best: at no step have \(needed) servers measured '\(metric.sanitized)' (training.best_by) on test "
           + "data. Leave the option out for the last model, or add --node with a worker for the best model on its "
           + "validation data")
     }
@@ -74,8 +74,8 @@ extension RunDirectory {
     let known = ["loss"] + (summary.accuracy == nil ? [] : ["accuracy"]) + (summary.metrics ?? [:]).keys.sorted()
     guard !known.contains(metric.name) else { return }
     summary.warnings.append(
-      "training.best_by: the servers have not measured '\(metric.name.harmless)', so they have kept no best model; "
-        + "they measure \(known.map(\.harmless).joined(separator: ", "))")
+      "training.best_by: the servers have not measured '\(metric.name.sanitized)', so they have kept no best model; "
+        + "they measure \(known.map(\.sanitized).joined(separator: ", "))")
   }
 }
 

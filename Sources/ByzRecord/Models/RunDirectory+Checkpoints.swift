@@ -19,7 +19,7 @@ extension RunDirectory {
     ].compactMap(\.self)
     try makingRoom(for: node, in: topology) {
       try Safetensors.write(
-        parts, notes: notes(of: node, step: checkpoint.step, in: topology),
+        parts, metadata: metadata(of: node, step: checkpoint.step, in: topology),
         to: self.checkpoint(of: node, step: checkpoint.step))
     }
     let steps = steps(of: .checkpoint, node, in: topology)
@@ -108,9 +108,9 @@ extension RunDirectory {
     let path = checkpoint(of: node, step: step)
     let opened = try openTensors(at: path)
     let file = try Safetensors.File(opened, atMost: NodeFile.checkpoint.limit(in: topology), path: path)
-    for (key, own) in notes(of: node, step: step, in: topology).sorted(by: { $0.key < $1.key }) {
-      guard let theirs = file.header.notes[ExactText(key)], theirs != own else { continue }
-      throw Safetensors.Malformed(path: file.path, reason: "its \(key) is \(theirs.harmless), not \(own)")
+    for (key, own) in metadata(of: node, step: step, in: topology).sorted(by: { $0.key < $1.key }) {
+      guard let theirs = file.header.metadata[ExactText(key)], theirs != own else { continue }
+      throw Safetensors.Malformed(path: file.path, reason: "its \(key) is \(theirs.sanitized), not \(own)")
     }
     let trained = topology.model.trainedTensors
     // Only a node has a store, and it replaces its files as a whole. Most of its checkpoints are never used.
@@ -134,7 +134,7 @@ extension RunDirectory {
   }
 
   /// Identifies a checkpoint's node, run and format.
-  func notes(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
+  func metadata(of node: NodeID, step: Int, in topology: Topology) -> [String: String] {
     ["node": "\(node)", "step": "\(step)", "seed": "\(topology.seed)", FileFormat.key: FileFormat.version]
   }
 

@@ -21,7 +21,7 @@ extension RunDirectory {
     try makingRoom(for: worker, in: topology) {
       try Safetensors.write(
         [Safetensors.TensorGroup(vector: model, tensors: topology.model.tensors)],
-        notes: notes(of: worker, step: step, in: topology), to: path(of: .finalModel, worker, step: step))
+        metadata: metadata(of: worker, step: step, in: topology), to: path(of: .finalModel, worker, step: step))
     }
     removeFiles(of: .finalModel, worker, in: topology, keeping: [step])
   }

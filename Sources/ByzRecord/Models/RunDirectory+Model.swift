@@ -77,7 +77,7 @@ extension RunDirectory {
     for server in topology.quorums.serverIDs {
       guard let reason = read(rejection(of: server), atMost: 1 << 16) else { continue }
       problems.append(
-        "a file of \(server) was rejected: \(String(decoding: reason, as: UTF8.self).harmless(atMost: 1_000))")
+        "a file of \(server) was rejected: \(String(decoding: reason, as: UTF8.self).sanitized(atMost: 1_000))")
     }
     if files.keys.allSatisfy({ $0 == 0 }) && !topology.quorums.serverIDs.contains(where: hasCompletedStep) {
       problems.append("according to the files here, no server has completed a step")

@@ -95,7 +95,7 @@ extension RunDirectory {
     }
     guard let (worker, step, cost) = choices.first else {
       throw failure(
-        "no worker among \(Self.list(nodes)) has measured '\(metric.name.harmless)' (training.best_by) on validation "
+        "no worker among \(Self.list(nodes)) has measured '\(metric.name.sanitized)' (training.best_by) on validation "
           + "data; leave the option out for the last model")
     }
     guard choices.count == 1 else {

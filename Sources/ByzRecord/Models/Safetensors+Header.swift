@@ -40,10 +40,10 @@ extension Safetensors {
   ///
   /// `_model/safetensors.py` must accept the same headers.
   struct Header {
-    private(set) var notes: [ExactText: String] = [:]
+    private(set) var metadata: [ExactText: String] = [:]
     private(set) var tensors: [ExactText: Tensor<Range<Int>>] = [:]
 
-    private static let notesKey: ExactText = "__metadata__"
+    private static let metadataKey: ExactText = "__metadata__"
     private static let maxDimensions = 64
     private static let maxElements = Double(1 << 48)
 
@@ -55,9 +55,9 @@ extension Safetensors {
       guard text.first == UInt8(ascii: "{"), var members = value.members else {
         throw Failure(description: "its header does not begin with {")
       }
-      if let written = members.removeValue(forKey: Self.notesKey) {
-        notes = written.members?.compactMapValues { $0.text?.text } ?? [:]
-        guard notes.count == written.members?.count else { throw Failure(description: "its metadata are not texts") }
+      if let written = members.removeValue(forKey: Self.metadataKey) {
+        metadata = written.members?.compactMapValues { $0.text?.text } ?? [:]
+        guard metadata.count == written.members?.count else { throw Failure(description: "its metadata are not texts") }
       }
       for (name, entry) in members { tensors[name] = try Self.tensor(name, entry, from: elements.lowerBound) }
       let ordered = tensors.values.sorted {
@@ -89,8 +89,8 @@ extension Safetensors {
     }
 
     /// The header of a file that has `tensors` in this order.
-    static func text(of tensors: [Tensor<UnsafeRawBufferPointer>], notes: [ExactText: String]) -> Data {
-      var members = [notesKey: StrictJSON.object(notes.mapValues { .text(ExactText($0)) })]
+    static func text(of tensors: [Tensor<UnsafeRawBufferPointer>], metadata: [ExactText: String]) -> Data {
+      var members = [metadataKey: StrictJSON.object(metadata.mapValues { .text(ExactText($0)) })]
       var offset = 0
       for tensor in tensors {
         let end = offset + tensor.elements.count

@@ -35,19 +35,19 @@ enum Safetensors {
 
   /// Writes `parts` atomically, even if the host crashes.
   ///
-  /// - Parameter notes: metadata.
-  static func write(_ parts: [TensorGroup], notes: [String: String] = [:], to path: String) throws {
-    let notes = Dictionary(uniqueKeysWithValues: notes.map { (ExactText($0), $1) })
-    try withExtendedLifetime(parts) { try write(tensors: parts.flatMap(\.contents), notes: notes, to: path) }
+  /// - Parameter metadata: metadata.
+  static func write(_ parts: [TensorGroup], metadata: [String: String] = [:], to path: String) throws {
+    let metadata = Dictionary(uniqueKeysWithValues: metadata.map { (ExactText($0), $1) })
+    try withExtendedLifetime(parts) { try write(tensors: parts.flatMap(\.contents), metadata: metadata, to: path) }
   }
 
-  static func write(tensors: [Tensor<UnsafeRawBufferPointer>], notes: [ExactText: String], to path: String) throws {
+  static func write(tensors: [Tensor<UnsafeRawBufferPointer>], metadata: [ExactText: String], to path: String) throws {
     // With the widest types first, all elements are aligned. Tensors of one type keep their order.
     let tensors = tensors.sorted { $0.type.bytes > $1.type.bytes }
     let elements = tensors.map(\.elements).filter { !$0.isEmpty }
-    var notes = notes
-    notes[checksumKey] = String(checksum(of: elements), radix: 16)
-    let text = Header.text(of: tensors, notes: notes)
+    var metadata = metadata
+    metadata[checksumKey] = String(checksum(of: elements), radix: 16)
+    let text = Header.text(of: tensors, metadata: metadata)
     let beginning = withUnsafeBytes(of: UInt64(text.count).littleEndian) { Data($0) } + text
     try beginning.withUnsafeBytes { try replaceFile(at: path, with: [$0] + elements) }
   }
@@ -61,24 +61,24 @@ enum Safetensors {
 
   /// The part of a header that all versions of `FileFormat` have in common.
   private struct VersionedHeader: Decodable {
-    let notes: [String: String]
+    let metadata: [String: String]
 
-    enum CodingKeys: String, CodingKey { case notes = "__metadata__" }
+    enum CodingKeys: String, CodingKey { case metadata = "__metadata__" }
   }
 
   /// The version in the header of `file`, whatever its tensors are; nil if there is none, or the header is damaged.
-  static func formatVersion(of file: UntrustedFile) -> String? { notes(of: file)?[FileFormat.key] }
+  static func formatVersion(of file: UntrustedFile) -> String? { metadata(of: file)?[FileFormat.key] }
 
-  /// The notes in the header of `file`, without a look at its elements; nil if the header is damaged.
-  static func notes(of file: UntrustedFile) -> [String: String]? {
+  /// The metadata in the header of `file`, without a look at its elements; nil if the header is damaged.
+  static func metadata(of file: UntrustedFile) -> [String: String]? {
     guard let length = (try? file.part(from: 0, atMost: 8)).map(headerLength), length <= maxHeaderBytes,
       let header = try? file.part(from: 8, atMost: Int(length))
     else { return nil }
-    return notes(inHeader: header)
+    return metadata(inHeader: header)
   }
 
-  private static func notes(inHeader header: Data) -> [String: String]? {
-    (try? JSONDecoder().decode(VersionedHeader.self, from: header))?.notes
+  private static func metadata(inHeader header: Data) -> [String: String]? {
+    (try? JSONDecoder().decode(VersionedHeader.self, from: header))?.metadata
   }
 
   private static func headerLength(in data: Data) -> UInt64 {
@@ -125,9 +125,9 @@ enum Safetensors {
       guard length <= maxHeaderBytes else { throw malformed("its header is longer than that of any model") }
       let elements = 8 + Int(length)..<size
       let text = try read(8..<elements.lowerBound)
-      try FileFormat.check(Safetensors.notes(inHeader: text)?[FileFormat.key], of: path)
+      try FileFormat.check(Safetensors.metadata(inHeader: text)?[FileFormat.key], of: path)
       do { header = try Header(text, before: elements) } catch { throw malformed("\(error)") }
-      guard let written = header.notes[checksumKey] else { return }
+      guard let written = header.metadata[checksumKey] else { return }
       let found = try Self.pieces(of: elements).reduce(0 as UInt) { sum, piece in
         try read(piece).withUnsafeBytes { checksum(of: [$0], after: sum) }
       }
@@ -201,5 +201,5 @@ enum Safetensors {
 }
 
 extension ParameterShape {
-  fileprivate var text: String { "\(name.harmless) \(shape)" }
+  fileprivate var text: String { "\(name.sanitized) \(shape)" }
 }

@@ -56,7 +56,7 @@ extension BestMetric {
   /// This metric of an evaluation, negated if higher is better; nil if it is missing or not finite.
   func cost(accuracy: Double?, loss: Double?, metrics: [String: Double]) -> Double? {
     let value = name == Self.loss.name ? loss : name == Self.accuracy.name ? accuracy : metrics[name]
-    return value.flatMap { Plausible.isMetric($0) ? (isMaximized ? -$0 : $0) : nil }
+    return value.flatMap { Bounds.isMetric($0) ? (isMaximized ? -$0 : $0) : nil }
   }
 }
 
@@ -96,8 +96,8 @@ extension RunDirectory {
   func notedCosts(in kind: NodeFile, of node: NodeID, in topology: Topology) -> [Int: Double] {
     var found: [Int: Double] = [:]
     for step in steps(of: kind, node, in: topology) {
-      let notes = (try? open(path(of: kind, node, step: step))).flatMap(Safetensors.notes)
-      if let cost = notes?[topology.training.bestBy.noteKey].flatMap(Double.init), Plausible.isMetric(cost) {
+      let metadata = (try? open(path(of: kind, node, step: step))).flatMap(Safetensors.metadata)
+      if let cost = metadata?[topology.training.bestBy.noteKey].flatMap(Double.init), Bounds.isMetric(cost) {
         found[step] = cost
       }
     }

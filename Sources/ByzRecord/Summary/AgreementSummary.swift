@@ -36,7 +36,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
       disputed += 1
       fetched += vectors
     case .requested(let models): requested += models
-    case .named: break
+    case .sentHash: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):
@@ -50,7 +50,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     let numbers =
       [disputed, fetched, requested, failed, adopted]
       + lateVotes.values.flatMap { [$0.count, $0.maxMilliseconds ?? 0] }
-    return numbers.allSatisfy(Plausible.isCount)
+    return numbers.allSatisfy(Bounds.isCount)
       && Set(lateVotes.keys).isSubset(of: topology.quorums.serverIDs.map(\.description))
       && memoryClearedAt.count <= Self.maxClearings
       && memoryClearedAt.allSatisfy((0...topology.training.steps).contains)

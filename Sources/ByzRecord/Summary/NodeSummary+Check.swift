@@ -27,7 +27,7 @@ extension NodeSummary {
       ("it is that of another node", id == "\(node)"),
       ("it is of a run of another topology", topologyDigest == topology.digestText && seed == topology.seed),
       ("its steps", [step, firstStep ?? 0, evaluatedStep ?? 0].allSatisfy(steps.contains)),
-      ("its restarts", Plausible.isCount(restarts)),
+      ("its restarts", Bounds.isCount(restarts)),
       (
         "it completed before the last step",
         outcome != .completed || step == topology.training.steps
@@ -37,15 +37,15 @@ extension NodeSummary {
         topology.simulatedLoop.mayEndEarly || ![.left, .stopped].contains(outcome)
       ),
       ("it left, but is no worker", outcome != .left || node.role == .worker),
-      ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Plausible.isTime)),
+      ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Bounds.isTime)),
       ("its last step before its first", lastStepAt.map { $0 >= firstStepAt ?? $0 } ?? true),
       ("its accuracy", accuracy.map((0...1).contains) ?? true),
       ("its best accuracy", bestAccuracy.map((0...1).contains) ?? true),
-      ("its loss", loss.map(Plausible.isMetric) ?? true),
-      ("its initial loss", initialLoss.map(Plausible.isMetric) ?? true),
+      ("its loss", loss.map(Bounds.isMetric) ?? true),
+      ("its initial loss", initialLoss.map(Bounds.isMetric) ?? true),
       (
         "its metrics",
-        Plausible.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Plausible.isMetric)
+        Bounds.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Bounds.isMetric)
       ),
       ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
@@ -54,18 +54,18 @@ extension NodeSummary {
       ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
-      ("its examples", Plausible.isCount(unusableExamples ?? 0)),
-      ("its warnings", hasPlausibleWarnings),
-      ("its resets", Plausible.isCount(resets ?? 0)),
+      ("its examples", Bounds.isCount(unusableExamples ?? 0)),
+      ("its warnings", hasBoundedWarnings),
+      ("its resets", Bounds.isCount(resets ?? 0)),
       (
         "its pulls",
         (pulled ?? [:]).allSatisfy { ModelSource(rawValue: $0.key) != nil && steps.contains($0.value) }
           && steps.contains((pulled ?? [:]).values.reduce(0, +))
       ),
       ("its rejections", (rejected ?? [:]).allSatisfy { Self.areRejections($0.value, of: $0.key, in: topology) }),
-      ("its counts of messages sent", Plausible.areCounts(sent)),
+      ("its counts of messages sent", Bounds.areCounts(sent)),
       ("its counts of messages dropped", dropped.allSatisfy { Self.areDrops($0.value, of: $0.key, in: ids) }),
-      ("its missing lines", Plausible.isCount(missingLines ?? 0)),
+      ("its missing lines", Bounds.isCount(missingLines ?? 0)),
       ("its use of the machine", Self.isUsage(usage, steps: steps)),
     ]
     return tests.first { !$0.1 }?.0
@@ -73,7 +73,7 @@ extension NodeSummary {
 
   /// Whether a worker can have rejected these models of `server`, at most one per step and reason.
   private static func areRejections(_ reasons: [String: Rejections], of server: String, in topology: Topology) -> Bool {
-    topology.quorums.serverIDs.contains { "\($0)" == server } && Plausible.areNames(reasons.keys)
+    topology.quorums.serverIDs.contains { "\($0)" == server } && Bounds.areNames(reasons.keys)
       && reasons.values.allSatisfy { rejections in
         (0...topology.training.steps).contains(rejections.models)
           && [rejections.meanExcess, rejections.largestExcess].allSatisfy { $0.map { $0 >= 0 && $0 < 1e300 } ?? true }
@@ -85,8 +85,8 @@ extension NodeSummary {
   }
 
   private static func areDrops(_ reasons: [String: Int], of peer: String, in ids: Set<String>) -> Bool {
-    (peer == "unknown" || ids.contains(peer) || isAddress(peer)) && Plausible.areNames(reasons.keys)
-      && reasons.values.allSatisfy(Plausible.isCount)
+    (peer == "unknown" || ids.contains(peer) || isAddress(peer)) && Bounds.areNames(reasons.keys)
+      && reasons.values.allSatisfy(Bounds.isCount)
   }
 
   private static func isAddress(_ text: String) -> Bool {
@@ -99,8 +99,8 @@ extension NodeSummary {
   private static func isUsage(_ usage: [ResourceUsage], steps: ClosedRange<Int>) -> Bool {
     usage.count <= 3
       && usage.allSatisfy { usage in
-        steps.contains(usage.step) && Plausible.isCount(usage.residentBytes)
-          && Plausible.isCount(usage.proportionalBytes)
+        steps.contains(usage.step) && Bounds.isCount(usage.residentBytes)
+          && Bounds.isCount(usage.proportionalBytes)
           && ProcessorTime.parts.allSatisfy { abs(usage.processor[keyPath: $0.path]) < 1e12 }
       }
   }

@@ -5,7 +5,7 @@ extension NodeSummary {
   private static let maxWarningLength = 400
 
   /// Whether `addWarnings` can have made `warnings`.
-  var hasPlausibleWarnings: Bool {
+  var hasBoundedWarnings: Bool {
     let all = warnings ?? []
     return all.count <= Self.maxWarnings && all.allSatisfy { $0.unicodeScalars.count <= Self.maxWarningLength }
   }
@@ -35,7 +35,7 @@ extension [NodeSummary] {
     }
     return texts.map { text in
       let ids = nodes[text, default: []]
-      return "the program of \(ids[0])\(ids.count > 1 ? " and \(ids.count - 1) more" : ""): \(text.harmless)"
+      return "the program of \(ids[0])\(ids.count > 1 ? " and \(ids.count - 1) more" : ""): \(text.sanitized)"
     }
   }
 }

@@ -153,7 +153,7 @@ package struct RunResult: Equatable {
     let reasons = nodes.compactMap { nodeOutcomes[$0]?.reason }
     return reasons.indices.filter { reasons.firstIndex(of: reasons[$0]) == $0 }.map { index in
       let same = nodes.filter { nodeOutcomes[$0]?.reason == reasons[index] }
-      let reason = reasons[index].harmless(atMost: NodeOutcome.maxReasonLength)
+      let reason = reasons[index].sanitized(atMost: NodeOutcome.maxReasonLength)
       return "\(shortList(same.map(\.description))): \(reason)"
     }
   }

@@ -135,7 +135,7 @@ extension RunSummary {
   fileprivate var hasCounts: Bool {
     let rejections = workers.flatMap { ($0.rejected ?? [:]).values.flatMap(\.values) }.map(\.models)
     let forgeries = workers.compactMap(\.forged).flatMap { [$0.overheard, $0.estimated] }
-    return ([steps] + rejections + forgeries + messagesSent.values + bytesSent.values).allSatisfy(Plausible.isCount)
+    return ([steps] + rejections + forgeries + messagesSent.values + bytesSent.values).allSatisfy(Bounds.isCount)
   }
 }
 

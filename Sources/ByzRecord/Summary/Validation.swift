@@ -30,8 +30,8 @@ extension Validation {
 
   /// Whether a worker can have measured this, which is uncertain for an untrusted file.
   package var isPossible: Bool {
-    0...1 ~= accuracy ?? 0 && Plausible.areNames(metrics.keys) && sample?.isPossible != false
-      && (metrics.values + [loss ?? 0]).allSatisfy(Plausible.isMetric)
+    0...1 ~= accuracy ?? 0 && Bounds.areNames(metrics.keys) && sample?.isPossible != false
+      && (metrics.values + [loss ?? 0]).allSatisfy(Bounds.isMetric)
   }
 }
 
@@ -58,6 +58,6 @@ extension RunDirectory {
       case .evaluated(let step, _, let loss?, _, _)? = MetricsLine(Data(start.prefix { $0 != UInt8(ascii: "\n") }))?
         .event
     else { return nil }
-    return step == topology.initialValidationStep && Plausible.isMetric(loss) ? loss : nil
+    return step == topology.initialValidationStep && Bounds.isMetric(loss) ? loss : nil
   }
 }

@@ -64,7 +64,7 @@ struct NodeTable {
 
   private func table(of rows: [Row], faultWidth: Int) -> TextTable {
     let cells = rows.map { row -> [String] in
-      let fault = row.kind.fault?.harmless ?? "none"
+      let fault = row.kind.fault?.sanitized ?? "none"
       return [
         nodeRanges(row.nodes.compactMap { NodeID($0.id) }, width: Self.maxNamesWidth),
         fault.count <= faultWidth ? fault : "\(fault.prefix(faultWidth - 3))...",

@@ -38,13 +38,13 @@ extension RunSummary {
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
     // Paths are not wrapped, since people and programs copy them.
     let paths = outputLines(in: directory) + ["run directory: \(RunDirectory.shown(directory.path))"]
-    return (lines.map(Self.fitted) + paths.map { $0.harmless(atMost: 4_000) }).joined(separator: "\n")
+    return (lines.map(Self.fitted) + paths.map { $0.sanitized(atMost: 4_000) }).joined(separator: "\n")
   }
 
   /// Sanitizes and wraps `text`, which may come from another organisation's run.
   private static func fitted(_ text: String) -> String {
     text.split(separator: "\n", omittingEmptySubsequences: false).map { untrusted in
-      let line = String(untrusted).harmless(atMost: 4_000)
+      let line = String(untrusted).sanitized(atMost: 4_000)
       if line.count <= width { return line }
       return line.wrapped(to: width, after: line.hasPrefix("  ") ? "  " : "", indentation: 4)
     }.joined(separator: "\n")

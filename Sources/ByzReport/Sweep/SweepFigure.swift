@@ -63,7 +63,7 @@ struct SweepFigure {
   /// A field that no spreadsheet or terminal executes: the sweep may come from somebody else.
   private static func inert(_ field: String) -> String {
     if Double(field) != nil { return field }
-    let text = field.harmless(atMost: 4_000)
+    let text = field.sanitized(atMost: 4_000)
     return text.unicodeScalars.first.map("=+-@".unicodeScalars.contains) == true ? "'\(text)" : text
   }
 

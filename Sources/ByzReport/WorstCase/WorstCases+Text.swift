@@ -18,7 +18,7 @@ extension WorstCases {
       lines.append("")
     }
     lines += notes + ["report: \(report)"]
-    return lines.map { "\($0.harmless(atMost: 10_000))\n" }.joined()
+    return lines.map { "\($0.sanitized(atMost: 10_000))\n" }.joined()
   }
 
   var headline: String { "\(name) (simulated): \(metric.rawValue) when up to \(attackers) attack" }

@@ -223,7 +223,8 @@ extension Checker {
       if !(share > 0 && share <= 1) { self.report(.consistency, number, "does \(share) of the work at step \(step)") }
     // Only faulty nodes report this.
     case .forged: break
-    case .inputs(let step, .named(let model)): checkSent(.gatherModel, step, model, TraceDigest.of(model), by: number)
+    case .inputs(let step, .sentHash(of: let model)):
+      checkSent(.gatherModel, step, model, TraceDigest.of(model), by: number)
     // `AgreementChecker` judges the others.
     case .inputs: break
     case .counted(let step, let counts):

@@ -43,25 +43,28 @@ final class AggregateCache: AggregationRule {
     rule.guarantee(inputs: count, tolerating: f, dimension: dimension)
   }
 
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    rule.aggregate(inputs, tolerating: f, in: round)
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    rule.aggregate(inputs, tolerating: f, in: context)
   }
 
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, after memory: RuleMemory) -> Aggregate {
-    rule.aggregate(inputs, tolerating: f, in: round, after: memory)
-  }
-
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext, after memory: RuleMemory)
+    -> Aggregate
   {
+    rule.aggregate(inputs, tolerating: f, in: context, after: memory)
+  }
+
+  func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  ) -> Aggregate {
     guard let before = memory.identity else {
-      return rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+      return rule.aggregate(inputs, tolerating: f, in: context, updating: &memory)
     }
-    let key = Key(inputs: inputs.map(\.identity), memory: before, senders: round.senders, f: f, seed: round.seed)
+    let key = Key(inputs: inputs.map(\.identity), memory: before, senders: context.senders, f: f, seed: context.seed)
     if let known = entries.withLock({ $0.first { $0.key == key } }) {
       memory = known.memory
       return known.aggregate
     }
-    let aggregate = rule.aggregate(inputs, tolerating: f, in: round, updating: &memory)
+    let aggregate = rule.aggregate(inputs, tolerating: f, in: context, updating: &memory)
     let entry = Entry(key: key, aggregate: aggregate, memory: memory)
     entries.withLock { $0 = [entry] + $0.prefix(Self.capacity - 1) }
     return aggregate

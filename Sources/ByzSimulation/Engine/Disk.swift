@@ -4,7 +4,7 @@ import ByzProtocol
 struct Disk {
   private(set) var checkpoints: [Checkpoint] = []
   /// Nil if the node has no record of the run.
-  var promised: LastingState.Durable?
+  var promised: CrossGenerationState.Durable?
   /// The position below which it may have signed.
   var reserved: SigningPosition?
   /// The position below which it has signed. It knows that only if its host did not crash.

@@ -127,7 +127,7 @@ extension Simulation {
   static func quietTime(_ network: SimulatedNetwork, _ configuration: ProtocolConfiguration) -> VirtualTime {
     let settings = configuration.settings
     let vectors = 4 * configuration.settings.retainedSteps * configuration.quorums.nodeIDs.count
-    let retryPause = Double(configuration.maxRetryFactor * settings.retryMilliseconds)
+    let retryPause = Double(configuration.hooks.maxRetryFactor * settings.retryMilliseconds)
     let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
     // A synchronous run waits for Delta several times in a step.
     let grace =

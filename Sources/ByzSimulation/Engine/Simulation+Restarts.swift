@@ -97,7 +97,7 @@ extension Simulation {
     } else {
       recovery.begin(0, with: [0], by: node, at: now)
     }
-    nodes[node].disk.promised = nodes[node].disk.promised ?? LastingState.Durable()
+    nodes[node].disk.promised = nodes[node].disk.promised ?? CrossGenerationState.Durable()
     try feed(.start, to: node)
     for peer in roster.all where isRestart && peer != node && roster.areLinked(peer, node) {
       let delay = topology.schedule.delay.upperBound

@@ -150,8 +150,8 @@ public final class Simulation {
     self.observer = observer
     var configuration = topology.protocolConfiguration
     configuration.loop = topology.simulatedLoop
-    configuration.distanceCache = DistanceCache()
-    configuration.sharedModel = { [last = LastModel()] in last.shared($0) }
+    configuration.resources.distanceCache = DistanceCache()
+    configuration.resources.sharedModel = { [last = LastModel()] in last.shared($0) }
     self.configuration = configuration
     self.hooks = hooks
     let roster = Roster(configuration.quorums)

@@ -114,12 +114,12 @@ extension TraceDigest {
       add(author)
       add(vector)
     case .request(let kind, let step): add(Int(kind.rawValue + 8) << 32 | step)
-    case .digest(_, let step, let digest):
+    case .hash(_, let step, let hash):
       add(18 << 32 | step)
-      add(digest.words[0])
-    case .ballot(let ballot):
-      add(29 << 32 | ballot.instance.step)
-      for entry in ballot.vote ?? [] { if case .hash(let hash) = entry { add(hash.words[0]) } }
+      add(hash.words[0])
+    case .agreement(let message):
+      add(29 << 32 | message.instance.step)
+      for entry in message.vote ?? [] { if case .hash(let hash) = entry { add(hash.words[0]) } }
     case .input(let instance, _, let author):
       add(30 << 32 | instance.step)
       add(author)
@@ -184,7 +184,7 @@ extension TraceDigest {
       switch refusal {
       case .lipschitz: add(0)
       case .outliers: add(1)
-      case .digest: add(2)
+      case .hash: add(2)
       case .absent: add(3)
       }
       if let (value, bound) = refusal.measurement {

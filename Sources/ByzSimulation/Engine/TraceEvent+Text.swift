@@ -76,8 +76,8 @@ extension Message {
     case .vector(let kind, let step, let vector): "\(kind) \(step) \(vector)"
     case .forwarded(let kind, let step, let vector, let author): "\(kind) \(step) \(vector) of \(author), forwarded"
     case .request(let kind, let step): "a request for \(kind) \(step)"
-    case .digest(let kind, let step, let digest): "digest of \(kind) \(step) \(digest)"
-    case .ballot(let ballot): "\(ballot)"
+    case .hash(let kind, let step, let hash): "hash of \(kind) \(step) \(hash)"
+    case .agreement(let message): "\(message)"
     case .input(let instance, let vector, let author):
       "\(instance.kind) \(instance.step) \(vector) of \(author), on request"
     case .resumption(let vote): "its checkpoints \(vote.saved.sorted()), ready for \(vote.ready.sorted())"
@@ -110,7 +110,7 @@ extension ModelRejection {
     switch self {
     case .lipschitz(let value, let bound): "the gradient changes by \(value), above \(bound)"
     case .outliers(let value, let bound): "its distance is \(value), not below \(bound)"
-    case .digest: "other servers agree on another digest"
+    case .hash: "other servers have sent another hash"
     case .absent: "it has not arrived"
     }
   }

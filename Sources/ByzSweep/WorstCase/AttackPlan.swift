@@ -124,7 +124,7 @@ public struct AttackPlan {
       }
       return true
     } catch {
-      omit(attack.name, because: "\(error)".harmless(atMost: 300))
+      omit(attack.name, because: "\(error)".sanitized(atMost: 300))
       return false
     }
   }

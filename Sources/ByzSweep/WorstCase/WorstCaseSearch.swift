@@ -137,7 +137,7 @@ extension WorstCaseSearch {
   private var failures: [String] {
     let grid = plan.grid(showing: nil)
     return sweep.rows.filter { $0.outcome == Outcome.failed.rawValue }.map {
-      "\(grid.text(of: $0.labels)): \($0.conclusion?.reason ?? "")".harmless(atMost: 1_000)
+      "\(grid.text(of: $0.labels)): \($0.conclusion?.reason ?? "")".sanitized(atMost: 1_000)
     }
   }
 

@@ -21,7 +21,7 @@ public struct FileLogHandler: LogHandler {
 
   public func log(event: LogEvent) {
     let time = Date().formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))
-    let line = "\(time) \(event.level) \("\(event.message)".harmless(atMost: 4_000))\n"
+    let line = "\(time) \(event.level) \("\(event.message)".sanitized(atMost: 4_000))\n"
     // A node continues without its log if the disk is full.
     _ = file.append(line)
     standardError?.write(line)

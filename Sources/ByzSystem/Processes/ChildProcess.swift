@@ -171,7 +171,7 @@ package func lastLines(ofLog path: String, beneath root: String? = nil) -> Strin
     let data = try? file.part(from: max(0, file.size - maxBytes), atMost: maxBytes)
   else { return "" }
   let text = String(decoding: data, as: UTF8.self)
-  return text.split(separator: "\n").suffix(5).map { "\n    \(String($0).harmless)" }.joined()
+  return text.split(separator: "\n").suffix(5).map { "\n    \(String($0).sanitized)" }.joined()
 }
 
 /// The command line of this process.

@@ -14,10 +14,8 @@ struct FaultValues {
   /// The field that gives each node its fault.
   private var lastFields: [NodeID: Field] = [:]
 
-  /// - Parameters:
-  ///   - directory: the directory to which paths are relative.
-  ///   - allowsRetired: whether to accept the faults of earlier versions. No node can play these.
-  init(_ field: Field, directory: String, allowsRetired: Bool = false) {
+  /// - Parameter directory: the directory to which paths are relative.
+  init(_ field: Field, directory: String) {
     for entry in field.entries(wanted: "a mapping from nodes to faults, such as {worker-0: reversed}") {
       let member = field.member(entry)
       guard let nodes = Self.nodes(called: entry.key) else {
@@ -29,10 +27,7 @@ struct FaultValues {
       }
       fields.append((nodes[0], nodes[nodes.count - 1], member))
       let fault = member.fault(in: directory)
-      let checked = (fault?.parts ?? []).filter { !(allowsRetired && Vocabulary.fault.isRetired($0.name)) }
-      if !checked.isEmpty, let violation = FaultCatalogue.violation(of: FaultSpecification(checked), on: nodes[0]) {
-        member.report(violation)
-      }
+      if let fault, let violation = FaultCatalogue.violation(of: fault, on: nodes[0]) { member.report(violation) }
       // Later entries replace earlier ones.
       for node in nodes {
         specifications[node] = fault

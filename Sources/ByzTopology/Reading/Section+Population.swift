@@ -111,10 +111,7 @@ extension Field {
   fileprivate func publicKey() -> PublicKey? {
     guard let text = text() else { return nil }
     if let key = PublicKey(text) { return key }
-    return fail(
-      PublicKey.isOutdated(text)
-        ? "is a key of an earlier version, which cannot sign: make new ones with byzsgd keys"
-        : "must be what byzsgd keys prints, in double quotes: ed25519- and 40 characters, not '\(text.shown())'")
+    return fail("must be what byzsgd keys prints, in double quotes: ed25519- and 40 characters, not '\(text.shown())'")
   }
 
   func check(_ id: NodeID, in quorums: Quorums) {

@@ -2,7 +2,7 @@ import ByzFields
 import ByzProtocol
 
 struct QuorumValues {
-  private let section: Section<String>
+  let section: Section<String>
   private var settings = ProtocolSettings()
   private let statesCheckpointEvery: Bool
 
@@ -25,25 +25,18 @@ struct QuorumValues {
     ).numbered(servers: servers.indices, workers: workers.indices)
   }
 
-  var statesSignatures: Bool { section["signatures"].value != nil }
-
-  var asksForAgreement: Bool { settings.agreesOnInputs }
-
   /// The settings with the defaults that depend on `training` and `quorums`.
-  ///
-  /// - Parameter isRecord: whether this is the record of a run. One without `agreement` is older than that field.
-  func settings(for training: TrainingParameters, _ quorums: Quorums, isRecord: Bool) -> ProtocolSettings {
+  func settings(for training: TrainingParameters, _ quorums: Quorums) -> ProtocolSettings {
     var settings = settings
-    let isWanted = section["agreement"].value == nil ? !isRecord : asksForAgreement
-    settings.agreesOnInputs = isWanted && quorums.obstacleToAgreement(in: training.mode) == nil
+    if section["agreement"].value == nil {
+      settings.wantsAgreement = quorums.obstacleToAgreement(in: training.mode) == nil
+    }
     if let privacy = training.privacy, !statesCheckpointEvery {
       settings.checkpointEvery = min(settings.checkpointEvery, privacy.checkpointInterval(steps: training.steps))
     }
     return settings
   }
-}
 
-extension QuorumValues {
   /// Reports violated inequalities, each at the field that it is about.
   func check(_ quorums: Quorums, servers: PopulationValues, workers: PopulationValues, training: TrainingValues) {
     for violation in quorums.violations(under: training.rule, in: training.parameters.mode) {

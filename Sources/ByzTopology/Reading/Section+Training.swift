@@ -40,13 +40,6 @@ struct TrainingValues {
     }
     if parameters.balance != .none { section["balance"].report("a Flower app draws its own batches; leave it out") }
   }
-
-  /// `parameters` with the defaults that depend on the model.
-  func parameters(for model: any Workload) -> TrainingParameters {
-    var parameters = parameters
-    if model.isDescribed { parameters.resolveDefaults(hasOwnOptimizer: model.hasOwnOptimizer) }
-    return parameters
-  }
 }
 
 extension Field {

@@ -62,7 +62,6 @@ extension Topology {
       workers.contains { $0.address != nil && $0.resolvedHost == $0.host } ? "workers.nodes.address" : nil,
       workers.contains { $0.bind != nil } ? "workers.nodes.bind" : nil,
     ]
-    let ofSource = source.asksForAgreement ? ["quorum.agreement"] : []
-    return Set(ofTraining + ofQuorum + ofSource + ofWorkers.compactMap(\.self))
+    return Set(ofTraining + ofQuorum + ofWorkers.compactMap(\.self))
   }
 }

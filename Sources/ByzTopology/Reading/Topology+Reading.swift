@@ -1,8 +1,11 @@
 import ByzFields
+import ByzProtocol
 import ByzWorkload
 
 enum TopologyKey: String, CaseIterable {
-  case name, seed, model, data
+  case name
+  case runID = "run_id"
+  case seed, model, data
   case initialModel = "initial_model"
   case training, security, servers, workers, quorum, checkpoint, faults, launch, simulation
 }
@@ -18,11 +21,10 @@ extension Topology {
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
-  ///   - isRecord: whether this is the record of a run. It may have a longer cooldown than new runs can, and
-  ///     retired faults. So read a topology without this before its nodes run.
+  ///   - expectsKeys: whether to take the defaults of a run with keys, because its nodes will get some.
   public init(
     yaml text: String, file path: String, overriding assignments: [String] = [], faults: [String] = [],
-    assuming defaults: [String] = [], isRecord: Bool = false
+    assuming defaults: [String] = [], expectsKeys: Bool = false
   ) throws(TopologyError) {
     var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
@@ -44,7 +46,7 @@ extension Topology {
       let assumed = try Assignment(option: assignment)
       if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
     }
-    try self.init(tree, file: path, isRecord: isRecord)
+    try self.init(tree, file: path, expectsKeys: expectsKeys)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
@@ -62,13 +64,14 @@ extension Topology {
   }
 
   /// Reads a topology from its tree. `path` resolves relative paths.
-  init(_ tree: Tree, file path: String, isRecord: Bool = false) throws(TopologyError) {
+  init(_ tree: Tree, file path: String, expectsKeys: Bool = false) throws(TopologyError) {
     let tree = tree.withDefaultsOfFlowerApp
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
     let root = Section<TopologyKey>(Field(path: "", origin: .line(1, of: path), value: tree, problems: problems))
     let directory = file.directory
     let name = root[.name].runName(defaultValue: file.defaultName)
+    let runID = root[.runID].value.map { _ in root[.runID].runName(defaultValue: "") }
     let seed = root[.seed].integer(in: 0...Int.max, defaultValue: 1)
     let model = Workloads.read(root[.model], data: root[.data], directory: directory)
     let initialModel = root[.initialModel].path(in: directory)
@@ -78,7 +81,7 @@ extension Topology {
     let security = SecurityValues(root[.security])
     let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint])
     let quorums = quorum.quorums(servers: servers, workers: workers, in: training?.parameters.mode ?? .asynchronous)
-    var faults = FaultValues(root[.faults], directory: directory, allowsRetired: isRecord)
+    var faults = FaultValues(root[.faults], directory: directory)
     let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
     // The following checks compare fields, so all of them must be valid.
@@ -86,7 +89,7 @@ extension Topology {
     // `model` and `training` are nil only after an error.
     guard let model, let training else { throw root.field.origin.error("the topology is incomplete") }
     quorum.check(quorums, servers: servers, workers: workers, training: training)
-    if !isRecord { training.checkCooldown() }
+    training.checkCooldown()
     faults.restrict(to: quorums)
     if model.workload.isDescribed { faults.check(model.workload.trainedTensors) }
     faults.checkPoisons(for: model.workload)
@@ -108,21 +111,25 @@ extension Topology {
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
-    let settings = quorum.settings(for: training.parameters, quorums, isRecord: isRecord)
-    let parameters = training.parameters(for: model.workload)
     self.init(
-      name: name, seed: UInt64(seed), model: model.workload, training: parameters, quorums: quorums,
-      settings: settings, security: chosenSecurity,
+      name: name, seed: UInt64(seed), model: model.workload, training: training.parameters, quorums: quorums,
+      settings: quorum.settings(for: training.parameters, quorums), security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
-    statesSteps = tree.holds([TopologyKey.training.rawValue, "steps"])
-    source.statesSignatures = quorum.statesSignatures
-    source.asksForAgreement = quorum.asksForAgreement
-    source.statesGatherInterval = training.section["gather_every"].value != nil
-    self = resolvingSignatures(withKeys: chosenSecurity == .curve)
-    self.model = self.model(of: nil)
+    self.runID = runID
+    if quorum.section["signatures"].value == nil {
+      // This changes no quorum: only that of a single server depends on signatures.
+      let hasKeys = chosenSecurity == .curve || expectsKeys
+      settings.areVectorsSigned = (hasKeys && signsWithKeys) || quorums.needsSignatures(in: self.training.mode)
+    }
+    let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0 && !settings.areVectorsSigned
+    if training.section["gather_every"].value == nil, canEquivocate {
+      self.training.gatherEvery = TrainingParameters.protectiveGatherInterval
+    }
+    leftToProgram = Set(ProgramDefault.allCases.filter { training.section[$0.rawValue].value == nil })
+    self = computing(with: self.model(of: nil))
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
     if let problem = balanceProblem { training.section["balance"].report(problem) }
     try problems.throwIfAny()

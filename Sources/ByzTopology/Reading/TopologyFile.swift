@@ -17,9 +17,11 @@ public struct TopologyFile {
 
   /// Reads the topology. `Topology(yaml:file:)` explains the parameters.
   public func read(
-    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = []
+    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = [],
+    expectsKeys: Bool = false
   ) throws(TopologyError) -> Topology {
-    try Topology(yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults)
+    try Topology(
+      yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults, expectsKeys: expectsKeys)
   }
 
   /// The directory to which paths in the file are relative.

@@ -20,8 +20,8 @@ extension Tree {
     // A few nested aliases can stand for billions of values, all of which Yams visits if they are in a key. So the
     // first pass replaces every '*' by a meaningless character. It rejects the anchors that aliases need; after that,
     // an alias can only be an error.
-    let harmless = text.unicodeScalars.map { $0 == "*" ? "\u{E000}" : $0 }
-    let tree = try document(in: String(String.UnicodeScalarView(harmless)), origin: origin)
+    let sanitized = text.unicodeScalars.map { $0 == "*" ? "\u{E000}" : $0 }
+    let tree = try document(in: String(String.UnicodeScalarView(sanitized)), origin: origin)
     return text.utf8.contains(UInt8(ascii: "*")) ? try document(in: text, origin: origin) : tree
   }
 

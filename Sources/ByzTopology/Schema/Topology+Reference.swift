@@ -81,10 +81,10 @@ extension Topology {
     let facts = [
       "Value: \(values(of: field).listed(or: "or"))",
       field["default"].flatMap { $0 == .null ? nil : "default: `\(plain($0))`" },
-      meaning.hasSuffix(FieldAgreement.sentence) ? "*agreed*" : nil,
+      meaning.hasSuffix(DigestScope.sentence) ? "*agreed*" : nil,
     ]
     let paragraphs = [
-      "### `\(path)`", meaning.replacing(FieldAgreement.sentence, with: ""),
+      "### `\(path)`", meaning.replacing(DigestScope.sentence, with: ""),
       facts.compactMap(\.self).joined(separator: "; ") + ".",
     ]
     return paragraphs.map { $0.wrapped(to: pageWidth) }.joined(separator: "\n\n")

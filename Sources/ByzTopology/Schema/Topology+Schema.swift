@@ -28,6 +28,9 @@ extension Topology {
     .mapping([
       "name": .anyText.described(
         "The name of the run, with which the name of its directory begins. Default: the file's name."),
+      "run_id": .anyText.described(
+        "Tells this run from others with the same fields and keys. Nodes sign each step only once under an id, so a new "
+          + "run needs a new one. `launch` chooses it, except with `--site`. All nodes must agree on it."),
       "seed": .integer(in: 0...Int.max).described(
         "The seed for the initial model, the batches and other random choices. The noise of differential privacy "
           + "does not follow from it. All nodes must agree on it.", defaultValue: 1),
@@ -75,10 +78,10 @@ extension Topology {
     let quorums: JSONValue = [
       "servers": quorum.described(
         "The number of servers whose models a node needs before it continues (q_ps). Default: n - f."
-          + FieldAgreement.sentence),
+          + DigestScope.sentence),
       "workers": quorum.described(
         "The number of workers whose momentums a server needs for a step (q_w). Default: n - f. A single trusted "
-          + "server waits for all workers or, with signatures, for n - f but at least 2f + 1." + FieldAgreement.sentence
+          + "server waits for all workers or, with signatures, for n - f but at least 2f + 1." + DigestScope.sentence
       ),
     ]
     return quorums.members

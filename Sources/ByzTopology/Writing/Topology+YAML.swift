@@ -9,9 +9,9 @@ extension Topology {
   public var yaml: String {
     let quorum = chosenQuorums.map { "\($0.role.rawValue)s: \($0.quorum)" } + ProtocolSettings.fields.yaml(of: settings)
     let faults = faults.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.yaml)" }
-    var lines = ["name: \(name.yamlScalar)", "seed: \(seed)"] + model.yaml
+    var lines = ["name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")", "seed: \(seed)"] + model.yaml
     if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
-    lines += section("training", TrainingParameters.fields.yaml(of: training) + ["aggregation: \(aggregation.yaml)"])
+    lines += section("training", trainingLines + ["aggregation: \(aggregation.yaml)"])
     lines.append("security: \(security.rawValue)")
     lines += population(.server, quorums.servers) + population(.worker, quorums.workers)
     lines += section("quorum", quorum) + section("checkpoint", ProtocolSettings.checkpointFields.yaml(of: settings))
@@ -19,6 +19,11 @@ extension Topology {
     if launch != LaunchSettings() { lines += section("launch", LaunchSettings.fields.yaml(of: launch)) }
     lines += section("simulation", schedule.yaml)
     return lines.map { "\($0)\n" }.joined()
+  }
+
+  /// The fields of `training` that have their values, a line each.
+  var trainingLines: [String] {
+    TrainingParameters.fields.filter { !leftToProgram.map(\.rawValue).contains($0.key) }.yaml(of: training)
   }
 
   /// The quorums that differ from their default.

@@ -13,7 +13,7 @@ public struct TopologyDraft {
   public let path: String
   /// The file's text.
   public let text: String
-  /// The text as a topology, read as with `security: none`, since keys may still be missing.
+  /// The text as a topology, with the defaults of a run with keys. It has `security: none`, since some may be missing.
   public let topology: Topology
 
   /// Reads the file at `path`.
@@ -27,7 +27,8 @@ public struct TopologyDraft {
   ) throws(TopologyError) {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
-    topology = try Topology(yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults)
+    topology = try Topology(
+      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults, expectsKeys: true)
   }
 }
 

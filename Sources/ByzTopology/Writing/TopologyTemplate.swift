@@ -165,8 +165,8 @@ extension TopologyTemplate {
       data: {\(dataset)path: \(dataPath.yamlScalar)}
       training:
       \(trainingLines)
-      # If you start nodes by hand, each further run with the same keys needs a new name:
-      # quorum: {signatures: second-run}
+      # If you start nodes by hand, each further run with the same keys needs a new id:
+      # run_id: second-run
       servers:
         # f_ps, the number of servers that may be Byzantine: there must be at least 3 f_ps + 2 servers.
         byzantine: \(byzantineServers)

@@ -24,7 +24,7 @@ public final class LinkHost {
   private let transport: Transport
   private var codec: Codec { transport.codec }
   private var outbox = Outbox<Slot, ChannelMessage>()
-  /// Ballots have deadlines, so they overtake large vectors.
+  /// Agreement messages have deadlines, so they overtake large vectors.
   private var urgent = Outbox<Slot, ChannelMessage>()
   /// The slots of channel messages that the node may not have handled yet, oldest first.
   private var delivered: [Slot] = []
@@ -143,7 +143,7 @@ public final class LinkHost {
     case .event(.received(let message, let sender, let signed)):
       let slot = Slot.message(of: sender, message.slot(retaining: codec.retainedSteps))
       let forwarded = ChannelMessage(message, codec.with(node: sender), signed: signed, with: [sender])
-      if case .ballot = message, codec.usesPieces {
+      if case .agreement = message, codec.usesPieces {
         urgent.put(forwarded, in: slot)
       } else {
         outbox.put(forwarded, in: slot, atMost: message.maxInSlot)

@@ -68,7 +68,7 @@ struct Connections {
   /// The most undelivered bytes of all connections without a known peer.
   private let maxHeldBytesOfUnknown: UInt64
   private let isProtected: Bool
-  private var crowd = Crowd()
+  private var limiter = HandshakeLimiter()
   /// The routing IDs of each peer's last connections, open or not.
   private var routes: [NodeID: [[UInt8]]] = [:]
   private var connections: [Int32: Connection] = [:]
@@ -134,7 +134,7 @@ struct Connections {
       routes[peer] = routes[peer, default: []].suffix(Self.maxRoutes - 1) + [route]
       connections[descriptor]?.peer = peer
       connections[descriptor]?.route = route
-      if let address = connections[descriptor]?.address { crowd.note(peer, at: address) }
+      if let address = connections[descriptor]?.address { limiter.note(peer, at: address) }
       isFirst = true
     }
     connections[descriptor]?.consumedBytes += bytes
@@ -202,10 +202,10 @@ extension Connections {
   /// `ConnectionRate` lets no attacker open new ones at will.
   private func violationsOfUnknown(_ unknown: Entries) -> [Int32: Violation] {
     let strangers = unknown.filter { !$0.value.isAuthenticated }.map {
-      Crowd.Member(descriptor: $0.key, address: $0.value.address, hasSent: $0.value.receivedBytes > 0)
+      HandshakeLimiter.Member(descriptor: $0.key, address: $0.value.address, hasSent: $0.value.receivedBytes > 0)
     }
     var generator = SystemRandomNumberGenerator()
-    var surplus = crowd.surplus(of: strangers, over: unknownLimit, using: &generator)
+    var surplus = limiter.surplus(of: strangers, over: unknownLimit, using: &generator)
     surplus += unknown.filter(\.value.isAuthenticated).dropFirst(unknownLimit).map(\.key)
     let senders = unknown.filter { !isInHandshake($0.value) }
     let modestFirst =

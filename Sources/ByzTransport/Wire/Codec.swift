@@ -22,19 +22,19 @@ public struct Codec: Sendable {
   public var largestFrame: Int {
     max(
       WireFormat.largestFrame(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
-      configuration.maxBallotBytes)
+      configuration.maxAgreementMessageBytes)
   }
 
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
 
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
-  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a ballot, as do
+  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds an agreement message, as do
   /// an announcement and a decision.
   public var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
-    let ballots = configuration.agreesOnInputs ? quorums.servers.byzantine + 3 : 0
-    return 2 * retainedSteps + ballots + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    let messages = configuration.agreesOnInputs ? quorums.servers.byzantine + 3 : 0
+    return 2 * retainedSteps + messages + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
@@ -89,9 +89,9 @@ extension Codec {
     case .forwarded(let kind, let step, let vector, let author):
       with(node: author).header(kind.forwardedKind, number: number, step: step, elements: vector.count)
     case .request(let kind, let step): header(kind.requestKind, number: number, step: step)
-    case .digest(let kind, let step, _): header(kind == .model ? .digest : .gatherDigest, step: step)
-    case .ballot(let ballot):
-      header(ballot.instance.kind == .momentum ? .momentumBallot : .gatherBallot, step: ballot.instance.step)
+    case .hash(let kind, let step, _): header(kind == .model ? .modelHash : .gatherModelHash, step: step)
+    case .agreement(let message):
+      header(message.instance.kind == .momentum ? .momentumAgreement : .gatherAgreement, step: message.instance.step)
     case .input(let instance, _, let author):
       header(instance.kind == .momentum ? .momentumInput : .gatherInput, step: instance.step, elements: author.index)
     case .resumption: header(.resumption)
@@ -248,14 +248,16 @@ extension Codec {
     case .momentumRequest: return .request(.momentum, step: try step(of: fields, without: payload))
     case .gatherModelRequest: return .request(.gatherModel, step: try step(of: fields, without: payload))
     case .checkpointRequest: return .request(.checkpoint, step: try step(of: fields, without: payload))
-    case .digest, .gatherDigest:
+    case .modelHash, .gatherModelHash:
       let hash = Statement.Hash(try digest(in: payload, of: fields, at: try step(of: fields)))
-      return .digest(fields.kind == .digest ? .model : .gatherModel, step: Int(fields.step), hash)
-    case .momentumBallot, .gatherBallot:
-      let instance = try instance(of: fields, isOfStep: fields.kind == .momentumBallot)
+      return .hash(fields.kind == .modelHash ? .model : .gatherModel, step: Int(fields.step), hash)
+    case .momentumAgreement, .gatherAgreement:
+      let instance = try instance(of: fields, isOfStep: fields.kind == .momentumAgreement)
       guard fields.elements == 0 else { throw .dimension(fields.elements) }
-      guard let ballot = payload.flatMap({ InputBallot($0, of: instance, in: configuration) }) else { throw .ballot }
-      return .ballot(ballot)
+      guard let message = payload.flatMap({ AgreementMessage($0, of: instance, in: configuration) }) else {
+        throw .agreement
+      }
+      return .agreement(message)
     case .momentumInput, .gatherInput:
       let instance = try instance(of: fields, isOfStep: fields.kind == .momentumInput)
       let author = NodeID(instance.kind.sender, Int(UInt32(clamping: fields.elements)))
@@ -296,9 +298,9 @@ extension Codec {
     }
   }
 
-  private func instance(of fields: HeaderFields, isOfStep: Bool) throws(WireError) -> InputInstance {
+  private func instance(of fields: HeaderFields, isOfStep: Bool) throws(WireError) -> InstanceID {
     guard configuration.agreesOnInputs else { throw .kind(fields.kind.rawValue) }
-    return InputInstance(isOfStep ? .momentum : .gatherModel, step: try step(of: fields))
+    return InstanceID(isOfStep ? .momentum : .gatherModel, step: try step(of: fields))
   }
 
   /// Decodes a signed statement; nil if no node of this run can make it.

@@ -22,7 +22,7 @@ final class OutgoingMessage {
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
     let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
     try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
-    if case .ballot = message { isUrgent = true }
+    if case .agreement = message { isUrgent = true }
   }
 
   init(header: [UInt8], payload whole: SharedBytes? = nil, isDivided: Bool = false) throws {
@@ -80,8 +80,8 @@ extension Message {
   var payload: SharedBytes? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): SharedBytes(of: vector)
-    case .ballot(let ballot): SharedBytes(ballot.bytes)
-    case .digest(_, _, let digest): SharedBytes(digest.bytes)
+    case .agreement(let message): SharedBytes(message.bytes)
+    case .hash(_, _, let hash): SharedBytes(hash.bytes)
     case .resumption(let vote): SharedBytes(vote.bytes)
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))

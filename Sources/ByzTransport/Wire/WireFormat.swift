@@ -25,7 +25,7 @@ import ByzProtocol
 ///
 /// Integers are unsigned and little-endian, and 0 in kinds without such a field. The sender is only a claim, which is
 /// checked against the link. If vectors are signed, a signature of 64 bytes follows the header of each, and of
-/// each digest.
+/// each hash.
 public enum WireFormat {
   public static let version: UInt16 = 8
   /// The length of a header, in bytes.
@@ -40,8 +40,8 @@ public enum WireFormat {
     case momentum = 2
     case gatherModel = 3
     /// The payload is the hash of a server's model, or of its model for a gather.
-    case digest = 4
-    case gatherDigest = 13
+    case modelHash = 4
+    case gatherModelHash = 13
     /// The payload is a `ResumeVote`.
     case resumption = 5
     case checkpoint = 6
@@ -49,10 +49,10 @@ public enum WireFormat {
     case forwardedModel = 7
     /// A checkpoint that another node forwards. The header names its author.
     case forwardedCheckpoint = 8
-    /// The payload is an `InputBallot`, of a step or of a gather.
-    case momentumBallot = 9
-    case gatherBallot = 10
-    /// A vector that a ballot has requested. The index of its author replaces the elements.
+    /// The payload is an `AgreementMessage`, of a step or of a gather.
+    case momentumAgreement = 9
+    case gatherAgreement = 10
+    /// A vector that an agreement message has requested. The index of its author replaces the elements.
     case momentumInput = 11
     case gatherInput = 12
     case modelRequest = 17
@@ -82,14 +82,15 @@ public enum WireFormat {
       switch self {
       case .model, .momentum, .gatherModel, .checkpoint, .forwardedModel, .forwardedCheckpoint: true
       case .modelRequest, .momentumRequest, .gatherModelRequest, .checkpointRequest: true
-      case .momentumBallot, .gatherBallot, .momentumInput, .gatherInput, .gatherDigest: false
-      case .digest, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal, .credit:
+      case .momentumAgreement, .gatherAgreement, .momentumInput, .gatherInput, .gatherModelHash: false
+      case .modelHash, .resumption, .generation, .statements, .counts, .arrival, .left, .done, .hello, .refusal,
+        .credit:
         false
       }
     }
   }
 
-  /// The largest frame of an honest node with `dimension` parameters, in bytes, without statements and ballots.
+  /// The largest frame of an honest node with `dimension` parameters, in bytes, without statements and agreement messages.
   public static func largestFrame(dimension: Int) -> Int {
     max(headerLength, digestLength, ResumeVote.maxBytes, Pieces.areUsed(for: dimension) ? Pieces.length : 4 * dimension)
   }
@@ -130,8 +131,8 @@ public enum WireError: Error, Equatable, Sendable {
   case statement
   /// No server of the run can have the `MomentumCounts` in the payload.
   case counts
-  /// No server of the run can send the `InputBallot` in the payload.
-  case ballot
+  /// No server of the run can send the `AgreementMessage` in the payload.
+  case agreement
 
   /// A short name for counters.
   public var name: String {
@@ -148,7 +149,7 @@ public enum WireError: Error, Equatable, Sendable {
     case .payloadLength: "payloadLength"
     case .statement: "statement"
     case .counts: "counts"
-    case .ballot: "ballot"
+    case .agreement: "agreement"
     }
   }
 }

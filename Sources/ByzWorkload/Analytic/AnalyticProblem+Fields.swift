@@ -13,17 +13,17 @@ extension AnalyticProblem: WorkloadKind {
     "analytic": .choice(of: ["quadratic", "logistic"]).described(
       "A synthetic problem for quick experiments. `quadratic` minimises half the squared distance to a random "
         + "point, and has no accuracy. `logistic` separates two classes, with 5 % wrong labels."
-        + FieldAgreement.sentence),
+        + DigestScope.sentence),
     "dimension": .integer(in: 1...NumberBounds.largest).described(
-      "The number of parameters of an analytic problem." + FieldAgreement.sentence,
+      "The number of parameters of an analytic problem." + DigestScope.sentence,
       defaultValue: .integer(defaultValue.dimension)),
     "noise": .number(in: .notNegative).described(
       "The noise of the problem `quadratic`: the standard deviation of each coordinate of one example's "
-        + "gradient." + FieldAgreement.sentence, defaultValue: .number(defaultValue.noise)),
+        + "gradient." + DigestScope.sentence, defaultValue: .number(defaultValue.noise)),
     "examples": .integer(in: 1...1_000_000).described(
       "The number of training examples of the analytic problem `logistic`, for all workers together. The test "
         + "set has 1000 others."
-        + FieldAgreement.sentence,
+        + DigestScope.sentence,
       defaultValue: .integer(defaultValue.examples)),
   ]
 

@@ -59,7 +59,7 @@ public enum AnalyticProblem: Workload {
   }
 
   /// All settings of the problem.
-  public var agreement: [String] { ["model analytic \(parts.name) \(dimension) \(parts.key) \(parts.value)"] }
+  public var digestInput: [String] { ["model analytic \(parts.name) \(dimension) \(parts.key) \(parts.value)"] }
 
   /// For example `model: {analytic: quadratic, dimension: 10, noise: 1.0}`.
   public var yaml: [String] {

@@ -135,8 +135,8 @@ extension NeuralNetwork: Workload {
   }
 
   /// The architecture with its length, the name of the data set, and the partition. Nodes do not compare data files.
-  public var agreement: [String] {
-    ["model \(architecture.rawValue) \(dimension)", "dataset \(dataset.rawValue)"] + partition.agreement
+  public var digestInput: [String] {
+    ["model \(architecture.rawValue) \(dimension)", "dataset \(dataset.rawValue)"] + partition.digestInput
       + (validation > 0 ? ["validation \(validation)"] : [])
   }
 
@@ -157,7 +157,7 @@ extension NeuralNetwork: WorkloadKind {
   package static let schema: JSONValue = [
     "architecture": .choice(of: Architecture.allCases.map(\.rawValue)).described(
       "A built-in network for MNIST: `logistic` is a linear classifier, and `mlp` has a hidden layer of 100 "
-        + "units." + FieldAgreement.sentence)
+        + "units." + DigestScope.sentence)
   ]
 
   package static func read(_ model: Section<String>, data: Field, directory: String) -> NeuralNetwork? {
@@ -185,7 +185,7 @@ public enum NamedDataset: String, CaseIterable, Sendable {
   package static var schema: JSONValue {
     .mapping([
       "dataset": .choice(of: allCases.map(\.rawValue)).described(
-        "The data set of a built-in network." + FieldAgreement.sentence),
+        "The data set of a built-in network." + DigestScope.sentence),
       "path": .anyText.described(
         "The directory of the data. A Python program gets it as `worker.path`, and by default gets the topology's "
           + "directory. Nodes do not compare these files."

@@ -128,7 +128,7 @@ struct AttackCommand: Command {
     try requireFiles(of: all, from: topology)
     let model = try first.model.described(seed: first.seed)
     let honest = try survey(first.computing(with: model).rehearsed(noting: note).described(by: model))
-    if honest.statesSteps, !first.statesSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
+    if honest.knowsSteps, !first.knowsSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
     model.release()
     let plan = try AttackPlan(
       source, described: honest, defences: defences,

@@ -41,7 +41,7 @@ struct CheckCommand: Command {
       let draft = try? TopologyDraft(
         file: options.topology, overriding: overrides.fields.assignments, faults: overrides.faults)
       guard let read = draft?.topology, read.nodes.values.contains(where: { $0.publicKey == nil }) else { throw error }
-      return read.expectingKeys
+      return read.placing([:], security: .curve)
     }
   }
 }

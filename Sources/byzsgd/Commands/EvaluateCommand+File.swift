@@ -45,7 +45,7 @@ extension EvaluateCommand {
       workers: {count: 1}
       """
     let text = try path.hasSuffix(".py") || isApp ? alone : TopologyFile(path: path).text()
-    var topology = try Topology(yaml: text, file: path, overriding: settings, isRecord: true)
+    var topology = try Topology(yaml: text, file: path, overriding: settings)
     topology.initialModel = RunDirectory.absolute(model)
     let consent = try code.consent(beside: isApp ? program : path, assignments: [])
     try consent.checkNeed(in: [topology], from: path)

@@ -26,10 +26,10 @@ extension EvaluateCommand {
   /// - Parameters:
   ///   - step: that of the model; nil for a file.
   ///   - details: the lines that describe the model.
-  ///   - hash: the model hash; nil for a file of the old format.
+  ///   - hash: the model hash.
   ///   - hashOfAllTensors: that of a file with added tensors.
   func report(
-    _ measured: Measurement, in topology: Topology, step: Int?, details: String, hash: String?,
+    _ measured: Measurement, in topology: Topology, step: Int?, details: String, hash: String,
     hashOfAllTensors: String? = nil
   ) throws
     -> Int32

@@ -88,7 +88,7 @@ struct EvaluateCommand: Command {
     var result = try measure(parameters, in: topology, at: nil)
     result.lacksLocalLayers = topology.hasLocalLayers && file.lacksLocalTensors
     return try report(
-      result, in: topology, step: nil, details: file.text(for: topology.model), hash: file.modelHash(),
+      result, in: topology, step: nil, details: file.text(), hash: file.modelHash(),
       hashOfAllTensors: file.hashOfAllTensors())
   }
 

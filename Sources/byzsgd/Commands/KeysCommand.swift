@@ -53,7 +53,7 @@ struct KeysCommand: Command {
     completion: .file(extensions: ["pub"]))
   var imports: [String] = []
 
-  @Flag(help: "With --site: accept keys that you made elsewhere or with an earlier version. Never for received keys.")
+  @Flag(help: "With --site: accept keys that you made elsewhere. Never for received keys.")
   var adopt = false
 
   @OptionGroup var code: CodeOption
@@ -122,7 +122,7 @@ struct KeysCommand: Command {
 
   /// The topology at `path` may still lack keys.
   func warnIfUnsigned(_ path: String) throws {
-    for warning in try TopologyDraft(file: path).topology.expectingKeys.signatureWarnings {
+    for warning in try TopologyDraft(file: path).topology.placing([:], security: .curve).signatureWarnings {
       note("warning: \(warning)")
     }
   }

@@ -51,12 +51,11 @@ extension NodeCommand {
     -> Terms
   {
     let path = options.topology
-    let topology = try consent.permit(continued(read), from: path)
+    let topology = try consent.permit(read, from: path)
     let terms = try Terms(of: topology, at: path, completedBy: Terms(savedIn: keys.path))
-    var advice =
+    let advice =
       secretName.map { "Then create the Secret \($0) again with --from-file=keys, and replace the Jobs" }
       ?? "If this node has a copy of its key, copy terms.txt beside it"
-    if topology.settings != read.settings { advice += ". But first: \(Self.unsignedAdvice)" }
     let begun = runDirectory.flatMap { resume && !RunDirectory(path: $0).names(of: node).isEmpty ? $0 : nil }
     try terms.admit(
       to: topology.nodes[node]?.resolvedSite ?? "", by: keys,

@@ -89,10 +89,9 @@ struct NodeCommand: Command {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     var terms: Terms?
-    let written = try code.prepare(
+    let topology = try code.prepare(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
       running: { _ in [NodeID(id)].compactMap(\.self) }, checking: { terms = try checkKeyAndTerms(of: $0, $1) })
-    let topology = continued(written)
     let node = try findNode(in: topology)
     try checkAddresses(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
@@ -153,7 +152,6 @@ struct NodeCommand: Command {
       }
     }
     for warning in topology.warnings { logger.warning("\(warning)") }
-    if topology.settings != written.settings { logger.warning("\(Self.unsignedAdvice)") }
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the name.
     if let reusedName, launcher.launchedBy == nil { logger.warning("\(reusedName)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }

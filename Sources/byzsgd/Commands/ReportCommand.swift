@@ -62,7 +62,7 @@ struct ReportCommand: Command {
     try checkOutputName()
     try require(port == nil, "--port is only for --page")
     guard let report = try withoutAttack ? compare() : checkingUsage(read) else { return ExitStatus.interrupted }
-    for problem in report.runs.flatMap(\.problems) { note(problem.harmless(atMost: 4_000)) }
+    for problem in report.runs.flatMap(\.problems) { note(problem.sanitized(atMost: 4_000)) }
     let written = try checkingUsage { try write(report) }
     return try finish(printing: written.map { "\($0)\n" }.joined())
   }

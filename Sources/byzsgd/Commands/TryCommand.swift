@@ -126,11 +126,11 @@ struct TryCommand: Command {
       try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
     }
     var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
-      given.with { if !isApp { $0.statesSteps = true } }
+      given.with { if !isApp { $0.leftToProgram.remove(.steps) } }
     }
     // An app has been rehearsed by now.
     let length = try isApp ? nil : ScriptLength(in: topology)
-    if !given.statesSteps, let steps = length?.steps { topology.training.steps = steps }
+    if !given.knowsSteps, let steps = length?.steps { topology.training.steps = steps }
     try requireSimulable(topology.training.steps, of: "training.steps")
     return (topology, length)
   }

@@ -86,11 +86,6 @@ struct VerdictCommand: Command {
         self.topology, overriding: assignments, checking: { try checkTerms(of: $0, site: site, in: directory, $1) })
     }
     if kubernetes, try !copyFromCluster(nodes, of: topology, to: directory) { return ExitStatus.interrupted }
-    if let unsigned = topology.continuingUnsigned,
-      nodes.contains(where: { directory.hasCompleted($0, in: unsigned) })
-    {
-      topology = unsigned
-    }
     let own = try directory.finalModel(ofEnded: nodes, in: topology)
     try directory.adopt(asOfSite: site, in: topology)
     let model = ModelChoice.Model(own, ofSite: site, in: topology)
@@ -124,9 +119,8 @@ struct VerdictCommand: Command {
 
   /// Returns false after an interruption.
   private func copyFromCluster(_ nodes: [NodeID], of topology: Topology, to directory: RunDirectory) throws -> Bool {
-    let digests = [topology, topology.continuingUnsigned].compactMap { $0?.digest }
     try require(
-      RunDirectory.isUnused(directory.path) || (try? digests.contains(directory.readTopology().digest)) == true,
+      RunDirectory.isUnused(directory.path) || (try? directory.readTopology().digest) == topology.digest,
       "\(RunDirectory.shown(directory.path)) has other files than this run's; name a new one with --run-directory")
     let cluster = try ClusterFiles(of: topology, namespace: namespace, including: [.finalModel, .ownBest])
     try directory.makeDirectory(of: nodes[0])
@@ -160,7 +154,7 @@ struct VerdictCommand: Command {
         topology: permitted, directory: directory, nodes: nodes, display: Display(isQuiet: json), namedData: namedData)
       if measurement.complete(comparesAlone: compareAlone) { return true }
     } catch {
-      note("warning: \(error.inWords.harmless(atMost: 4_000))")
+      note("warning: \(error.inWords.sanitized(atMost: 4_000))")
     }
     if data == nil { note("note: if your worker's data have another path on this host, name it with --data") }
     return false

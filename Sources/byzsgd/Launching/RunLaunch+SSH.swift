@@ -38,7 +38,7 @@ extension RunLaunch {
       let directory = RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)
       let secrets = (keys.isEmpty ? [] : remoteHosts).map { host in
         let nodes = host.nodes.map(\.description).joined(separator: ", ")
-        return "\(host.name) gets the secret keys of \(nodes) from \(directory)".harmless(atMost: .max) + "\n"
+        return "\(host.name) gets the secret keys of \(nodes) from \(directory)".sanitized(atMost: .max) + "\n"
       }
       let files = upload.text(listing: .max) ?? "the hosts get no files and no variables"
       return try finish(printing: "\(files)\n\(secrets.joined())")

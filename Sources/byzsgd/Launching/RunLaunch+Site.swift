@@ -24,11 +24,6 @@ extension RunLaunch {
     let consent = try options.code.consent(
       beside: topologyPath, assignments: options.assignments, faults: faults, isInRun: isTopologyOfRun)
     let read = try TopologyFile(path: topologyPath).read(overriding: options.assignments, faults: faults)
-    // The terms follow from the file alone: a site that joins now does not know how the run began.
-    try require(
-      !beganUnsigned || read.continuingUnsigned == nil,
-      "\(topologyPath): the run began without signatures, and this topology would turn them on. To continue as "
-        + "before, all sites write quorum: {signatures: false} into their topology; with true, they sign from now on")
     let topology = try consent.permit(read, from: topologyPath)
     let terms = try Terms(of: topology, at: topologyPath)
     let nodes = try topology.nodes(ofSite: site)
@@ -48,7 +43,7 @@ extension RunLaunch {
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),
         "\(topologyPath): \(node) has already signed vectors of the run \(topology.runName), and signing its steps "
           + "again would look like an attack. Continue that run with byzsgd resume. For a new run, all sites write a "
-          + "new name into their topology, as in quorum: {signatures: another-name}, and compare the terms again")
+          + "new id into their topology, as in run_id: second-run, and compare the terms again")
     }
   }
 }

@@ -34,8 +34,6 @@ struct RunLaunch {
 
   var isResuming: Bool { previous != nil }
 
-  var beganUnsigned: Bool { previous?.topology.settings.areVectorsSigned == false }
-
   /// Whether the topology is in a run directory, which may come from another user.
   var isTopologyOfRun: Bool {
     guard let previous else { return false }
@@ -70,21 +68,14 @@ struct RunLaunch {
       // The run's own topology always states a cooldown, even the default one.
       if topologyPath == previous.directory.topology { assignments.insert(previous.topology.continuedCooldown, at: 0) }
     }
-    // A run from before agreed inputs has no such field.
-    if let previous, !previous.topology.agreesOnInputs, site == nil || isTopologyOfRun {
-      defaults.append("quorum.agreement=false")
-    }
     // Files beside the topology of a resumed run must not run: it may come from another user.
     var topology = try options.code.prepare(
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
-      assuming: defaults)
-    // With Slurm, all nodes get keys later.
-    if shell == .slurm { topology = topology.resolvingSignatures(withKeys: true) }
-    if beganUnsigned { topology = topology.continuingUnsigned ?? topology }
-    // Each execution signs under a new name.
+      assuming: defaults, expectsKeys: shell == .slurm)
+    // Each execution signs under a new id.
     if site == nil, topology.settings.areVectorsSigned {
-      topology.settings.signatures = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
+      topology.runID = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     }
     if let previous, site == nil, let model = topology.model.python {
       topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
@@ -200,7 +191,7 @@ struct RunLaunch {
       return try checkingUsage { try .find(for: topologyPath, resuming: previous?.directory) }
     }
     let named = options.hosts.keyDirectory(for: topologyPath)
-    // The link in a run directory of an earlier version is about to be removed.
+    // A link to keys in the run directory is about to be removed.
     let isInRun = previous.map { named.path.isBeneath($0.directory.path) } ?? false
     return isInRun ? KeyDirectory(path: URL(filePath: named.path).resolvingSymlinksInPath().path) : named
   }

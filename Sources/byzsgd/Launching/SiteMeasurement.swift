@@ -47,7 +47,7 @@ struct SiteMeasurement {
       try work()
       return true
     } catch {
-      note("warning: \(consequence): \(error.inWords.harmless(atMost: 4_000))")
+      note("warning: \(consequence): \(error.inWords.sanitized(atMost: 4_000))")
       return false
     }
   }

@@ -60,7 +60,7 @@ struct RemoteShellOptions: ParsableArguments {
     options.hostDirectory = hostDirectory ?? previous?.hostDirectory
     try require(
       options.hostDirectory == record.parent,
-      record.parent.map { "the run was launched with --host-directory \($0.harmless.shellQuoted); pass that again" }
+      record.parent.map { "the run was launched with --host-directory \($0.sanitized.shellQuoted); pass that again" }
         ?? "--host-directory: the run is in the home directories of its hosts, and cannot be moved; omit the option")
     return options
   }

@@ -47,7 +47,7 @@ struct ModelChoice: ParsableArguments {
     let model = try found?.model ?? directory.medianModel(in: topology)
     warn(found?.warnings ?? [])
     warn(directory.collectionWarnings(in: topology, lastModelAt: found?.ranked == nil ? model.step : nil))
-    let measured = found?.ranked.map { ", where they measured \($0.valueText.harmless)" } ?? ""
+    let measured = found?.ranked.map { ", where they measured \($0.valueText.sanitized)" } ?? ""
     return Model(
       parameters: model.parameters, step: model.step,
       origin: "the median of \(model.servers.count) servers' models after step \(model.step)\(measured)")
@@ -69,12 +69,12 @@ extension ModelChoice.Model {
     }
     let view = site.map { "the view of site \($0.shown()): " } ?? ""
     let source = isWorker ? "the model that \(model.node) got from a quorum of servers" : "the model of \(model.node)"
-    let measured = model.ranked.map { ", where it measured \($0.valueText.harmless) on its validation data" } ?? ""
+    let measured = model.ranked.map { ", where it measured \($0.valueText.sanitized) on its validation data" } ?? ""
     self.init(
       parameters: model.parameters, step: model.step, origin: "\(view)\(source) after step \(model.step)\(measured)")
   }
 }
 
 private func warn(_ warnings: [String]) {
-  for warning in warnings { note("warning: \(warning.harmless(atMost: 4_000))") }
+  for warning in warnings { note("warning: \(warning.sanitized(atMost: 4_000))") }
 }

@@ -12,8 +12,8 @@ private struct Claiming: AggregationRule {
   var specification: AggregationSpecification { rule.specification }
   func violation(inputs count: Int, tolerating f: Int) -> String? { rule.violation(inputs: count, tolerating: f) }
   func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee { claim }
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    rule.aggregate(inputs, tolerating: f, in: round)
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    rule.aggregate(inputs, tolerating: f, in: context)
   }
 }
 

@@ -44,8 +44,8 @@ extension FuzzTarget {
       case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _):
         let isHalf = payload.count != 4 * Run.dimension
         try demand(isHalf ? holdsHalf(payload, vector) : holds(payload, vector), "the payload is not \(vector)")
-      case .digest(_, _, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
-      case .ballot(let ballot): try demand(ballot.bytes.elementsEqual(payload), "the payload is not \(ballot)")
+      case .hash(_, _, let digest): try demand(digest.bytes.elementsEqual(payload), "the payload is not \(digest)")
+      case .agreement(let message): try demand(message.bytes.elementsEqual(payload), "the payload is not \(message)")
       case .resumption(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .generation(let vote): try demand(vote.bytes.elementsEqual(payload), "the payload is not \(vote)")
       case .statements(_, let statements):
@@ -81,7 +81,7 @@ private enum Run {
   static let quorums = Quorums(servers: (5, 1), workers: (7, 2))
   static let single = codec(.float32)
   static let half = codec(.bfloat16)
-  static let signed = codec(.float32, signatures: "a-run")
+  static let signed = codec(.float32, isSigned: true)
 
   /// All kinds of messages, in both precisions.
   static func frames() -> [[UInt8]] {
@@ -95,8 +95,8 @@ private enum Run {
       switch message {
       case .vector, .input: return [[8] + header + payload, [12] + header + half]
       case .forwarded: return [[40] + header + payload]
-      case .digest(_, _, let digest): return [[8] + header + digest.bytes]
-      case .ballot(let ballot): return [[8] + header + ballot.bytes]
+      case .hash(_, _, let digest): return [[8] + header + digest.bytes]
+      case .agreement(let message): return [[8] + header + message.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .generation(let vote): return [[8] + header + vote.bytes]
       case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
@@ -115,10 +115,10 @@ private enum Run {
     return VectorKind.allCases.flatMap { kind in
       let (sender, asker) = kind.sender == .worker ? (worker, server) : (server, kind == .model ? worker : server)
       return frames(sender, .vector(kind, step: 3, vector)) + frames(asker, .request(kind, step: 99))
-    } + frames(server, .digest(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
+    } + frames(server, .hash(.model, step: 5, Statement.Hash(digest))) + frames(worker, .left(step: 5))
       + frames(worker, .done)
-      + frames(server, .counts(counts)) + ballots.flatMap { frames(server, .ballot($0)) }
-      + frames(server, .input(InputInstance(.momentum, step: 3), vector, of: .worker(6)))
+      + frames(server, .counts(counts)) + messages.flatMap { frames(server, .agreement($0)) }
+      + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
       + frames(server, .resumption(ResumeVote(saved: [3, 50], ready: [3], isWaiting: true)))
       + frames(signed.with(node: .worker(2)), .forwarded(.model, step: 3, vector, of: .server(1)))
@@ -129,14 +129,14 @@ private enum Run {
   }
 
   /// One with relays and a request, and one of a gather that compares memories.
-  private static var ballots: [InputBallot] {
+  private static var messages: [AgreementMessage] {
     let hash = Statement.Hash(SIMD4(1, 2, 3, 4))
-    let view: InputView = [.hash(hash), .convicted] + Array(repeating: .empty, count: 5)
-    var ofStep = InputBallot(InputInstance(.momentum, step: 3))
+    let view: HashVector = [.hash(hash), .convicted] + Array(repeating: .empty, count: 5)
+    var ofStep = AgreementMessage(InstanceID(.momentum, step: 3))
     ofStep.rounds = [[view], [view, nil, view, view, nil]]
     ofStep.decision = view
-    ofStep.requests = [InputBallot.Request(slot: 0, holder: 2)]
-    var ofGather = InputBallot(InputInstance(.gatherModel, step: 9))
+    ofStep.requests = [AgreementMessage.Request(slot: 0, holder: 2)]
+    var ofGather = AgreementMessage(InstanceID(.gatherModel, step: 9))
     ofGather.announced = view + [.empty, .empty, .empty]
     ofGather.memory = hash
     ofGather.isWaiting = true
@@ -155,16 +155,16 @@ private enum Run {
     }
   }
 
-  private static func codec(_ precision: Precision, signatures: String? = nil) -> Codec {
-    Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration(precision, signatures: signatures))
+  private static func codec(_ precision: Precision, isSigned: Bool = false) -> Codec {
+    Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration(precision, isSigned: isSigned))
   }
 
-  private static func configuration(_ precision: Precision, signatures: String? = nil) -> ProtocolConfiguration {
+  private static func configuration(_ precision: Precision, isSigned: Bool = false) -> ProtocolConfiguration {
     var training = TrainingParameters(
       steps: steps, gatherEvery: 10, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
-    var settings = ProtocolSettings(signatures: signatures)
-    settings.agreesOnInputs = true
+    var settings = ProtocolSettings(areVectorsSigned: isSigned)
+    settings.wantsAgreement = true
     settings.memoryCheckEvery = 10
     return ProtocolConfiguration(
       quorums: quorums, training: training, settings: settings, rule: MinimumDiameterAveraging(), dimension: dimension)

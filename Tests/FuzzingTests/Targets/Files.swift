@@ -39,7 +39,9 @@ extension FuzzTarget {
         "export_version": "2", "seed": "1", "common": StrictJSON.texts(tensors.map(\.name)).written, "added": "[]",
         "columns": #"[["age"]]"#, "classes": #"["\u001b"]"#, "frozen:body": "[0.5, 1e-05]",
       ]
-      return try [[:], exported].map { notes in try written { try Safetensors.write([part], notes: notes, to: $0) } }
+      return try [[:], exported].map { metadata in
+        try written { try Safetensors.write([part], metadata: metadata, to: $0) }
+      }
     }
   ) { input in
     guard let file = try? Safetensors.File(Data(input), path: "model") else { return }

@@ -5,7 +5,6 @@ model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
   mode: synchronous
   pull: certified
-  lipschitz_batch: own
   steps: 16
   batch: 1
   local_steps: 1

@@ -93,9 +93,9 @@ struct BuggyMachine: Machine {
       let others = [sender] + peers.filter { $0.role == sender.role }
       let credited = others.first { seen.insert(Sighting(kind: kind, step: step, sender: $0)).inserted }
       return [.received(.vector(kind, step: step, vector), from: credited ?? sender, signed: signed)]
-    case (.uncheckedNames, .received(.vector(.model, let step, let model), _, _)):
+    case (.uncheckedHashes, .received(.vector(.model, let step, let model), _, _)):
       lastModel = (step, model)
-    case (.uncheckedNames, .received(.digest(.model, let step, _), let sender, _)):
+    case (.uncheckedHashes, .received(.hash(.model, let step, _), let sender, _)):
       guard let lastModel, lastModel.step == step else { break }
       return [.received(.vector(.model, step: step, lastModel.vector), from: sender)]
     case (.majorityOfModels, .received(let message, let sender, _)) where id.role == .worker:

@@ -76,7 +76,7 @@ enum PlantedBug: String, CaseIterable, Sendable {
   /// A worker goes on once a majority of the servers has sent or named a model.
   case majorityOfModels = "majority-of-models"
   /// A hash counts as any model of its step that the worker has.
-  case uncheckedNames = "unchecked-names"
+  case uncheckedHashes = "unchecked-hashes"
   /// Servers never compare the memories of their rules.
   case unrepairedMemory = "unrepaired-memory"
 }
@@ -88,8 +88,8 @@ extension PlantedBug {
     switch self {
     case .oneRetainedStep: hooks.configure = { $0.settings.retainedSteps = 1 }
     case .noLingering: hooks.configure = { $0.settings.lingerMilliseconds = 0 }
-    case .minorityCatchUp: hooks.configure = { $0.adoptionQuorum = $0.quorums.servers.byzantine + 1 }
-    case .lateCatchUp: hooks.configure = { $0.toleratedLag = $0.settings.retainedSteps }
+    case .minorityCatchUp: hooks.configure = { $0.hooks.adoptionQuorum = $0.quorums.servers.byzantine + 1 }
+    case .lateCatchUp: hooks.configure = { $0.hooks.toleratedLag = $0.settings.retainedSteps }
     case .noHonestMajority:
       hooks.configure = { configuration in
         let servers = configuration.quorums.servers
@@ -105,10 +105,10 @@ extension PlantedBug {
         disk.promised?.generations = GenerationRecord()
         disk.reserved?.generation = 0
       }
-    case .hastyGeneration: hooks.configure = { $0.generationQuorum = $0.quorums.servers.byzantine }
+    case .hastyGeneration: hooks.configure = { $0.hooks.generationQuorum = $0.quorums.servers.byzantine }
     case .shortDeadlines: hooks.configure = { $0.settings.delay.milliseconds = 0 }
     case .shortGrace: hooks.configure = { $0.settings.graceMilliseconds = min($0.settings.graceMilliseconds, 12) }
-    case .hastyAdoption: hooks.configure = { $0.awaitsDecisions = false }
+    case .hastyAdoption: hooks.configure = { $0.hooks.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false

@@ -57,7 +57,7 @@ import Testing
     Case(.shortGrace, .agreement, seed: 6_045, steps: 14, .agreeing),
     Case(.hastyAdoption, .agreement, seed: 5_056, steps: 20, .agreeing),
     Case(.majorityOfModels, .quorum, seed: 5_000, steps: 12, .agreeing),
-    Case(.uncheckedNames, .range, seed: 5_007, steps: 12, .agreeing),
+    Case(.uncheckedHashes, .range, seed: 5_007, steps: 12, .agreeing),
     Case(.unrepairedMemory, .agreement, seed: 5_006, steps: 60, .agreeing),
   ]
 

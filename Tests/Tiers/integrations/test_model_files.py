@@ -41,9 +41,7 @@ def printed_hashes(output):
 def official_hashes(path):
     """The hashes that the reference defines, of what the official library reads."""
     with safetensors.safe_open(path, "np") as file:
-        notes = file.metadata()
-    if "export_version" not in notes:
-        return []
+        metadata = file.metadata()
     tensors = dict(safetensors.deserialize(pathlib.Path(path).read_bytes()))
 
     def texts(*values):
@@ -51,24 +49,25 @@ def official_hashes(path):
 
     def hash_of(names):
         state = hashlib.blake2b(b"\xff" * 4, digest_size=32)
-        for key in sorted(notes.keys() - {"added", "crc32"}):
-            state.update(texts("metadata", key, notes[key]))
+        for key in sorted(metadata.keys() - {"added", "crc32"}):
+            state.update(texts("metadata", key, metadata[key]))
         for name in sorted(names):
             tensor = tensors[name]
             state.update(texts("tensor", name, tensor["dtype"], str(tensor["shape"])) + bytes(tensor["data"]))
         return state.hexdigest()
 
-    return [hash_of(json.loads(notes["common"]))] + ([hash_of(tensors)] if json.loads(notes["added"]) else [])
+    return [hash_of(json.loads(metadata["common"]))] + ([hash_of(tensors)] if json.loads(metadata["added"]) else [])
 
 
 NUMBERS = torch.arange(4.0).numpy().tobytes()
 TENSORS = (
     b'"a":{"dtype":"F32","shape":[2,1],"data_offsets":[0,8]},"b":{"dtype":"F32","shape":[2],"data_offsets":[8,16]}'
 )
-OLD = b'{"__metadata__":{"seed":"1","frozen:c":"[1.0, 1e-05]","local:d":"[0.0]"},' + TENSORS + b"}"
-LISTS = rb'"common":"[\"a\",\"b\"]","added":"[\"c\"]","columns":"[[\"age\"]]","classes":"[\"ill\",\"well\"]",'
+LISTS = rb'"common":"[\"a\",\"b\"]","added":"[]","columns":"[[\"age\"]]","classes":"[\"ill\",\"well\"]",'
+SAMPLES = b'"frozen:c":"[1.0, 1e-05]","local:d":"[0.0]"'
+PLAIN = b'{"__metadata__":{"export_version":"2",' + LISTS + b'"seed":"1",' + SAMPLES + b"}," + TENSORS + b"}"
 MASK = b',"c":{"dtype":"BOOL","shape":[2],"data_offsets":[16,18]}}'
-NEW = OLD.replace(b'"seed"', b'"export_version":"2",' + LISTS + b'"seed"')[:-1] + MASK
+EXTENDED = PLAIN.replace(b"[]", rb"[\"c\"]")[:-1] + MASK
 EMPTY = b':{"dtype":"F32","shape":[0],"data_offsets":[0,0]},'
 # Pieces of text on which parsers are known to differ.
 PIECES = [
@@ -100,18 +99,18 @@ def verdict_of_all_readers(header, numbers):
 @pytest.mark.parametrize(
     "header, numbers, reason",
     [
-        (OLD.replace(b'"b"', rb'"\u0061"'), NUMBERS, "has 'a' twice"),
-        (OLD.replace(b'"seed"', b'"seed":"2","seed"'), NUMBERS, "has 'seed' twice"),
-        (OLD.replace(b'"b"', b'"c"'), NUMBERS, "gives the tensor 'c' two roles"),
-        (OLD.replace(b"[8,16]", b"[0,8]"), NUMBERS[:8], "does not start at the end"),
-        (OLD.replace(b'"seed"', b'"crc32":"0","seed"'), NUMBERS, "damaged"),
-        (OLD.replace(b'"seed"', b'"node":"server-0","seed"'), NUMBERS, "convert it"),
-        (OLD.replace(b"F32", b"I32"), NUMBERS, "is not F32"),
-        (OLD, NUMBERS + b"\0", "follows its last tensor"),
-        (OLD, b"\xff" * 16, "finite"),
-        (NEW, NUMBERS + b"\2\0", "neither 0 nor 1"),
-        (NEW.replace(rb"[\"c\"]", b"[]"), NUMBERS + b"\1\0", "does not declare its tensor 'c'"),
-        (NEW.replace(b'"export_version":"2",', b""), NUMBERS + b"\1\0", "of its metadata"),
+        (PLAIN.replace(b'"b"', rb'"\u0061"'), NUMBERS, "has 'a' twice"),
+        (PLAIN.replace(b'"seed"', b'"seed":"2","seed"'), NUMBERS, "has 'seed' twice"),
+        (PLAIN.replace(b"frozen:c", b"frozen:b"), NUMBERS, "gives the tensor 'b' two roles"),
+        (PLAIN.replace(b"[8,16]", b"[0,8]"), NUMBERS[:8], "does not start at the end"),
+        (PLAIN.replace(b'"seed"', b'"crc32":"0","seed"'), NUMBERS, "damaged"),
+        (PLAIN.replace(b'"seed"', b'"node":"server-0","seed"'), NUMBERS, "convert it"),
+        (PLAIN.replace(b"F32", b"I32"), NUMBERS, "is not F32"),
+        (PLAIN, NUMBERS + b"\0", "follows its last tensor"),
+        (PLAIN, b"\xff" * 16, "finite"),
+        (EXTENDED, NUMBERS + b"\2\0", "neither 0 nor 1"),
+        (EXTENDED.replace(rb"[\"c\"]", b"[]"), NUMBERS + b"\1\0", "does not declare its tensor 'c'"),
+        (EXTENDED.replace(b'"export_version":"2",', b""), NUMBERS + b"\1\0", "no export_version"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -121,7 +120,8 @@ def test_both_readers_give_the_reason(header, numbers, reason):
 
 
 def test_two_spellings_of_an_accent_are_two_names():
-    header = rb'{"\u00e9"' + EMPTY + rb'"e\u0301"' + EMPTY + OLD[1:]
+    header = rb'{"\u00e9"' + EMPTY + rb'"e\u0301"' + EMPTY + PLAIN[1:]
+    header = header.replace(b'"common":"[', rb'"common":"[\"\u00e9\",\"e\u0301\",')
     checksum = b'"crc32":"%x","seed"' % zlib.crc32(NUMBERS)
     assert verdict_of_all_readers(header.replace(b'"seed"', checksum), NUMBERS) is None
 
@@ -130,7 +130,7 @@ def test_the_readers_agree_on_forged_files():
     accepted = 0
     for seed in range(FORGERIES):
         draw = random.Random(seed)
-        header, numbers = draw.choice([(OLD, NUMBERS), (NEW, NUMBERS + b"\1\0")])
+        header, numbers = draw.choice([(PLAIN, NUMBERS), (EXTENDED, NUMBERS + b"\1\0")])
         # Most changes of the syntax are invalid, so names and numbers are changed more often.
         pattern = draw.choice([rb"\w+|.", rb"[0-9.]+", rb"\b([a-d]|age|ill)\b", rb"\b([a-d]|age|ill)\b"])
         start, end = draw.choice(list(re.finditer(pattern, header))).span()
@@ -166,9 +166,9 @@ def test_a_model_passes_from_a_file_through_a_run_to_another_site():
     pathlib.Path("run.yaml").write_text(topology + "initial_model: first.safetensors\n")
     first = {"0.weight": torch.eye(4), "0.bias": torch.zeros(4), "1.weight": torch.eye(4), "1.bias": torch.zeros(4)}
     first |= {"3.weight": torch.tensor([[-5.0, 0, 0, 0], [5, 0, 0, 0]]), "3.bias": torch.zeros(2)}
-    notes = {"export_version": 2, "seed": 9, "common": list(first), "added": []}
-    notes |= {"columns": [["z", "y", "x", "w"]], "classes": ["well", "ill"]}
-    safetensors.torch.save_file(first, "first.safetensors", {key: json.dumps(value) for key, value in notes.items()})
+    metadata = {"export_version": 2, "seed": 9, "common": list(first), "added": []}
+    metadata |= {"columns": [["z", "y", "x", "w"]], "classes": ["well", "ill"]}
+    safetensors.torch.save_file(first, "first.safetensors", {key: json.dumps(value) for key, value in metadata.items()})
     command("launch run.yaml --run-directory run")
     assert "choose another name" in command("export run first.safetensors", status=64)
     common = command("export run common.safetensors")

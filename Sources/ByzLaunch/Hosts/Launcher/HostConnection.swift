@@ -171,7 +171,7 @@ extension HostConnection {
     case .piece(let node, let file, let offset): try files.write(bytes, node: node, file: file, offset: offset)
     case .status(let status): self.status = status
     case .refused(let reason):
-      let lines = reason.split(separator: "\n").prefix(10).map { String($0).harmless }
+      let lines = reason.split(separator: "\n").prefix(10).map { String($0).sanitized }
       end(as: .refused(lines.joined(separator: "\n")))
     }
   }

@@ -69,10 +69,10 @@ struct HostFiles {
   /// Appends `bytes` to the file `file` of the node `name`, or replaces it.
   mutating func write(_ bytes: [UInt8], node name: String, file: String, offset: Int) throws(Failure) {
     guard let node = NodeID(name), nodes.contains(node) else {
-      throw Failure(description: "it sent a file of node '\(name.harmless)', which does not run there")
+      throw Failure(description: "it sent a file of node '\(name.sanitized)', which does not run there")
     }
     guard let kind = kind(of: file) else {
-      throw Failure(description: "it sent a file '\(file.harmless)' of \(node), which nodes do not write")
+      throw Failure(description: "it sent a file '\(file.sanitized)' of \(node), which nodes do not write")
     }
     // Programs load private files if the run is resumed here, so these must not come from an untrusted host.
     guard !kind.isPrivate, !kind.isLarge || node.role == .server else {

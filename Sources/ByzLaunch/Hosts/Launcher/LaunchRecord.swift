@@ -101,7 +101,7 @@ package struct LaunchRecord: Codable {
     }
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false)
     let isDirectory = parts.count == 2 && parts[0] == Self.runs && RemoteHost.isFileName(parts[1])
-    return isDirectory ? nil : "its directory '\(directory.harmless)' is not in \(Self.runs)"
+    return isDirectory ? nil : "its directory '\(directory.sanitized)' is not in \(Self.runs)"
   }
 }
 

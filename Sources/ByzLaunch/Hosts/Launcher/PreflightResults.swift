@@ -43,7 +43,7 @@ package struct PreflightResults: CustomStringConvertible {
         report.isComplete
         ? "ready" : "no error in \(PreflightReport.maxMilliseconds / 1000) s; the preflight check was cut short"
       for (index, text) in (report.allProblems.isEmpty ? [state] : report.shownProblems).enumerated() {
-        rows.append((index == 0 ? [host.name, report.python?.harmless ?? ""] : ["", ""]) + [text])
+        rows.append((index == 0 ? [host.name, report.python?.sanitized ?? ""] : ["", ""]) + [text])
       }
     }
     rows += unreachable.map { [$0.host.name, "", "unreachable: \($0.reason)"] }
@@ -52,5 +52,5 @@ package struct PreflightResults: CustomStringConvertible {
 }
 
 extension PreflightReport {
-  fileprivate var shownProblems: [String] { allProblems.prefix(10).map { $0.harmless(atMost: 1000) } }
+  fileprivate var shownProblems: [String] { allProblems.prefix(10).map { $0.sanitized(atMost: 1000) } }
 }

@@ -138,7 +138,7 @@ extension RemoteNodes {
     let rest = hosts.filter { $0.view.mayRun && !isFetched($0) && !machine.isLost($0.view, at: now) }
     if machine.hosts.contains(where: \.lacksFiles) {
       display.show(
-        "the run is missing in \(record.path.harmless) on \(self.names(where: \.lacksFiles)); is it mounted?")
+        "the run is missing in \(record.path.sanitized) on \(self.names(where: \.lacksFiles)); is it mounted?")
     }
     guard !rest.isEmpty else { return }
     let names = rest.map(\.contact.host.name).joined(separator: ", ")
@@ -213,6 +213,6 @@ extension RemoteNodes {
       description:
         "nothing was removed: \(holders) may have the only copies of a model"
         + "\(copies.modelStep.map { " after step \($0)" } ?? ""); repeat this command when these hosts can send them, "
-        + "or delete \(record.path.harmless) on the hosts yourself")
+        + "or delete \(record.path.sanitized) on the hosts yourself")
   }
 }

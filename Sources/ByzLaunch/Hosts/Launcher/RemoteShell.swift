@@ -48,10 +48,10 @@ package enum RemoteShell: Equatable {
   func shownCommand(_ arguments: [String], on host: String) -> String {
     let command = command(arguments, on: host)
     switch self {
-    case .ssh(let ssh): return ([ssh] + command.dropFirst(4).map(\.shellQuoted)).joined(separator: " ").harmless
+    case .ssh(let ssh): return ([ssh] + command.dropFirst(4).map(\.shellQuoted)).joined(separator: " ").sanitized
     case .slurm(let options):
       let parts = [Self.srun, "--nodelist=\(host)", options].filter { !$0.isEmpty } + arguments.map(\.shellQuoted)
-      return parts.joined(separator: " ").harmless
+      return parts.joined(separator: " ").sanitized
     }
   }
 }

@@ -39,7 +39,7 @@ package struct Allocation {
     }
     let names = try Self.scontrol("show", "hostnames", list).split(whereSeparator: \.isWhitespace).map(String.init)
     guard !names.isEmpty else {
-      throw Failure(description: "scontrol shows no hosts for the allocation '\(list.harmless)'")
+      throw Failure(description: "scontrol shows no hosts for the allocation '\(list.sanitized)'")
     }
     hosts = try names.map { Host(name: $0, address: try Self.address(of: $0)) }
   }
@@ -49,7 +49,7 @@ package struct Allocation {
     let key = "NodeAddr="
     guard let word = text.split(whereSeparator: \.isWhitespace).first(where: { $0.hasPrefix(key) }),
       word.count > key.count
-    else { throw Failure(description: "scontrol show node \(name.harmless) printed no NodeAddr") }
+    else { throw Failure(description: "scontrol show node \(name.sanitized) printed no NodeAddr") }
     return String(word.dropFirst(key.count))
   }
 
@@ -63,7 +63,7 @@ package struct Allocation {
     let data = try output.fileHandleForReading.readToEnd() ?? Data()
     process.waitUntilExit()
     guard process.terminationReason == .exit, process.terminationStatus == 0 else {
-      throw Failure(description: "scontrol \(arguments.joined(separator: " ").harmless) failed")
+      throw Failure(description: "scontrol \(arguments.joined(separator: " ").sanitized) failed")
     }
     return String(decoding: data, as: UTF8.self)
   }

@@ -73,7 +73,7 @@ package struct Upload {
       let target = URL(filePath: file.path).resolvingSymlinksInPath().lastPathComponent
       if LocalModules.isModule(target) || target.contains(".so.") { continue }
       throw Failure(
-        description: "\(RunDirectory.shown(file.path).harmless) is a link to \(target.harmless), which is not a "
+        description: "\(RunDirectory.shown(file.path).sanitized) is a link to \(target.sanitized), which is not a "
           + "module; remove the link, or replace it by a copy if all hosts may read that file")
     }
     // A site with a privacy limit sends only code. Not even `launch.files` adds to that, since a partner may have
@@ -127,7 +127,7 @@ package struct Upload {
   }
 
   private static func table(of files: [PythonNeeds.File], atMost maxCount: Int) -> String {
-    let rows = files.prefix(maxCount).map { [size($0.bytes), RunDirectory.shown($0.path).harmless] }
+    let rows = files.prefix(maxCount).map { [size($0.bytes), RunDirectory.shown($0.path).sanitized] }
     let table = TextTable(rows) { $0 == 0 ? .right : .left }
     let rest = files.count > maxCount ? ["  and \(files.count - maxCount) more"] : []
     return (table.lines + rest).joined(separator: "\n")
@@ -150,7 +150,7 @@ extension Upload {
       namedIn: errors, of: sources,
       patterns: topology.launch.files ?? [], data: data.compactMap(\.self))
     guard let names, !names.isEmpty else { return nil }
-    return "named in a host's error, but not sent: \(names.joined(separator: ", ").harmless); add to launch.files "
+    return "named in a host's error, but not sent: \(names.joined(separator: ", ").sanitized); add to launch.files "
       + "what all hosts need and may read. Put private data on their own hosts, and name their directory in data.path"
   }
 }

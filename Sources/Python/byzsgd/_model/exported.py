@@ -128,26 +128,24 @@ def read(path: str | os.PathLike[str]) -> ExportedFile:
         raise ProgramError(f"{path} is not a valid model file: {error}") from None
 
 
-def checked(path: str | os.PathLike[str], tensors: dict[str, torch.Tensor], notes: dict[str, str]) -> ExportedFile:
-    if "node" in notes:
+def checked(path: str | os.PathLike[str], tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> ExportedFile:
+    if "node" in metadata:
         raise Malformed("it is a file of one node; convert it with byzsgd export RUN FILE --node ID")
-    version = notes.pop("export_version", None)
-    if version not in (None, VERSION):
+    version = metadata.pop("export_version", None)
+    if version is None:
+        raise Malformed("it has no export_version; write it with byzsgd export RUN FILE")
+    if version != VERSION:
         raise Malformed(f"it has export_version {version!r:.200}; use the byzsgd that wrote it")
-    seed = notes.pop("seed", "")
+    seed = metadata.pop("seed", "")
     if not re.fullmatch("0|[1-9][0-9]{0,18}", seed) or int(seed) >= 2**63:
         raise invalid("seed")
-    # A file of the old format has no version and no lists.
-    common = set(tensors)
-    added = set()
-    if version:
-        # Only `byzsgd verify` has the keys to check it.
-        notes.pop("certificate", None)
-        common = set(take("common", notes, are_distinct_texts))
-        added = set(take("added", notes, are_distinct_texts))
-        take("classes", notes, are_distinct_texts)
-        take("columns", notes, lambda tables: isinstance(tables, list) and all(map(safetensors.are_texts, tables)))
-    noted = {key: noted_samples(key, text) for key, text in notes.items()}
+    # Only `byzsgd verify` has the keys to check it.
+    metadata.pop("certificate", None)
+    common = set(take("common", metadata, are_distinct_texts))
+    added = set(take("added", metadata, are_distinct_texts))
+    take("classes", metadata, are_distinct_texts)
+    take("columns", metadata, lambda tables: isinstance(tables, list) and all(map(safetensors.are_texts, tables)))
+    noted = {key: noted_samples(key, text) for key, text in metadata.items()}
     frozen = {key.removeprefix(FROZEN_PREFIX): noted[key] for key in noted if key.startswith(FROZEN_PREFIX)}
     local = {key.removeprefix(LOCAL_PREFIX) for key in noted if key.startswith(LOCAL_PREFIX)}
     if names := tensors.keys() - common - added:
@@ -168,10 +166,10 @@ def invalid(key: str) -> Malformed:
     return Malformed(f"the entry {key!r:.200} of its metadata is missing, or is not one that byzsgd export writes")
 
 
-def take(key: str, notes: dict[str, str], is_valid: Callable[[Any], bool]) -> Any:
+def take(key: str, metadata: dict[str, str], is_valid: Callable[[Any], bool]) -> Any:
     """Removes a note that contains JSON, and returns its value."""
     try:
-        value = safetensors.strict_json(notes.pop(key, "").encode())
+        value = safetensors.strict_json(metadata.pop(key, "").encode())
     except Malformed:
         raise invalid(key) from None
     if not is_valid(value):

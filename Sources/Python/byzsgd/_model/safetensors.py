@@ -43,9 +43,9 @@ class NotKept(ValueError):
     """An optimizer's state that a safetensors file cannot contain."""
 
 
-def write(file: BinaryIO, tensors: dict[str, torch.Tensor], notes: dict[str, str]) -> None:
-    """Writes `tensors` and `notes`, which are texts, both by name."""
-    header: dict[str, Any] = {"__metadata__": notes}
+def write(file: BinaryIO, tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> None:
+    """Writes `tensors` and `metadata`, which are texts, both by name."""
+    header: dict[str, Any] = {"__metadata__": metadata}
     end = 0
     for name, tensor in tensors.items():
         start = end
@@ -60,7 +60,7 @@ def write(file: BinaryIO, tensors: dict[str, torch.Tensor], notes: dict[str, str
 
 
 def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
-    """Returns the tensors in an open file, and the notes without the checksum."""
+    """Returns the tensors in an open file, and the metadata without the checksum."""
     length = int.from_bytes(file.read(8), "little")
     size = os.fstat(file.fileno()).st_size - 8
     if size < 0 or length > min(size, MAX_HEADER):
@@ -69,8 +69,8 @@ def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], dict[str, str]]
     if not text.startswith(b"{"):
         raise Malformed("its header does not begin with {")
     header = strict_json(text)
-    notes = header.pop("__metadata__", {})
-    if not isinstance(notes, dict) or not are_texts([*header, *notes, *notes.values()]):
+    metadata = header.pop("__metadata__", {})
+    if not isinstance(metadata, dict) or not are_texts([*header, *metadata, *metadata.values()]):
         raise Malformed("its names or metadata are not texts")
     for name, tensor in header.items():
         if not is_tensor(tensor):
@@ -90,9 +90,9 @@ def read(file: BufferedReader) -> tuple[dict[str, torch.Tensor], dict[str, str]]
         checksum = zlib.crc32(memory, checksum)
         tensors[name] = elements(memory, header[name])
         end = stop
-    if notes.pop("crc32", None) not in (None, f"{checksum:x}"):
+    if metadata.pop("crc32", None) not in (None, f"{checksum:x}"):
         raise Malformed("it is damaged: its elements do not have the checksum that was written with them")
-    return tensors, notes
+    return tensors, metadata
 
 
 def strict_json(text: bytes) -> Any:
@@ -170,16 +170,16 @@ def write_state(file: BinaryIO, state: Any, limit: int) -> None:
             return ["dict", [[key, packed(item)] for key, item in value.items()]]
         raise NotKept(f"an object of type {type(value).__name__} cannot be saved")
 
-    notes = {"state": json.dumps(packed(state))}
+    metadata = {"state": json.dumps(packed(state))}
     size = sum(tensor.numel() * tensor.element_size() for tensor in tensors.values())
-    if size + len(notes["state"]) > limit:
+    if size + len(metadata["state"]) > limit:
         raise NotKept(f"{size} bytes are more than the maximum of {limit}")
-    write(file, tensors, notes)
+    write(file, tensors, metadata)
 
 
 def read_state(file: BufferedReader) -> Any:
     """Reads the result of `write_state`."""
-    tensors, notes = read(file)
+    tensors, metadata = read(file)
 
     def unpacked(value: Any) -> Any:
         if not isinstance(value, list):
@@ -194,6 +194,6 @@ def read_state(file: BufferedReader) -> Any:
         return {"list": list, "tuple": tuple}[kind](unpacked(item) for item in content)
 
     try:
-        return unpacked(json.loads(notes["state"]))
+        return unpacked(json.loads(metadata["state"]))
     except (ValueError, RecursionError, AttributeError, KeyError, TypeError):
         raise Malformed("it does not contain an optimizer's state") from None

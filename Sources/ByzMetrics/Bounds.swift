@@ -2,7 +2,7 @@ import ByzProtocol
 import ByzWorkload
 
 /// Checks of numbers and names from an untrusted host. What passes may be false, but it can be summed and shown.
-package enum Plausible {
+package enum Bounds {
   /// Larger than any count in a run, and small enough to sum over all nodes.
   private static let maxCount = 1 << 52
 

@@ -1,7 +1,7 @@
 import ByzText
 
-/// One agreement of the servers: on the momentums of a step, or on the models of the gather after it.
-public struct InputInstance: Hashable, Comparable, Sendable {
+/// Identifies one agreement. Servers hold one on the momentums of each step, and one on the models of each gather.
+public struct InstanceID: Hashable, Comparable, Sendable {
   /// `momentum` or `gatherModel`.
   public let kind: VectorKind
   public let step: Int
@@ -17,6 +17,10 @@ public struct InputInstance: Hashable, Comparable, Sendable {
   /// For how many steps beyond R servers keep inputs for each other: as many as take 4 MB for each sender.
   package static func extraSteps(dimension: Int) -> Int { min(maxExtraSteps, 1_000_000 / max(1, dimension)) }
 
+  func schedule(_ timer: AgreementTimer, after milliseconds: Int) -> Action {
+    .schedule(.inputs(self, timer), afterMilliseconds: milliseconds)
+  }
+
   /// Whether a server needs the decision of `left` first.
   public static func < (left: Self, right: Self) -> Bool {
     (left.step, left.kind.rawValue) < (right.step, right.kind.rawValue)
@@ -24,7 +28,7 @@ public struct InputInstance: Hashable, Comparable, Sendable {
 }
 
 /// What a server knows of one sender's vector.
-public enum InputEntry: Hashable, Sendable {
+public enum SlotEntry: Hashable, Sendable {
   case empty
   case hash(Statement.Hash)
   /// The sender is proven to have equivocated, and no vector of it had arrived.
@@ -33,13 +37,17 @@ public enum InputEntry: Hashable, Sendable {
   var isHash: Bool { if case .hash = self { true } else { false } }
 }
 
-/// An entry for each *slot*. The slots of a step are the positions of the workers, and those of a gather the positions
-/// of the servers. Where servers compare their rules' memories, a further slot for each server follows.
-public typealias InputView = [InputEntry]
+/// A set of vectors, given by their hashes. This is what servers announce, vote for and decide.
+///
+/// It has an entry for each *slot*. The slots of a step are the positions of the workers, and those of a gather the
+/// positions of the servers. Where servers compare their rules' memories, a further slot for each server follows.
+public typealias HashVector = [SlotEntry]
 
-/// All that a server has said in one instance so far. So a newer ballot can replace an older one that was not sent yet,
-/// and their order does not matter.
-public struct InputBallot: Hashable, Sendable {
+/// The message that servers exchange in an agreement: an announcement, a vote, relays, a decision and requests.
+///
+/// It repeats all that its sender has said in the instance so far. So a newer message can replace an older one that was
+/// not sent yet, and their order does not matter.
+public struct AgreementMessage: Hashable, Sendable {
   /// The sender lacks the decided vector of `slot`, and wants it from the server at the position `holder`.
   public struct Request: Hashable, Sendable {
     public let slot: Int
@@ -51,41 +59,41 @@ public struct InputBallot: Hashable, Sendable {
     }
   }
 
-  public var instance: InputInstance
+  public var instance: InstanceID
   /// The vectors that the sender holds; nil during its grace period.
-  public var announced: InputView?
+  public var announced: HashVector?
   /// The sender's vote, and then a table of relays for each further round.
   ///
   /// `rounds[0]` has one element. `rounds[r][p * n + k]` is what server k has told the sender in `rounds[r - 1][p]`, or
   /// nil if that did not arrive in time.
-  public var rounds: [[InputView?]] = []
-  public var decision: InputView?
+  public var rounds: [[HashVector?]] = []
+  public var decision: HashVector?
   /// The hash of the sender's rule memory, where servers compare them.
   public var memory: Statement.Hash?
   public var requests: [Request] = []
-  /// Whether the sender may have missed the receiver's ballot, and wants it again.
+  /// Whether the sender may have missed the receiver's message, and wants it again.
   public var isWaiting = false
 
-  /// A ballot that says nothing yet.
-  public init(_ instance: InputInstance) { self.instance = instance }
+  /// A message that says nothing yet.
+  public init(_ instance: InstanceID) { self.instance = instance }
 
-  public var vote: InputView? { rounds.first?.first ?? nil }
+  public var vote: HashVector? { rounds.first?.first ?? nil }
 
-  /// Whether all parts have the sizes that `shape` prescribes.
-  func fits(_ shape: InputShape) -> Bool {
-    func fits(_ view: InputView?) -> Bool { view == nil || view?.count == shape.slots }
-    return fits(announced) && fits(decision) && rounds.count <= shape.rounds && (rounds.isEmpty || vote != nil)
-      && rounds.indices.allSatisfy { rounds[$0].count == shape.relays(inRound: $0) && rounds[$0].allSatisfy(fits) }
-      && (memory == nil || shape.comparesMemory) && requests.count <= shape.maxRequests
-      && requests.allSatisfy { 0..<shape.senders ~= $0.slot && 0..<shape.servers ~= $0.holder }
+  /// Whether all parts have the sizes that `parameters` prescribes.
+  func fits(_ parameters: AgreementParameters) -> Bool {
+    func fits(_ hashes: HashVector?) -> Bool { hashes == nil || hashes?.count == parameters.slots }
+    return fits(announced) && fits(decision) && rounds.count <= parameters.rounds && (rounds.isEmpty || vote != nil)
+      && rounds.indices.allSatisfy { rounds[$0].count == parameters.relays(inRound: $0) && rounds[$0].allSatisfy(fits) }
+      && (memory == nil || parameters.comparesMemory) && requests.count <= parameters.maxRequests
+      && requests.allSatisfy { 0..<parameters.senders ~= $0.slot && 0..<parameters.servers ~= $0.holder }
   }
 }
 
-extension InputBallot: CustomStringConvertible {
-  /// Such as `ballot momentum 3: votes 1f 09 - x, relays`. A hash shows its first byte, and `x` is a conviction.
+extension AgreementMessage: CustomStringConvertible {
+  /// Such as `message momentum 3: votes 1f 09 - x, relays`. A hash shows its first byte, and `x` is a conviction.
   public var description: String {
-    func text(of view: InputView) -> String {
-      view.map { entry in
+    func text(of hashes: HashVector) -> String {
+      hashes.map { entry in
         if case .hash(let hash) = entry { [hash.bytes[0]].hexadecimal } else if entry == .empty { "-" } else { "x" }
       }.joined(separator: " ")
     }
@@ -96,7 +104,7 @@ extension InputBallot: CustomStringConvertible {
       decision.map { "decides \(text(of: $0))" }, isWaiting ? "waits" : nil,
     ]
     let asking = requests.map { "asks \($0.holder) for slot \($0.slot)" }
-    return "ballot \(instance.kind) \(instance.step): " + (parts.compactMap(\.self) + asking).joined(separator: ", ")
+    return "agreement \(instance.kind) \(instance.step): " + (parts.compactMap(\.self) + asking).joined(separator: ", ")
   }
 }
 
@@ -109,25 +117,25 @@ extension InputBallot: CustomStringConvertible {
 /// | 1 | 1 if the sender is waiting, else 0 |
 /// | 1 | the number of rounds |
 /// | 1 or 33 | the memory, as an entry |
-/// | | the announced view, the decision, and the views of all rounds |
+/// | | the announced hash vector, the decision, and the hash vectors of all rounds |
 /// | 8 each | the requests: slot and holder, little-endian |
 ///
-/// A view is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes for a
+/// A hash vector is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes for a
 /// hash, or 2 for a conviction.
-extension InputBallot {
+extension AgreementMessage {
   public var bytes: [UInt8] {
     var bytes: [UInt8] = [isWaiting ? 1 : 0, UInt8(clamping: rounds.count)]
-    func append(_ entry: InputEntry) {
+    func append(_ entry: SlotEntry) {
       switch entry {
       case .empty: bytes.append(0)
       case .hash(let hash): bytes += [1] + hash.bytes
       case .convicted: bytes.append(2)
       }
     }
-    append(memory.map(InputEntry.hash) ?? .empty)
-    for view in [announced, decision] + rounds.joined() {
-      bytes.append(view == nil ? 0 : 1)
-      view?.forEach(append)
+    append(memory.map(SlotEntry.hash) ?? .empty)
+    for hashes in [announced, decision] + rounds.joined() {
+      bytes.append(hashes == nil ? 0 : 1)
+      hashes?.forEach(append)
     }
     for number in requests.flatMap({ [$0.slot, $0.holder] }) {
       withUnsafeBytes(of: UInt32(clamping: number).littleEndian) { bytes += $0 }
@@ -137,35 +145,35 @@ extension InputBallot {
 
   /// The length of `bytes`.
   var byteCount: Int {
-    let views = [announced, decision] + rounds.joined()
-    let entries = views.compactMap(\.self).joined()
+    let hashVectors = [announced, decision] + rounds.joined()
+    let entries = hashVectors.compactMap(\.self).joined()
     let hashes = entries.count(where: \.isHash) + (memory == nil ? 0 : 1)
-    return 3 + views.count + entries.count + 32 * hashes + 8 * requests.count
+    return 3 + hashVectors.count + entries.count + 32 * hashes + 8 * requests.count
   }
 
-  /// Reads a ballot; nil if no server can send these bytes in `instance`.
-  public init?(_ bytes: UnsafeRawBufferPointer, of instance: InputInstance, in configuration: ProtocolConfiguration) {
-    guard let shape = configuration.shape(of: instance) else { return nil }
-    var reader = Reader(rest: bytes[...], slots: shape.slots)
+  /// Reads a message; nil if no server can send these bytes in `instance`.
+  public init?(_ bytes: UnsafeRawBufferPointer, of instance: InstanceID, in configuration: ProtocolConfiguration) {
+    guard let parameters = configuration.agreementParameters(of: instance) else { return nil }
+    var reader = Reader(rest: bytes[...], slots: parameters.slots)
     self.init(instance)
     do {
       isWaiting = try reader.number(upTo: 1) == 1
-      let roundCount = try reader.number(upTo: shape.rounds)
+      let roundCount = try reader.number(upTo: parameters.rounds)
       switch try reader.entry() {
       case .empty: break
       case .hash(let hash): memory = hash
       case .convicted: return nil
       }
-      announced = try reader.view()
-      decision = try reader.view()
-      rounds = try (0..<roundCount).map { try (0..<shape.relays(inRound: $0)).map { _ in try reader.view() } }
-      while !reader.rest.isEmpty, requests.count < shape.maxRequests {
+      announced = try reader.hashes()
+      decision = try reader.hashes()
+      rounds = try (0..<roundCount).map { try (0..<parameters.relays(inRound: $0)).map { _ in try reader.hashes() } }
+      while !reader.rest.isEmpty, requests.count < parameters.maxRequests {
         requests.append(Request(slot: try reader.word(), holder: try reader.word()))
       }
     } catch {
       return nil
     }
-    guard reader.rest.isEmpty, fits(shape) else { return nil }
+    guard reader.rest.isEmpty, fits(parameters) else { return nil }
   }
 
   private struct Reader {
@@ -188,7 +196,7 @@ extension InputBallot {
 
     mutating func word() throws -> Int { Int(UInt32(littleEndian: try take(4).loadUnaligned(as: UInt32.self))) }
 
-    mutating func entry() throws -> InputEntry {
+    mutating func entry() throws -> SlotEntry {
       switch try number(upTo: 2) {
       case 0: .empty
       case 1: .hash(Statement.Hash(at: try take(32)))
@@ -196,7 +204,7 @@ extension InputBallot {
       }
     }
 
-    mutating func view() throws -> InputView? {
+    mutating func hashes() throws -> HashVector? {
       try number(upTo: 1) == 0 ? nil : try (0..<slots).map { _ in try entry() }
     }
   }

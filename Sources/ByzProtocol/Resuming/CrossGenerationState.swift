@@ -4,7 +4,7 @@ import ByzAggregation
 ///
 /// Each generation has a new machine, which begins with the node's checkpoints and with this state. Everything else
 /// that the previous machine knew is gone. `GenerationMachine` owns the state.
-public struct LastingState: Sendable {
+public struct CrossGenerationState: Sendable {
   /// The part that also outlives the process, since `Action.promise` writes it to the disk. It belongs to one digest of
   /// the topology, and `byzsgd resume` begins without it.
   public struct Durable: Hashable, Sendable {

@@ -1,5 +1,11 @@
-/// The sizes and thresholds of one instance of `InputAgreement`.
-struct InputShape: Equatable {
+/// The sizes and thresholds of one `InputAgreement`. All servers derive them from the topology, so that they count
+/// votes alike, and can reject a message of another size.
+struct AgreementParameters {
+  /// For tests that no threshold can be lower: by how much each is reduced.
+  struct Hooks {
+    var inclusion = 0, fastQuorum = 0, rounds = 0
+  }
+
   /// n and f of the servers.
   let servers, byzantine: Int
   /// How many nodes may send a vector, and how many vectors a decision needs.
@@ -8,25 +14,17 @@ struct InputShape: Equatable {
   let maxFetched: Int
   /// Whether a slot for each server's memory follows those of the senders.
   let comparesMemory: Bool
-  /// tau: how many votes put an entry into the decision.
-  var inclusion: Int
-  /// c: how many votes decide at once if they are equal. Then tau of them are honest, and no other entry can have tau
-  /// votes.
-  var fastQuorum: Int
-  /// f + 1: the vote, and f rounds of relays.
-  var rounds: Int
+  var hooks = Hooks()
 
-  init(servers: Int, byzantine: Int, senders: Int, quorum: Int, maxFetched: Int = 1, comparesMemory: Bool = false) {
-    self.servers = servers
-    self.byzantine = byzantine
-    self.senders = senders
-    self.quorum = quorum
-    self.maxFetched = maxFetched
-    self.comparesMemory = comparesMemory
-    inclusion = min(servers - 2 * byzantine, (servers + 1) / 2)
-    fastQuorum = servers + byzantine + 1 - inclusion
-    rounds = byzantine + 1
-  }
+  /// tau: how many votes put an entry into the decision.
+  var inclusion: Int { min(servers - 2 * byzantine, (servers + 1) / 2) - hooks.inclusion }
+
+  /// c = n + f + 1 - tau: how many votes decide at once if they are equal. Then tau of them are honest, and no other
+  /// entry can have tau votes.
+  var fastQuorum: Int { max(3 * byzantine, servers / 2 + byzantine) + 1 - hooks.fastQuorum }
+
+  /// f + 1: the vote, and f rounds of relays.
+  var rounds: Int { byzantine + 1 - hooks.rounds }
 
   var slots: Int { senders + (comparesMemory ? servers : 0) }
 
@@ -36,41 +34,27 @@ struct InputShape: Equatable {
   /// A server asks f + 1 others for a vector.
   var maxRequests: Int { senders * (byzantine + 1) }
 
-  /// The length of a table of `InputBallot.rounds`.
+  /// The length of a table of `AgreementMessage.rounds`.
   func relays(inRound round: Int) -> Int { (0..<round).reduce(1) { count, _ in count * servers } }
 
-  /// The length of the longest valid ballot.
+  /// The length of the longest valid message.
   var maxBytes: Int {
     let entry = 33
-    let views = 2 + (0..<rounds).map(relays).reduce(0, +)
-    return 2 + entry + views * (1 + slots * entry) + 8 * maxRequests
-  }
-}
-
-extension Quorums {
-  /// Why the servers of a run in `mode` cannot agree on their inputs; nil if they can.
-  public func obstacleToAgreement(in mode: TrainingMode) -> String? {
-    if servers.byzantine == 0 { return "no server may be Byzantine" }
-    if mode.isSynchronous { return "the run is synchronous" }
-    if servers.byzantine > 2 { return "with more than two Byzantine servers, it would take too many messages" }
-    if servers.quorum != servers.count - servers.byzantine { return "quorum.servers is below n_ps - f_ps" }
-    return nil
+    let hashVectors = 2 + (0..<rounds).map(relays).reduce(0, +)
+    return 2 + entry + hashVectors * (1 + slots * entry) + 8 * maxRequests
   }
 }
 
 extension ProtocolConfiguration {
-  /// Whether servers agree on the inputs of each step and gather (`InputAgreement`).
-  public var agreesOnInputs: Bool { settings.agreesOnInputs && quorums.obstacleToAgreement(in: training.mode) == nil }
-
-  /// The Delta of that agreement: `delta_ms`, but at least the time in which a busy server passes over the momentums of
-  /// a step, since it handles no ballot meanwhile.
+  /// The Delta of an agreement: `delta_ms`, but at least the time in which a busy server passes over the momentums of
+  /// a step, since it handles no message meanwhile.
   public var agreementDeltaMilliseconds: Int {
     max(settings.delay.milliseconds, milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 50e6))
   }
 
   /// By how many steps a server can lag and still get its inputs. A fetch takes a round trip, in which the others may
   /// make more than R steps if the model is small.
-  package var agreementReach: Int { settings.retainedSteps + InputInstance.extraSteps(dimension: dimension) }
+  package var agreementReach: Int { settings.retainedSteps + InstanceID.extraSteps(dimension: dimension) }
 
   /// How much longer the grace period is after a dispute. Honest servers, and the workers that need their models, can
   /// then be late by the deadlines of all rounds, and by a request and its reply.
@@ -100,10 +84,10 @@ extension ProtocolConfiguration {
   /// The longest time until a server gives an agreement up; 0 without agreement.
   package var agreementTimeoutMilliseconds: Int { agreesOnInputs ? decisionMilliseconds + fetchMilliseconds : 0 }
 
-  /// The length of the longest valid ballot; 0 without agreement.
-  public var maxBallotBytes: Int {
+  /// The length of the longest valid message; 0 without agreement.
+  public var maxAgreementMessageBytes: Int {
     guard agreesOnInputs else { return 0 }
-    return max(shape(of: quorums.workers).maxBytes, shape(of: quorums.servers, comparesMemory: true).maxBytes)
+    return max(parameters(of: quorums.workers).maxBytes, parameters(of: quorums.servers, comparesMemory: true).maxBytes)
   }
 
   private func milliseconds(ofVectors count: Int, atBytesPerSecond speed: Double) -> Int {
@@ -111,16 +95,16 @@ extension ProtocolConfiguration {
   }
 
   /// Nil if the run has no such instance.
-  func shape(of instance: InputInstance) -> InputShape? {
+  func agreementParameters(of instance: InstanceID) -> AgreementParameters? {
     guard agreesOnInputs, 0..<training.steps ~= instance.step else { return nil }
-    if instance.kind == .momentum { return shape(of: quorums.workers) }
+    if instance.kind == .momentum { return parameters(of: quorums.workers) }
     guard gathers(after: instance.step) else { return nil }
-    return shape(
+    return parameters(
       of: quorums.servers, comparesMemory: isFirstGather(after: instance.step, in: settings.memoryCheckEvery))
   }
 
-  private func shape(of senders: Group, comparesMemory: Bool = false) -> InputShape {
-    InputShape(
+  private func parameters(of senders: Group, comparesMemory: Bool = false) -> AgreementParameters {
+    AgreementParameters(
       servers: quorums.servers.count, byzantine: quorums.servers.byzantine, senders: senders.count,
       quorum: senders.quorum, maxFetched: max(1, senders.byzantine), comparesMemory: comparesMemory)
   }

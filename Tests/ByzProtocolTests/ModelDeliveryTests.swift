@@ -4,7 +4,7 @@ import Testing
 @testable import ByzProtocol
 
 /// Which models workers pull from which servers.
-@Suite struct PullScheduleTests {
+@Suite struct ModelDeliveryTests {
   private func configuration(_ mode: TrainingMode, servers: (Int, Int) = (5, 1), gatherEvery: Int = 10)
     -> ProtocolConfiguration
   {
@@ -25,13 +25,13 @@ import Testing
     for step in 1..<40 {
       for worker in 0..<7 {
         #expect(certified.modelSenders(to: worker, at: step) == [.server((worker + step) % 5)])
-        let digests = (0..<5).count { certified.reply(of: $0, to: worker, at: step) == .digest }
-        #expect(digests == 4)
+        let hashes = (0..<5).count { certified.delivery(from: .server($0), to: .worker(worker), at: step) == .hash }
+        #expect(hashes == 4)
       }
     }
-    // With f_ps = 0 a worker needs no digests.
+    // With f_ps = 0 a worker needs no hashes.
     let trusting = configuration(.synchronous(.certified), servers: (5, 0))
-    #expect((0..<5).allSatisfy { trusting.reply(of: $0, to: 0, at: 3) != .digest })
+    #expect((0..<5).allSatisfy { trusting.delivery(from: .server($0), to: .worker(0), at: 3) != .hash })
     let asynchronous = configuration(.asynchronous)
     #expect(asynchronous.modelSenders(to: 3, at: 17).count == 5)
   }

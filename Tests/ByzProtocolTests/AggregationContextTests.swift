@@ -11,20 +11,21 @@ private struct RevealingRule: AggregationRule {
   let specification = Average().specification
   func violation(inputs count: Int, tolerating f: Int) -> String? { nil }
   func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee { Guarantee(remark: "") }
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round) -> Aggregate {
-    aggregate(inputs, tolerating: f, in: round, after: RuleMemory())
+  func aggregate(_ inputs: [Vector], tolerating f: Int, in context: AggregationContext) -> Aggregate {
+    aggregate(inputs, tolerating: f, in: context, after: RuleMemory())
   }
 
-  func aggregate(_ inputs: [Vector], tolerating f: Int, in round: Round, updating memory: inout RuleMemory) -> Aggregate
-  {
-    let vector = Vector([(memory.saved?[0] ?? 0) + 1, Float(round.seed % 1000)])
+  func aggregate(
+    _ inputs: [Vector], tolerating f: Int, in context: AggregationContext, updating memory: inout RuleMemory
+  ) -> Aggregate {
+    let vector = Vector([(memory.saved?[0] ?? 0) + 1, Float(context.seed % 1000)])
     memory.saved = vector
     return Aggregate(vector: vector, selected: Array(inputs.indices))
   }
 }
 
 /// The inputs that a server gives its rule besides momentums.
-@Suite struct RoundTests {
+@Suite struct AggregationContextTests {
   /// The models of a single server after each of three steps.
   private func models(seed: UInt64) -> [Vector] {
     let configuration = ProtocolConfiguration(

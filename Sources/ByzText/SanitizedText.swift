@@ -1,8 +1,8 @@
 extension String {
   /// Untrusted text for a terminal: one line of bounded length, without control characters or changes of direction.
-  package var harmless: String { harmless(atMost: 400) }
+  package var sanitized: String { sanitized(atMost: 400) }
 
-  package func harmless(atMost limit: Int) -> String {
+  package func sanitized(atMost limit: Int) -> String {
     let clipped = unicodeScalars.prefix(limit)
     let visible = clipped.map { scalar -> Unicode.Scalar in
       switch scalar.properties.generalCategory {
@@ -22,5 +22,5 @@ extension String {
     return "'\(escaped.joined())'"
   }
 
-  package func shown(atMost limit: Int = 60) -> String { harmless(atMost: limit) }
+  package func shown(atMost limit: Int = 60) -> String { sanitized(atMost: limit) }
 }

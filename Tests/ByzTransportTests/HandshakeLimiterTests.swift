@@ -5,23 +5,23 @@ import Testing
 @testable import ByzTransport
 
 /// An honest handshake in a flood of connections from outsiders.
-@Suite struct CrowdTests {
-  private var crowd = Crowd()
+@Suite struct HandshakeLimiterTests {
+  private var limiter = HandshakeLimiter()
   private var generator = SeededGenerator(seed: 1)
 
   /// How many of 100 honest handshakes survive, each while twice as many connections arrive as there is room for.
   private mutating func survivors(from address: String, hasFloodSent: Bool = true, flood: (Int32) -> String) -> Int {
     let limit = 16
     var serial: Int32 = 0
-    var members: [Crowd.Member] = []
+    var members: [HandshakeLimiter.Member] = []
     return (0..<100).count { _ in
-      members.append(Crowd.Member(descriptor: -1, address: address, hasSent: true))
+      members.append(HandshakeLimiter.Member(descriptor: -1, address: address, hasSent: true))
       for _ in 0..<4 {
         for _ in 0..<limit / 2 {
           serial += 1
-          members.append(Crowd.Member(descriptor: serial, address: flood(serial), hasSent: hasFloodSent))
+          members.append(HandshakeLimiter.Member(descriptor: serial, address: flood(serial), hasSent: hasFloodSent))
         }
-        let surplus = crowd.surplus(of: members, over: limit, using: &generator)
+        let surplus = limiter.surplus(of: members, over: limit, using: &generator)
         members.removeAll { surplus.contains($0.descriptor) }
         #expect(members.count <= limit)
       }
@@ -41,7 +41,7 @@ import Testing
   }
 
   @Test mutating func aPeerReturnsThroughAFloodFromAnyNetworks() {
-    crowd.note(.worker(0), at: "2001:db8:1::1")
+    limiter.note(.worker(0), at: "2001:db8:1::1")
     #expect(survivors(from: "2001:db8:1::1") { "2001:db8:2:\($0)::1" } == 100)
     #expect(survivors(from: "2001:db8:1::1") { "2001:db8:1::1:\($0)" } == 100)
   }

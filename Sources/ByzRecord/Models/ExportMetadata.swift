@@ -4,14 +4,12 @@ import ByzSystem
 /// What the metadata of an exported file say. Documentation/reference/model-files.md defines them.
 ///
 /// `_model/exported.py` must accept the same files.
-struct ExportNotes {
+struct ExportMetadata {
   static let version = "2"
   static let versionKey: ExactText = "export_version"
   static let addedKey: ExactText = "added"
   static let certificateKey: ExactText = "certificate"
 
-  /// Whether the file has no version, and so neither names nor a list of its tensors. Anybody can write such a file.
-  let isOld: Bool
   let seed: UInt64
   private(set) var names = DataNames()
   /// The tensors that the run has trained or measured.
@@ -26,29 +24,27 @@ struct ExportNotes {
 
   /// - Throws: what is wrong, as a sentence about the file.
   init(_ header: Safetensors.Header) throws(Failure) {
-    var notes = header.notes
-    guard notes["node"] == nil else {
+    var metadata = header.metadata
+    guard metadata["node"] == nil else {
       throw Failure(description: "it is a file of one node; convert it with byzsgd export RUN FILE --node ID")
     }
-    notes[Safetensors.checksumKey] = nil
-    let version = notes.removeValue(forKey: Self.versionKey)
-    if let version, version != Self.version {
+    metadata[Safetensors.checksumKey] = nil
+    guard let version = metadata.removeValue(forKey: Self.versionKey) else {
+      throw Failure(description: "it has no export_version; write it with byzsgd export RUN FILE")
+    }
+    if version != Self.version {
       throw Failure(description: "it has export_version \(ExactText(version)); use the byzsgd that wrote it")
     }
-    guard let text = notes.removeValue(forKey: "seed"), let seed = Int(text), seed >= 0, "\(seed)" == text else {
+    guard let text = metadata.removeValue(forKey: "seed"), let seed = Int(text), seed >= 0, "\(seed)" == text else {
       throw Self.invalid("seed")
     }
     self.seed = UInt64(seed)
-    isOld = version == nil
-    common = Set(header.tensors.keys)
-    if !isOld {
-      certificate = notes.removeValue(forKey: Self.certificateKey)
-      common = Set(try Self.take("common", from: &notes, Self.distinctTexts))
-      added = Set(try Self.take(Self.addedKey, from: &notes, Self.distinctTexts))
-      names.classes = try Self.take("classes", from: &notes, Self.distinctTexts).map(\.text)
-      names.columns = try Self.take("columns", from: &notes) { $0.items { $0.items { $0.text?.text } } }
-    }
-    for (key, text) in notes {
+    certificate = metadata.removeValue(forKey: Self.certificateKey)
+    common = Set(try Self.take("common", from: &metadata, Self.distinctTexts))
+    added = Set(try Self.take(Self.addedKey, from: &metadata, Self.distinctTexts))
+    names.classes = try Self.take("classes", from: &metadata, Self.distinctTexts).map(\.text)
+    names.columns = try Self.take("columns", from: &metadata) { $0.items { $0.items { $0.text?.text } } }
+    for (key, text) in metadata {
       if let name = key.after("frozen:"), let samples = Self.samples(in: text) {
         frozen[name] = samples
       } else if let name = key.after("local:"), Self.samples(in: text) != nil {
@@ -78,9 +74,9 @@ struct ExportNotes {
   }
 
   private static func take<Value>(
-    _ key: ExactText, from notes: inout [ExactText: String], _ read: (StrictJSON) -> Value?
+    _ key: ExactText, from metadata: inout [ExactText: String], _ read: (StrictJSON) -> Value?
   ) throws(Failure) -> Value {
-    guard let text = notes.removeValue(forKey: key), let value = (try? StrictJSON(text.utf8)).flatMap(read) else {
+    guard let text = metadata.removeValue(forKey: key), let value = (try? StrictJSON(text.utf8)).flatMap(read) else {
       throw invalid(key)
     }
     return value

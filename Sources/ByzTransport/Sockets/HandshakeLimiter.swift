@@ -9,7 +9,7 @@ import Glibc
 /// 1. Connections form groups by their network, and by whether they have sent anything. The largest groups lose first.
 /// 2. An address has room for one more connection for each peer that last came from it.
 /// 3. Chance decides the rest, so a peer that retries gets through even a flood from its own address.
-struct Crowd {
+struct HandshakeLimiter {
   struct Member {
     let descriptor: Int32
     /// Nil for a local socket.

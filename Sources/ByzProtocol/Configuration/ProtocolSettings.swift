@@ -1,0 +1,126 @@
+import ByzFields
+
+/// How long a node waits, in milliseconds, how much it keeps, whether it signs, and how often it saves checkpoints.
+public struct ProtocolSettings: Hashable, Sendable {
+  /// The longest time that a node with a quorum waits for the other vectors.
+  public var graceMilliseconds: Int
+  /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was
+  /// complete.
+  public var graceShare = 0.25
+  /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
+  public var adaptAboveMilliseconds = 50
+  /// `graceMilliseconds` at step 0, where processes start one after the other.
+  public var startGraceMilliseconds: Int
+  /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
+  public var delay: DelayBound
+  /// The shortest interval at which a waiting node repeats its requests.
+  public var retryMilliseconds: Int
+  /// How long a node that has reached the last step serves the others.
+  public var lingerMilliseconds: Int
+  /// R: the number of recent steps whose vectors a node keeps for others.
+  public var retainedSteps: Int
+  /// Whether nodes sign their vectors.
+  public var areVectorsSigned: Bool
+  /// Whether servers shall agree on their inputs. `ProtocolKind` says whether they can.
+  public var wantsAgreement = false
+  /// The number of steps after which such servers compare the memories of their rules.
+  public var memoryCheckEvery = 100
+  /// The number of steps between checkpoints; 0 for none.
+  public var checkpointEvery: Int
+  /// The number of its best evaluated models that a server keeps.
+  public var keptBestModels = 3
+
+  public init(
+    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
+    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3,
+    areVectorsSigned: Bool = false, checkpointEvery: Int = 100
+  ) {
+    self.graceMilliseconds = graceMilliseconds
+    self.startGraceMilliseconds = startGraceMilliseconds
+    self.delay = delay
+    self.retryMilliseconds = retryMilliseconds
+    self.lingerMilliseconds = lingerMilliseconds
+    self.retainedSteps = retainedSteps
+    self.areVectorsSigned = areVectorsSigned
+    self.checkpointEvery = checkpointEvery
+  }
+
+  /// One day.
+  private static let maxWait = 86_400_000
+
+  /// The section `quorum` of a topology, except the quorums themselves.
+  package static let fields: [FieldDeclaration<Self>] = [
+    .integer(
+      "grace_ms", \.graceMilliseconds, in: 0...maxWait,
+      "The upper limit of the grace period. The period is usually far shorter: a share of the time that the "
+        + "step has taken, which is `grace_share` for momentums and an eighth for models."),
+    .number(
+      "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
+      "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum "
+        + "was complete. A larger share admits slower workers, and lets Byzantine ones prolong each step by as much."),
+    .integer(
+      "adapt_above_ms", \.adaptAboveMilliseconds, in: 0...maxWait,
+      "In an asynchronous run, [late workers compute less](../guides/slow-sites.md) if their work and the steps take "
+        + "at least this long; 0 for never."),
+    .integer(
+      "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
+      "The grace period of the first step, which gives all nodes time to start."),
+    .integer(
+      "delta_ms", \.delay.milliseconds, in: 0...maxWait,
+      "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
+        + "all nodes must have the same value. A node of a synchronous run with a quorum waits up to this long for the "
+        + "other vectors, or for a fraction of the step's time if that is longer."),
+    FieldDeclaration(
+      "delta_floor_ms",
+      "Nodes of a synchronous run lower Delta to fit the delays that they measure, but not below this value. "
+        + "Set it to `delta_ms` for a fixed Delta.",
+      schema: .integer(in: 0...maxWait), yaml: { "\($0.delay.floorMilliseconds)" },
+      read: { field, settings in
+        let maxDelay = settings.delay.milliseconds
+        let minDelay = field.integer(in: 0...maxWait, defaultValue: min(settings.delay.floorMilliseconds, maxDelay))
+        if minDelay > maxDelay {
+          field.report(
+            "must be at most delta_ms (\(maxDelay)), not \(minDelay); if both are equal, Delta is not measured")
+        }
+        settings.delay.floorMilliseconds = minDelay
+      }),
+    .integer(
+      "retry_ms", \.retryMilliseconds, in: 1...maxWait,
+      "The shortest interval at which a waiting node repeats its requests. Within a step, the interval doubles up to "
+        + "four times this. Where steps take longer than this and 250 ms, a node waits for about a step instead."),
+    .integer(
+      "linger_ms", \.lingerMilliseconds, in: 0...maxWait,
+      "How long a node stays after its last step, to answer nodes that have not finished yet. Servers [stay longer]"
+        + "(../concepts/protocol.md#the-end-of-a-run) while workers may lack the final model."),
+    .integer(
+      "retained_steps", \.retainedSteps, in: 2...1000, scope: .shared,
+      "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),
+    .boolean(
+      "signatures", \.areVectorsSigned, scope: .shared,
+      "With `true`, nodes [sign their vectors](../concepts/signatures.md), which exposes a node that tells "
+        + "different things to different nodes. Without this field, an asynchronous run signs if it has keys and "
+        + "several servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise stall."
+    ),
+    .boolean(
+      "agreement", \.wantsAgreement, scope: .shared,
+      "With `true`, servers [agree on the inputs](../concepts/agreement.md) of each step, so that the honest ones hold "
+        + "the same model. `false` is the protocol of the ByzSGD paper. Only an asynchronous run with one or two "
+        + "Byzantine servers and the default quorum of servers can agree, and it does by default."),
+    .integer(
+      "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.largest / 10, scope: .shared,
+      "With `agreement`, the number of steps after which servers compare what their aggregation rule remembers. They "
+        + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
+  ]
+
+  /// The section `checkpoint` of a topology.
+  package static let checkpointFields: [FieldDeclaration<Self>] = [
+    .integer(
+      "every", \.checkpointEvery, in: 0...NumberBounds.largest, scope: .shared,
+      "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. With "
+        + "`training.privacy`, the default is at most a fifth of the steps that its `reserve` pays for."),
+    .integer(
+      "keep_best", \.keptBestModels, in: 0...100, scope: .shared,
+      "The number of its [best models](output.md#the-best-model) that each server keeps for `byzsgd export --best`; 0 "
+        + "for none."),
+  ]
+}

@@ -1,0 +1,42 @@
+/// What a server sends a worker in reply to its momentum.
+///
+/// A worker needs a model only once if honest servers have the same one. So servers take turns in sending it, and the
+/// others send its hash or nothing. A worker that lacks a model requests it, and then always gets it whole.
+package enum ModelDelivery { case model, hash, nothing }
+
+extension ProtocolConfiguration {
+  /// How `server` delivers its model of `step` to `worker`.
+  package func delivery(from server: NodeID, to worker: NodeID, at step: Int) -> ModelDelivery {
+    guard step < training.steps, let sender = quorums.position(of: server), let receiver = quorums.position(of: worker)
+    else { return .model }
+    switch kind {
+    case .paper, .singleServer:
+      return .model
+    case .agreed:
+      // It is the turn of f_ps + 1 servers, so that any n_ps - f_ps replies include one of them.
+      let senders = quorums.servers.byzantine + 1
+      let hasTurn = (sender + senders * receiver + step) % quorums.servers.count < senders
+      return hasTurn || sendsWholeModels ? .model : .hash
+    case .synchronous:
+      if pullOrder(of: worker.index, at: step).first == server { return .model }
+      if training.mode.pull == .certified, step > 0 { return quorums.servers.byzantine > 0 ? .hash : .nothing }
+      return isReference(step) ? .model : .nothing
+    }
+  }
+
+  /// The servers whose model of `step` a worker gets without a request, be it by way of a hash.
+  package func modelSenders(to worker: Int, at step: Int) -> [NodeID] {
+    quorums.serverIDs.filter { agreesOnInputs || delivery(from: $0, to: .worker(worker), at: step) == .model }
+  }
+
+  /// Whether `step` is the first one or comes right after a gather. At such steps the outliers filter takes its
+  /// reference.
+  public func isReference(_ step: Int) -> Bool { step == 0 || gathers(after: step - 1) }
+
+  /// The order in which `worker` tries the servers: the one at position j starts with the server at position
+  /// (j + t) mod n_ps.
+  public func pullOrder(of worker: Int, at step: Int) -> [NodeID] {
+    let first = (quorums.workers.position(of: worker) ?? 0) + step
+    return (0..<quorums.servers.count).map { .server(quorums.servers.index(at: (first + $0) % quorums.servers.count)) }
+  }
+}

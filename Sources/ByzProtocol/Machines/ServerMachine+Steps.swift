@@ -1,0 +1,164 @@
+import ByzAggregation
+import ByzNumerics
+
+/// The details of Scatter, the update and Gather, in the order in which `ServerMachine.swift` uses them.
+extension ServerMachine {
+  /// Whether the server collects momentums or gathers.
+  var isTraining: Bool {
+    switch phase {
+    case .collecting, .gathering: true
+    case .resuming, .lingering, .diverged: false
+    }
+  }
+
+  var oldestKept: Int { step - configuration.settings.retainedSteps + 1 }
+
+  // MARK: - Scatter
+
+  mutating func publishModel() -> [Action] {
+    forgetOld()
+    let (answers, receivers) = service.publish(model, of: step)
+    for worker in receivers { inputs.arrivals.modelSent(of: step, to: worker, at: now) }
+    return answers
+  }
+
+  private mutating func forgetOld() {
+    service.retain(oldestKept...step, servingCheckpointsOf: resumption.alwaysServed)
+    catchUp.forget(before: oldestKept)
+  }
+
+  /// Tells the servers of a synchronous run that this one has reached `step`. Where steps are slow, a request also tells
+  /// the workers that get neither its model nor a hash.
+  mutating func announceStep() -> [Action] {
+    guard configuration.kind == .synchronous else { return [] }
+    let uninformed = missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing }
+    return ask(inputs.waitPolicy.mayStepsSeemSlow ? uninformed : []) + (inputs.lockstep?.begin(step) ?? [])
+  }
+
+  // MARK: - The update
+
+  /// Applies the rule to the trained parameters, and records whose momentums it has used.
+  mutating func aggregate(_ received: StepInputs) -> Vector {
+    let contributors = received.vectors.map(\.sender)
+    let vectors = received.vectors.map { $0.vector.dropLast(configuration.statistics) }
+    let tolerated = configuration.quorums.tolerance(of: vectors.count, besides: received.convicted)
+    let context = configuration.aggregationContext(at: step, of: contributors)
+    let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: context, updating: &ruleMemory)
+    let sample =
+      Report.includesNoise(of: step + 1)
+      ? AggregationSample(
+        of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: ruleMemory.state?.senderWeights ?? [])
+      : nil
+    let selected = aggregate.selected.map { contributors[$0] }
+    aggregated = (contributors, selected, sample)
+    inputs.finish(with: contributors, selected: selected, at: now)
+    return aggregate.vector
+  }
+
+  /// Statistics of the model, such as running means, are the median of the workers'.
+  func appendingStatistics(of received: StepInputs, to trained: Vector) -> Vector {
+    guard configuration.statistics > 0 else { return trained }
+    let statistics = received.vectors.map { $0.vector.suffix(configuration.statistics) }
+    return trained.joined(with: coordinatewiseMedian(of: statistics))
+  }
+
+  func sendArrivals() -> [Action] {
+    guard configuration.adaptsWork(taking: inputs.arrivals.quorumTime) else { return [] }
+    return workers.map { .send(.arrival(inputs.arrivals.arrival(of: $0)), to: [$0]) }
+  }
+
+  // MARK: - Gather
+
+  /// Sends the server's `own` model, or its hash where honest servers have the same, and begins to wait for the others'.
+  mutating func exchange(_ own: Vector) -> [Action] {
+    // The momentums of this step are no longer needed.
+    inputs.momentums.inbox.want(step + 1)
+    service.gatherModels.keep(own, of: step)
+    let waiting = inputs.begin(step, gathering: own, at: now)
+    var sending = [Action.send(.vector(.gatherModel, step: step, own), to: others)]
+    let remembered = memoryVectors
+    guard let memory = inputs.agreement?.announce(memory: remembered, at: now) else { return sending + waiting }
+    if !configuration.sendsWholeModels {
+      let hash = Message.hash(.gatherModel, step: step, own.hash)
+      sending = [.report(.inputs(step: step, .sentHash(of: own))), .send(hash, to: others)]
+    }
+    // The hash of the memory leaves first, so that each server which has the model has that, too.
+    return waiting + memory + sending + inputs.offer(own, of: step, by: id, at: now) + inputs.resolveHashes(at: now)
+  }
+
+  /// In the last gather, the model of more than half of all servers, which is an honest one's. Servers then end with
+  /// the same model, and can all sign it, even if one of them differed before and this agreement fails.
+  ///
+  /// Earlier gathers must contract: a Byzantine server could give each half of the honest ones its own majority.
+  func finalMajority(of models: [Vector]) -> Vector? {
+    guard configuration.agreesOnInputs, step == configuration.training.steps - 1 else { return nil }
+    let servers = configuration.quorums.servers.count
+    return models.first { one in 2 * models.count { $0 == one } > servers }?.decoded
+  }
+
+  /// Nil with momentum at the server, where an aggregate does not move the model by the rate.
+  func gatherMove(from own: Vector, to median: Vector) -> GatherMove? {
+    guard configuration.training.momentum?.location != .server else { return nil }
+    let statistics = configuration.statistics
+    return GatherMove(
+      from: own.dropLast(statistics), to: median.dropLast(statistics), rate: configuration.training.rate(at: step))
+  }
+
+  private var memoryVectors: [Vector] { ruleMemory.vectors + [recursion.state].compactMap(\.self) }
+
+  /// Clears the rule's memory if the agreed hashes of the servers' memories show that honest ones differ.
+  ///
+  /// Clearing costs accuracy. So f servers alone can cause it only in every tenth comparison, which repairs the memory
+  /// of a single honest server.
+  mutating func clearMemory(ifNeededBy memories: HashVector) -> [Action] {
+    let filled = memories.filter(\.isHash)
+    let common = filled.map { one in filled.count { $0 == one } }.max() ?? 0
+    let isStrict = configuration.isFirstGather(after: step, in: configuration.strictMemoryCheckEvery)
+    let differ = isStrict ? common < memories.count : filled.count - common > configuration.quorums.servers.byzantine
+    guard differ, !memoryVectors.isEmpty else { return [] }
+    ruleMemory = RuleMemory()
+    recursion = MomentumRecursion(configuration.training, at: .server)
+    return [.report(.inputs(step: step, .clearedMemory))]
+  }
+
+  // MARK: - The next step
+
+  mutating func completeStep(with result: Vector, gatheredFrom servers: [NodeID] = []) -> [Action] {
+    let next = step + 1
+    let update = aggregated.map {
+      Report.updated(step: next, parameters: result, contributors: $0, selected: $1, sample: $2)
+    }
+    return [.report(update ?? .adopted(step: next, parameters: result, contributors: servers))]
+      + move(to: next, with: result)
+  }
+
+  mutating func move(to step: Int, with model: Vector) -> [Action] {
+    let model = configuration.resources.sharedModel(model).spilled
+    self.step = step
+    self.model = model
+    aggregated?.sample = nil
+    let checkpoint = Checkpoint(step: step, model: model, momentum: recursion.state, aggregate: ruleMemory.saved)
+    recentCheckpoints = recentCheckpoints.filter { $0.step >= oldestKept && $0.step < step } + [checkpoint]
+    resumption.discard(upTo: step)
+    inputs.momentums.inbox.want(step)
+    inputs.gatherModels.inbox.want(configuration.nextGather(from: step))
+    if step == configuration.training.steps { return sendCounts() + linger() }
+    return sendCounts() + (configuration.saves(at: step) ? [.save(checkpoint)] : []) + scatter()
+  }
+
+  private mutating func linger() -> [Action] {
+    phase = .lingering
+    forgetOld()
+    service.models.keep(model, of: step)
+    // Workers get the final model without a request: a slow one may ask only after this server has ended.
+    let receivers = workers.filter { inputs.departures.of(.worker)[$0] == nil }
+    return service.send(.model, of: model, step: step, to: receivers)
+      + lingering.begin(forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
+  }
+
+  private func sendCounts() -> [Action] {
+    guard configuration.sendsCounts(at: step), let counts = inputs.arrivals.counts else { return [] }
+    return (configuration.recordsCounts(at: step) ? [.report(.counted(step: step, counts))] : [])
+      + workers.compactMap { worker in counts[worker].map { .send(.counts($0), to: [worker]) } }
+  }
+}

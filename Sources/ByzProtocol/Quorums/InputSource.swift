@@ -1,0 +1,199 @@
+import ByzNumerics
+
+/// The inputs of an update or a gather.
+struct StepInputs {
+  /// Ordered by sender.
+  let vectors: [(sender: NodeID, vector: Vector)]
+  /// How many convicted senders have no vector.
+  var convicted = 0
+  /// The agreed hashes of the servers' rule memories; empty unless they are compared in this gather.
+  var memories: HashVector = []
+}
+
+/// Where a server gets the momentums of a step, and the models of a gather.
+///
+/// Every vector goes to an inbox, and from there to the agreement of its step. The server polls after each event:
+///
+/// 1. It waits until its inbox has a quorum, and then for a grace period, in which further vectors may come.
+/// 2. It announces its vectors, and the servers decide which ones all of them use (`AgreementInstances`). If the others
+///    are faster, the decision comes earlier, and ends these waits.
+/// 3. If that agreement fails, or the protocol has none, the inputs are the vectors in the inbox.
+struct InputSource {
+  /// The server performs the actions in either case.
+  enum Poll {
+    case waiting([Action])
+    case ready(StepInputs, [Action])
+  }
+
+  private let id: NodeID
+  private let configuration: ProtocolConfiguration
+  var momentums: QuorumCollector
+  var gatherModels: QuorumCollector
+  /// The server's own input to the gather; nil while it waits for momentums.
+  private var ownModel: Vector?
+  /// Its kind and step say which inputs the server waits for.
+  var wait: QuorumWait
+  var waitPolicy: WaitPolicy
+  /// Nil unless the protocol is `agreed`.
+  var agreement: AgreementInstances?
+  /// Nil unless synchronous servers wait for each other.
+  var lockstep: Lockstep?
+  var arrivals: ArrivalCounter
+  var departures: Departures
+  /// The workers that have sent anything: during step 0, and later until they are a quorum.
+  private var heardWorkers: Set<NodeID> = []
+  private var heardQuorumAt: Duration?
+
+  init(of id: NodeID, besides others: [NodeID], _ configuration: ProtocolConfiguration, _ state: CrossGenerationState) {
+    self.id = id
+    self.configuration = configuration
+    momentums = QuorumCollector(of: .momentum, by: configuration.quorums.workerIDs, wanting: 0, in: configuration)
+    gatherModels = QuorumCollector(
+      of: .gatherModel, by: others, wanting: configuration.nextGather(from: 0), in: configuration)
+    waitPolicy = WaitPolicy(configuration)
+    wait = waitPolicy.wait(for: .momentum, step: 0)
+    agreement = AgreementInstances(of: id, configuration)
+    if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
+    arrivals = ArrivalCounter(workers: configuration.quorums.workers)
+    departures = Departures(configuration.quorums, inheriting: state.durable)
+  }
+
+  /// Begins to wait for the momentums of `step` or, with the server's own `model`, for the models of its gather.
+  mutating func begin(_ step: Int, gathering model: Vector? = nil, at time: Duration) -> [Action] {
+    ownModel = model
+    if model == nil {
+      // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
+      // keep doubling.
+      waitPolicy.beginStep(at: time, timingLastStep: !isCutOffFromWorkers(at: step))
+      arrivals.begin(step, at: time)
+    }
+    wait = waitPolicy.wait(for: model == nil ? .momentum : .gatherModel, step: step)
+    wait.startedAt = time
+    var actions = [waitPolicy.scheduleRetry(of: wait, at: time)]
+    actions += agreement?.enter(InstanceID(wait.kind, step: step), at: time) ?? []
+    momentums.inbox.horizon = agreement?.window.upperBound ?? 0
+    gatherModels.inbox.horizon = momentums.inbox.horizon
+    // These may have come before their instance could begin.
+    return actions + awaited.inbox.vectors(of: step).flatMap { offer($0.vector, of: step, by: $0.sender, at: time) }
+  }
+
+  mutating func poll(at time: Duration) -> Poll {
+    let timers = hasQuorum ? awaitOthers(at: time) : []
+    let isGraceOver = timers == nil
+    var actions = timers ?? agreement?.endGrace(at: time) ?? []
+    let fetchDelay = fetchDelay
+    if agreement?.hasFailed == false, let result = agreement?.poll(fetchDelay: fetchDelay, at: time) {
+      switch result {
+      case .waiting(let more): return .waiting(actions + more)
+      case .ready(let decided, let more): return .ready(decided, actions + more)
+      }
+    }
+    guard isGraceOver else { return .waiting(actions) }
+    if agreement != nil { actions.append(.report(.inputs(step: wait.step, .gaveUp))) }
+    return .ready(received, actions)
+  }
+
+  /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.
+  mutating func finish(with contributors: [NodeID], selected: [NodeID] = [], at time: Duration) {
+    waitPolicy.close(wait)
+    let present = awaited.inbox.senders(of: wait.step)
+    guard wait.kind == .momentum else { return gatherModels.failureDetector.record(present: present) }
+    for fetched in contributors where !present.contains(fetched) {
+      arrivals.receive(wait.step, from: fetched, at: time, isQuorumComplete: true)
+    }
+    arrivals.aggregate(wait.step, contributors, selected: selected, at: time)
+    momentums.failureDetector.record(present: present) { [arrivals] in arrivals.arrival(of: $0).timing == .early }
+  }
+
+  var awaited: QuorumCollector { wait.kind == .momentum ? momentums : gatherModels }
+
+  var hasQuorum: Bool { awaited.inbox.count(of: wait.step) >= awaited.quorum(of: wait.step, after: departures) }
+
+  /// The vectors that have reached this server.
+  private var received: StepInputs {
+    let vectors = awaited.inbox.vectors(of: wait.step)
+    guard let ownModel else {
+      return StepInputs(vectors: vectors, convicted: momentums.missingConvicted(at: wait.step))
+    }
+    return StepInputs(vectors: (vectors + [(id, ownModel)]).sorted { $0.sender < $1.sender })
+  }
+
+  // MARK: - Waits
+
+  /// How many milliseconds the server waits before it fetches a decided vector. On slow links, the last vector is often
+  /// still in flight, and copies of it would delay it.
+  private var fetchDelay: Int { wait.hasRequestedEarly ? 0 : (arrivals.quorumTime / 4).wholeMilliseconds }
+
+  /// Runs the grace period. Returns its new timers, or nil if it is over.
+  private mutating func awaitOthers(at time: Duration) -> [Action]? {
+    var present = awaited.inbox.senders(of: wait.step)
+    if wait.kind == .momentum {
+      if let timers = lockstep?.hold(grace: wait.fixGrace(at: time)) { return timers }
+      present += momentums.absent(at: wait.step, after: departures)
+      if wait.step == 0 { present += workersThatMissedTheStart(at: time) }
+    }
+    if wait.isGraceOpen, agreement?.hasDispute == true {
+      wait.fixGrace(at: time, prolongedBy: configuration.disputeMilliseconds)
+    }
+    return wait.awaitOthers(than: present, by: awaited.failureDetector, at: time)
+  }
+
+  /// The workers that have sent nothing within the grace period of the start, counted from when a quorum had.
+  ///
+  /// If a site never comes, workers first wait that long for its servers. Its workers must not cost that time again.
+  /// A worker that has asked for the model keeps the whole period for its gradient, so a server that withholds its
+  /// model cannot keep slower workers out of the first step. Synchronous servers must all wait equally long.
+  private mutating func workersThatMissedTheStart(at time: Duration) -> [NodeID] {
+    let unheard = momentums.peers.filter { !heardWorkers.contains($0) }
+    guard configuration.kind != .synchronous, !unheard.isEmpty, let heardQuorumAt else { return [] }
+    let left = configuration.startGraceMilliseconds - (time - heardQuorumAt).wholeMilliseconds
+    return wait.isPastDeadline(in: left) ? unheard : []
+  }
+
+  private func isCutOffFromWorkers(at step: Int) -> Bool { heardWorkers.count < momentums.quorum(of: step) }
+
+  // MARK: - Events
+
+  /// Records that `peer` has sent a message.
+  mutating func hear(_ peer: NodeID, at time: Duration) {
+    guard peer.role == .worker, wait.step == 0 || isCutOffFromWorkers(at: wait.step) else { return }
+    heardWorkers.insert(peer)
+    if heardQuorumAt == nil, !isCutOffFromWorkers(at: wait.step) { heardQuorumAt = time }
+  }
+
+  /// Puts a worker's momentum or a server's gather model into its inbox. Returns why not, if so.
+  mutating func take(_ vector: Vector, of step: Int, from sender: NodeID, at time: Duration) -> Rejection? {
+    waitPolicy.vectorArrived(sender.role == .worker ? .momentum : .gatherModel, step: step, during: wait)
+    guard sender.role == .worker else { return gatherModels.inbox.take(vector, step: step, from: sender) }
+    let isQuorumComplete =
+      step == wait.step && momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
+    let rejection = momentums.inbox.take(vector, step: step, from: sender)
+    if rejection == nil || rejection == .late {
+      arrivals.receive(step, from: sender, at: time, isQuorumComplete: isQuorumComplete)
+    }
+    return rejection
+  }
+
+  /// Passes a vector of an inbox, or the server's own model, to its agreement.
+  mutating func offer(_ vector: Vector, of step: Int, by sender: NodeID, at time: Duration) -> [Action] {
+    let instance = InstanceID(sender.role == .worker ? .momentum : .gatherModel, step: step)
+    return agreement?.hold(vector, of: sender, in: instance, at: time) ?? []
+  }
+
+  /// Takes the own model, or another one that is here, for each server that has sent its hash. Requests the rest.
+  mutating func resolveHashes(at time: Duration) -> [Action] {
+    guard let ownModel, gatherModels.wanted == wait.step else { return [] }
+    let resolved = gatherModels.inbox.resolveHashes(own: ownModel)
+    return resolved.flatMap { offer($0.vector, of: $0.step, by: $0.sender, at: time) }
+      + gatherModels.requestUnresolved()
+  }
+
+  /// Stops waiting for a convicted peer, and rejects its later momentums and gather models. Its forwarded models still
+  /// count, because the forwarding nodes may not know of the conviction.
+  mutating func exclude(_ peer: NodeID, at time: Duration) -> [Action] {
+    momentums.exclude(peer)
+    gatherModels.exclude(peer)
+    lockstep?.exclude(peer)
+    return agreement?.exclude(peer, at: time) ?? []
+  }
+}
