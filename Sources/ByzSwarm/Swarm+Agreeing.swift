@@ -7,20 +7,25 @@ import ByzTopology
 extension Swarm {
   /// The random scenario of `seed` whose servers agree on inputs. Half of them are signed.
   ///
-  /// Two of five are timely (`AgreementChecker`), and one of five is timely apart from restarts, outages and cuts. The
-  /// others are as hostile as those of `scenario(seed:steps:isSigned:)`.
+  /// Three of five are timely and have no failures (`Topology.isTimely`). One of five is timely apart from restarts,
+  /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isSigned:)`.
   static func agreeingScenario(seed: UInt64, steps: Int? = nil) -> Topology {
     var draw = Draw(seed: seed)
     var own = draw.stream(.agreement)
     draw.isSigned = own.happens(0.5)
+    let steps = steps ?? own.length()
     var topology = scenario(seed: seed, steps: steps, of: own.agreeingQuorums(), continuing: draw)
     topology.settings.wantsAgreement = true
     topology.settings.delay = DelayBound(milliseconds: own.pick([2, 10, 50]), floorMilliseconds: 0)
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
     guard topology.agreesOnInputs else { return topology }
-    let kind = own.integer(0...4)
-    if kind <= 2 { own.makeTimely(&topology, hasFailures: kind == 2) }
-    own.attackAgreement(in: &topology, share: kind <= 2 ? 0.8 : 0.3)
+    topology.training.precision = own.pick([.float32, .float32, .bfloat16])
+    let hostile = topology.schedule
+    let kind = own.integer(0...9)
+    if kind < 8 { own.makeTimely(&topology, hasFailures: kind >= 6) }
+    if kind == 6 { own.addEarlyFailures(like: hostile, to: &topology) }
+    own.attackAgreement(in: &topology, share: kind < 8 ? 0.8 : 0.3)
+    if kind == 7 { own.restartNearTheEnd(in: &topology) }
     return topology
   }
 }
@@ -37,36 +42,75 @@ extension Draw {
       workerQuorum: happens(0.8) ? nil : 2 * byzantineWorkers + 1)
   }
 
-  /// In half of these scenarios, Delta is longer than ten undisturbed steps.
+  /// A number of steps. Most runs are short, since the start and the end have the most special cases.
+  mutating func length() -> Int { integer(3...pick([5, 5, 12, 12, 30, 60])) }
+
+  /// Gives gradients 1 ms to 10 minutes, each worker its own speed, and each server its own distance.
   fileprivate mutating func makeTimely(_ topology: inout Topology, hasFailures: Bool) {
-    let drawn = topology.schedule
-    let hop = pick([0.5, 1, 4])
-    // With the longer gradients, the grace period is long enough for all workers to be prompt.
-    let gradient = pick([hop, 4 * hop, 32 * hop + 16, 32 * hop + 16])
-    var schedule = Schedule(delay: pick([0.1, hop])...hop, gradient: gradient)
-    if happens(0.3) { schedule.slow[pick(topology.quorums.workerIDs)] = pick([1, 10]) * gradient }
-    let distance = !hasFailures && happens(0.3) ? pick([1, 3]) * gradient : 0
-    if distance > 0 { schedule.slow[pick(topology.quorums.serverIDs)] = distance }
-    let step = gradient + 5 * hop
-    if hasFailures {
-      // All are over early, so that there is time for the repair.
-      let scale = Double(topology.training.steps) * step / 4 / max(1, drawn.lastFailure)
-      schedule.restarts = drawn.restarts.map {
-        Schedule.Restart($0.node, at: ($0.at * scale).rounded(), after: $0.after, hasDisk: $0.hasDisk)
-      }
-      schedule.outages = drawn.outages.map { Schedule.Outage(at: ($0.at * scale).rounded(), after: $0.after) }
-      let from = time(within: 5 * step)
-      let cut = Schedule.Cut(
-        [pick(topology.quorums.serverIDs)], from: from, to: from + (5 * step).rounded(), isLossy: true)
-      schedule.cuts = [cut]
+    // A topology cannot plan a failure later than 1e7 ms.
+    let maxGradient = hasFailures ? 2e6 / Double(topology.training.steps) : .infinity
+    let gradient = pick([1, 5, 20, 20, 100, 1000, 20_000, 120_000, 600_000].filter { $0 <= maxGradient })
+    let delay = min(pick([0.5, 1, 4, 20]), happens(0.1) ? gradient : gradient / 32)
+    var schedule = Schedule(delay: pick([0.1, 1]) * delay...delay, gradient: gradient)
+    let maxDistance = min(pick([7, 40, 100]), 2 * gradient)
+    for server in shuffled(topology.quorums.serverIDs).prefix(pick([0, 1, 1, 2, .max])) {
+      schedule.slow[server] = pick([0.25, 0.5, 1, 1]) * maxDistance
     }
+    var settings = ProtocolSettings(
+      startGraceMilliseconds: pick([500, 10_000]), retryMilliseconds: max(5, Int(gradient / pick([1, 4, 20]))),
+      areVectorsSigned: isSigned, checkpointEvery: pick([1, 3, 10]))
+    settings.wantsAgreement = true
+    settings.memoryCheckEvery = topology.settings.memoryCheckEvery
+    settings.graceShare = pick([0.25, 0.25, 0.5])
+    if hasFailures { settings.lingerMilliseconds = 10_000_000 }
+
+    // The slowest prompt workers use nearly all of the slack. In some scenarios, others are far slower.
+    let slack = max(0, settings.graceShare * gradient - 4 * delay)
+    let lags = [0, 0, 0, 0.5, 0.99, 0.99] + (happens(0.3) ? [1.5, 8] : [])
+    if lags.contains(where: { $0 > 1 }) || happens(0.5) { settings.adaptAboveMilliseconds = 0 }
+    for worker in topology.quorums.workerIDs {
+      let lag = pick(lags) * slack
+      let distance = happens(0.2) ? min(lag / 4, 100) : 0
+      if distance > 0 { schedule.slow[worker] = distance }
+      if lag > 0 { schedule.workerGradients[worker] = gradient + lag - 4 * distance }
+    }
+
+    let roundTrip = 2 * topology.quorums.serverIDs.map { schedule.slow[$0] ?? 0 }.sorted().suffix(2).reduce(delay, +)
+    let delta = max(roundTrip * pick([1, 1, 3]), happens(0.4) ? min(500, 30 * gradient) : 0)
+    settings.delay = DelayBound(milliseconds: Int(delta.rounded(.up)), floorMilliseconds: 0)
+    settings.retainedSteps = max(3, Int((roundTrip / gradient).rounded(.up)))
     topology.schedule = schedule
+    topology.settings = settings
     topology.training.localSteps = 1
-    topology.settings.delay.milliseconds = Int(happens(0.5) ? pick([11, 30]) * step : pick([2, 6]) * (hop + distance))
-    topology.settings.graceMilliseconds = 10_000
-    topology.settings.graceShare = 0.25
-    topology.settings.lingerMilliseconds = 10_000_000
-    topology.settings.retainedSteps = max(3, topology.settings.retainedSteps)
+  }
+
+  /// Adds the restarts and outages of `drawn`, and cuts a server off. All are over early, so that the servers have time
+  /// to repair their memories.
+  fileprivate mutating func addEarlyFailures(like drawn: Schedule, to topology: inout Topology) {
+    let step = topology.schedule.usualStep
+    let scale = Double(topology.training.steps) * step / 4 / max(1, drawn.lastFailure)
+    topology.schedule.restarts = drawn.restarts.map {
+      Schedule.Restart($0.node, at: ($0.at * scale).rounded(), after: $0.after, hasDisk: $0.hasDisk)
+    }
+    topology.schedule.outages = drawn.outages.map { Schedule.Outage(at: ($0.at * scale).rounded(), after: $0.after) }
+    let from = time(within: 3 * step)
+    let server = pick(topology.quorums.serverIDs)
+    topology.schedule.cuts = [Schedule.Cut([server], from: from, to: from + (5 * step).rounded(), isLossy: true)]
+  }
+
+  /// Restarts nodes around the last step. Mostly, servers restart in place of being Byzantine, so that a certificate is
+  /// still promised.
+  fileprivate mutating func restartNearTheEnd(in topology: inout Topology) {
+    let quorums = topology.quorums
+    if happens(0.8) { topology.faults = topology.faults.filter { $0.key.role == .worker } }
+    let end = Swarm.run(topology).end.seconds * 1000
+    let step = topology.schedule.usualStep
+    let servers = shuffled(quorums.serverIDs).prefix(quorums.servers.byzantine)
+    for node in servers + shuffled(quorums.workerIDs).prefix(integer(0...2)) {
+      let lead = time(within: pick([4 * topology.schedule.delay.upperBound, step, 3 * step]))
+      let start = min(1e7, max(0, end - lead))
+      topology.schedule.restarts.append(Schedule.Restart(node, at: start, after: time(within: 2 * step), hasDisk: true))
+    }
   }
 
   /// With the probability `share`, as many nodes as may be Byzantine attack the agreement, beside their other faults.
@@ -74,20 +118,24 @@ extension Draw {
     guard happens(share) else { return }
     let attack = pick([
       Specification(name: "false-votes", parameters: ["share": pick([0.3, 0.7, 1])]),
-      Specification(name: "false-votes"), Specification(name: "shut-out", parameters: ["servers": pick([1, 2])]),
+      Specification(name: "false-votes"), Specification(name: "shut-out"),
+      Specification(name: "shut-out", parameters: ["servers": pick([1, 2])]),
     ])
     let quorums = topology.quorums
+    // A server that attacks alone causes no dispute, which would prolong the grace period.
+    let areWorkersIdle = happens(0.3)
     for (nodes, group) in [(quorums.serverIDs, quorums.servers), (quorums.workerIDs, quorums.workers)] {
       let faulty = nodes.filter { topology.faults[$0] != nil }
       // A node that loses its disk counts as faulty, too.
       let mayAdd = topology.schedule.restarts.allSatisfy(\.hasDisk) && topology.schedule.leaves.isEmpty
       let added = shuffled(nodes.filter { !faulty.contains($0) }).prefix(mayAdd ? group.byzantine - faulty.count : 0)
-      for node in faulty + added {
+      for node in faulty + added where node.role == .server || !areWorkersIdle {
         let others = node.role == .worker && happens(0.3) ? [Specification(name: "split")] : []
         let kept = happens(0.4) ? topology.faults[node]?.parts ?? [] : []
         let claim = happens(0.2) ? [Specification(name: "complain")] : []
         let withholding = Specification(name: "withheld-models", parameters: ["share": pick([0, 0.5, 1])])
-        let last = node.role == .server && happens(0.3) ? [withholding] : []
+        let last =
+          node.role == .server && happens(0.5) ? [pick([withholding, Specification(name: "early-votes")])] : []
         topology.faults[node] = FaultSpecification(claim + (kept.isEmpty ? others : kept) + [attack] + last)
       }
     }
@@ -95,5 +143,8 @@ extension Draw {
 }
 
 extension Schedule {
+  /// About the milliseconds of a step without attackers.
+  fileprivate var usualStep: Double { 1.25 * gradient + 5 * delay.upperBound }
+
   fileprivate var lastFailure: Double { (restarts.map(\.at) + outages.map(\.at)).max() ?? 0 }
 }

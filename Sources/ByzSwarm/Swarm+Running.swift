@@ -10,6 +10,8 @@ extension Swarm {
   /// The progress of a swarm test.
   public struct Tally: Sendable {
     public var scenarios = 0
+    /// The timely scenarios in which some workers are prompt, and so must be in every step.
+    public var withPromptWorkers = 0
     /// The total number of steps.
     public var steps = 0
     /// In the order of their seeds, without known stalls.
@@ -19,6 +21,7 @@ extension Swarm {
 
     fileprivate mutating func add(_ finding: Finding?, _ topology: Topology) {
       scenarios += 1
+      if !topology.promptWorkers.isEmpty { withPromptWorkers += 1 }
       steps += topology.training.steps
       guard let finding else { return }
       if finding.isKnownStall { knownStalls.append(finding) } else { findings.append(finding) }

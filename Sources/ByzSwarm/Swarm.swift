@@ -30,6 +30,9 @@ public enum Swarm {
   private static let repeatedScenarios: UInt64 = 50
 
   package enum Kind: String, CaseIterable, Encodable, Sendable {
+    /// Seven of ten scenarios are `agreeing`, and one is of each other kind.
+    case mixed
+    /// The two protocols of the paper.
     case asynchronous, synchronous
     /// Asynchronous scenarios with signed vectors.
     case signed
@@ -42,16 +45,23 @@ public enum Swarm {
     }
   }
 
+  static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil) -> Topology {
+    switch kind {
+    case .synchronous: return synchronousScenario(seed: seed, steps: steps)
+    case .agreeing: return agreeingScenario(seed: seed, steps: steps)
+    case .asynchronous, .signed: return scenario(seed: seed, steps: steps, isSigned: kind == .signed)
+    case .mixed:
+      var draw = Draw(seed: seed).stream(.length)
+      let kind: Kind = draw.happens(0.7) ? .agreeing : draw.pick([.asynchronous, .synchronous, .signed])
+      return scenario(of: kind, seed: seed, steps: steps ?? draw.length())
+    }
+  }
+
   /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
   package static func test(
     _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
   ) -> (Topology, Finding?) {
-    let topology =
-      switch kind {
-      case .synchronous: synchronousScenario(seed: seed, steps: steps)
-      case .agreeing: agreeingScenario(seed: seed, steps: steps)
-      case .asynchronous, .signed: scenario(seed: seed, steps: steps, isSigned: kind == .signed)
-      }
+    let topology = scenario(of: kind, seed: seed, steps: steps)
     let result = run(topology, hooks: hooks, endsAtViolation: true)
     var violations = result.violations
     if violations.isEmpty, seed % repeatedScenarios == 0, run(topology, hooks: hooks).digest != result.digest {

@@ -17,6 +17,7 @@ package enum SwarmTest {
     let kind: Swarm.Kind
     let firstSeed: UInt64
     let scenarios: Int
+    let withPromptWorkers: Int
     let steps: Int
     let wallSeconds: Double
     let stepsPerSecond: Double
@@ -27,7 +28,7 @@ package enum SwarmTest {
     func text(length: Int?) -> String {
       var lines = findings.flatMap { finding in
         [
-          "seed \(finding.seed): \(kind.command(seed: finding.seed, steps: length))", "reduced scenario:",
+          "seed \(finding.seed): \(kind.command(seed: finding.seed, steps: length))", "violations:",
         ] + finding.violations.prefix(5).map { "  \($0)" } + [
           "to replay it:", "", "byzsgd simulate --trace /dev/stdin <<'END'", finding.topology + "END", "",
         ]
@@ -36,6 +37,7 @@ package enum SwarmTest {
         String(
           format: "%@: %d scenarios from seed %llu, %d steps in %.1f s (%.0f scenarios of 100 steps per minute)",
           outcome.rawValue, scenarios, firstSeed, steps, wallSeconds, stepsPerSecond / 100 * 60))
+      if withPromptWorkers > 0 { lines.append("\(withPromptWorkers) were timely, and had prompt workers") }
       if !knownStalls.isEmpty {
         lines.append(
           "\(knownStalls.count) with the known stall (possible if q_ps < 3 f_ps + 1): seeds "
@@ -50,9 +52,9 @@ package enum SwarmTest {
   /// - Parameters:
   ///   - seed: the seed of the first of `count` scenarios.
   ///   - steps: the number of steps of each scenario; drawn if nil.
+  ///   - keepsGoing: whether to run all scenarios, and to list those that fail without reducing them.
   package static func run(
-    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, display: Display,
-    printingJSON: Bool
+    _ kind: Swarm.Kind, count: Int, seed: UInt64, steps: Int?, keepsGoing: Bool, display: Display, printingJSON: Bool
   ) throws -> Int32 {
     let interruption = Interruption()
     defer { interruption.cancel() }
@@ -60,7 +62,8 @@ package enum SwarmTest {
     // Safe: `Swarm.test` calls its observer from one thread at a time.
     nonisolated(unsafe) let display = display
     nonisolated(unsafe) var lastShown = started
-    let tally = Swarm.test(kind, seeds: seed..<seed + UInt64(count), steps: steps) { tally in
+    let seeds = seed..<seed + UInt64(count)
+    let tally = Swarm.test(kind, seeds: seeds, steps: steps, stopAfter: keepsGoing ? .max : 1) { tally in
       let now = MonotonicTime.now
       if now.milliseconds - lastShown.milliseconds >= Display.refreshMilliseconds {
         lastShown = now
@@ -75,18 +78,21 @@ package enum SwarmTest {
     let seconds = Double(MonotonicTime.now.milliseconds - started.milliseconds) / 1000
     display.finish()
     // For a single scenario, a known stall is shown, too.
-    let findings = (tally.findings + (count == 1 ? tally.knownStalls : [])).prefix(1).map { finding in
-      display.show("seed \(finding.seed) violates an invariant; reducing the scenario")
-      let smallest = Swarm.shrink(finding) { !interruption.isRaised }
-      return Summary.Finding(
-        seed: smallest.seed, invariants: smallest.violations.map(\.invariant.rawValue),
-        violations: smallest.violations.map(\.description), topology: smallest.topology.yaml)
+    var shown = tally.findings + (count == 1 ? tally.knownStalls : [])
+    if !keepsGoing, let first = shown.first {
+      display.show("seed \(first.seed) violates an invariant; reducing the scenario")
+      shown = [Swarm.shrink(first) { !interruption.isRaised }]
+    }
+    let findings = shown.map { finding in
+      Summary.Finding(
+        seed: finding.seed, invariants: finding.violations.map(\.invariant.rawValue),
+        violations: finding.violations.map(\.description), topology: finding.topology.yaml)
     }
     let outcome: Outcome =
       !tally.findings.isEmpty ? .failed : interruption.isRaised || tally.scenarios < count ? .interrupted : .completed
     let summary = Summary(
-      outcome: outcome, kind: kind, firstSeed: seed, scenarios: tally.scenarios, steps: tally.steps,
-      wallSeconds: seconds,
+      outcome: outcome, kind: kind, firstSeed: seed, scenarios: tally.scenarios,
+      withPromptWorkers: tally.withPromptWorkers, steps: tally.steps, wallSeconds: seconds,
       stepsPerSecond: Double(tally.steps) / max(seconds, 0.001), findings: findings,
       knownStalls: tally.knownStalls.map(\.seed))
     let text = printingJSON ? try JSON.text(of: summary) : Data(summary.text(length: steps).utf8)

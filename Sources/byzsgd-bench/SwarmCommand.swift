@@ -18,14 +18,17 @@ struct SwarmCommand: Command {
   @Argument(help: "The number of scenarios.")
   var scenarios: Int
 
-  @Option(help: "The protocol of the scenarios. Only with agreeing do the servers agree on inputs.")
-  var kind = Swarm.Kind.asynchronous
+  @Option(help: "The protocol of the scenarios. Of mixed ones, seven in ten are agreeing: the default protocol.")
+  var kind = Swarm.Kind.mixed
 
   @Option(help: "The seed of the first scenario. Default: the current time.")
   var seed: Int?
 
-  @Option(help: "The steps of each scenario. Default: 100, and fewer in one of ten scenarios.")
+  @Option(help: "The steps of each scenario. Default: a drawn number, up to 100.")
   var steps: Int?
+
+  @Flag(help: "Run all scenarios, and print those that fail without reducing them.")
+  var keepGoing = false
 
   @OptionGroup var output: BenchOutput
 
@@ -38,7 +41,8 @@ struct SwarmCommand: Command {
       try requireSimulable(steps, of: "--steps")
     }
     return try SwarmTest.run(
-      kind, count: scenarios, seed: UInt64(seed), steps: steps, display: Display(isQuiet: output.quiet),
+      kind, count: scenarios, seed: UInt64(seed), steps: steps, keepsGoing: keepGoing,
+      display: Display(isQuiet: output.quiet),
       printingJSON: output.json)
   }
 }

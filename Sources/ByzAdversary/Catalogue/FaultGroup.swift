@@ -29,7 +29,7 @@ extension FaultCatalogue {
       introduction: """
         Servers [agree on the inputs](../concepts/agreement.md) of each step. These faults attack that agreement and \
         its waits, and change no vector. Name one after an attack that does, as in `split-growth + false-votes`.
-        """, faults: agreements),
+        """, faults: agreements + waits),
     FaultGroup(
       title: "Attacks on recovery after restarts",
       introduction: """

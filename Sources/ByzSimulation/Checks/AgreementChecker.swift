@@ -1,11 +1,8 @@
-import ByzAggregation
 import ByzNumerics
 import ByzProtocol
 import ByzTopology
 
 /// Checks what agreed inputs promise (`Documentation/concepts/agreement.md`).
-///
-/// Whether a run is *timely*, and which workers are *prompt*, follows from its topology alone.
 struct AgreementChecker {
   private let configuration: ProtocolConfiguration
   /// Whether the plan has restarts, outages or cuts. The promises then hold only once the memories are repaired.
@@ -22,40 +19,14 @@ struct AgreementChecker {
   /// Slow steps can cause one, together with an attacker that claims a restart.
   private var hasGeneration = false
 
-  /// Nil unless the run is timely, apart from its failures: votes take at most half of Delta, and no server is so far
-  /// away that the others forget a vector before its request arrives.
+  /// Nil unless the run is timely.
   init?(_ topology: Topology, _ configuration: ProtocolConfiguration, planEnd: VirtualTime) {
-    let schedule = topology.schedule
-    let quorums = topology.quorums
-    let settings = configuration.settings
-    let slowServers = schedule.slow.filter { $0.key.role == .server }
-    let hop = schedule.delay.upperBound + (slowServers.values.max() ?? 0)
-    // A fetch takes three hops from the others' decision, and they may need no more than a gradient for a step.
-    // A simulated link also holds only 2 R messages.
-    let stepsInFlight = min(Double(configuration.agreementReach - 2) / 3, Double(2 * settings.retainedSteps - 2))
-    let isWithinReach = slowServers.isEmpty || hop <= stepsInFlight * schedule.gradient
-    let isWithinBounds = Role.allCases.allSatisfy { role in
-      topology.faults.keys.count { $0.role == role } <= quorums.group(of: role).byzantine
-    }
-    guard configuration.agreesOnInputs, isWithinBounds, CustomFunction(topology.aggregation.rule) == nil,
-      schedule.late == nil, schedule.loss == nil, schedule.adversary == nil, schedule.bandwidth == nil,
-      schedule.leaves.isEmpty, schedule.workerGradients.isEmpty, slowServers.count <= 1, isWithinReach,
-      2 * hop <= Double(configuration.agreementDeltaMilliseconds), schedule.delay.upperBound <= schedule.gradient,
-      settings.retainedSteps >= 3
-    else { return nil }
+    guard topology.isTimely else { return nil }
     self.configuration = configuration
     self.planEnd = planEnd
-    hasFailures = !schedule.deliversSoon
-    honestServers = quorums.serverIDs.count { topology.faults[$0] == nil }
-    // Prompt workers differ by the delays of a decision, a model and a momentum, and by their wait for the last model.
-    let spread = 4 * hop + schedule.gradient / 8 + 2
-    let isGraceEnough =
-      settings.graceShare * schedule.gradient >= spread && topology.training.localSteps == 1
-      && Double(settings.graceMilliseconds) >= Double(configuration.maxAgreementDelayMilliseconds) + 3
-        * schedule.gradient
-    promptWorkers =
-      isGraceEnough && !hasFailures
-      ? quorums.workerIDs.filter { topology.faults[$0] == nil && schedule.slow[$0] == nil } : []
+    hasFailures = !topology.schedule.deliversSoon
+    honestServers = topology.quorums.serverIDs.count { topology.faults[$0] == nil }
+    promptWorkers = topology.promptWorkers
   }
 
   /// Records that a node restarts.
@@ -66,8 +37,7 @@ struct AgreementChecker {
     switch action {
     case .report(.updated(let step, let model, let contributors, _, _)):
       if let flaw = note(model, of: step, at: time) { return flaw }
-      // In the first step, a server that withholds its model makes workers wait as long as the servers do.
-      guard step > 1, isUndisturbed, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
+      guard isUndisturbed, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
         return nil
       }
       return "completed step \(step - 1) without \(missing), which is honest and prompt"

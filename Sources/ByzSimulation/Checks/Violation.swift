@@ -30,6 +30,9 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     /// Where servers agree on inputs and votes are in time, honest servers hold the same model, and every prompt honest
     /// worker is in each step. After restarts and outages, the models become equal again.
     case agreement
+    /// In a timely, signed run in which at most f_ps servers are Byzantine, restarted or behind, every honest node that
+    /// stays up holds a certificate for its final model.
+    case certificate
     /// A node's step never decreases within a generation.
     case monotonicity
     /// An honest node never sends two different vectors of one kind and step.

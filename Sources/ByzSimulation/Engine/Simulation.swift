@@ -119,6 +119,8 @@ public final class Simulation {
   var equivocations: EquivocationChecker?
   /// Nil unless servers agree on inputs, and their votes are in time.
   var agreement: AgreementChecker?
+  /// Nil unless such a run is signed, too.
+  var certificates: CertificateChecker?
   var outages = 0
   /// Whether a node has crashed after it had told others that it was done.
   var hasLateCrash = false
@@ -176,6 +178,7 @@ public final class Simulation {
     signatures = IdealSignatures(isHonest: isHonest, roster: roster, signsGenerations: hooks.signsGenerations)
     equivocations = Self.equivocations(topology, network, configuration)
     agreement = AgreementChecker(topology, configuration, planEnd: planEnd)
+    certificates = CertificateChecker(topology)
     if topology.schedule.keepsLinks {
       duplicateDetector = DuplicateDetector(nodes: roster.all.count, retaining: configuration.settings.retainedSteps)
     }
@@ -236,7 +239,8 @@ public final class Simulation {
   public func run() throws -> Result {
     for number in roster.all { queue.insert(.start(number, hasDisk: false), at: .start) }
     schedulePlans()
-    while unfinishedNodes > 0, let (time, event) = queue.next() {
+    // The last signatures are still in flight when the last node reaches the last step.
+    while unfinishedNodes > 0 || certificates?.uncertified.isEmpty == false, let (time, event) = queue.next() {
       now = time
       if isStalled { break }
       events += 1
@@ -247,6 +251,9 @@ public final class Simulation {
       if unfinishedNodes > 0 { reportStall() }
       reportUnconvicted()
       if let flaw = agreement?.lastingDifference { checker.report(.agreement, nil, flaw) }
+      if let certificates, certificates.isPromised, let node = certificates.uncertified.first {
+        checker.report(.certificate, roster.number(node), "has no certificate for its final model")
+      }
     }
     let steps = Dictionary(uniqueKeysWithValues: roster.all.map { (roster.id($0), nodes[$0].step) })
     return Result(violations: violations, steps: steps, digest: traceDigest, end: now, events: events)
@@ -342,6 +349,7 @@ public final class Simulation {
         checker.report(invariant, node, flaw)
       }
       if isHonest[node], let flaw = agreement?.performed(action, at: now) { checker.report(.agreement, node, flaw) }
+      if isHonest[node] { certificates?.performed(action, by: roster.id(node)) }
       try perform(action, of: node)
     }
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
