@@ -119,7 +119,8 @@ extension Draw {
     let attack = pick([
       Specification(name: "false-votes", parameters: ["share": pick([0.3, 0.7, 1])]),
       Specification(name: "false-votes"), Specification(name: "shut-out"),
-      Specification(name: "shut-out", parameters: ["servers": pick([1, 2])]),
+      Specification(name: "shut-out", parameters: ["servers": pick([0, 0, 2])]),
+      Specification(name: pick(["straggle", "shut-out"])),
     ])
     let quorums = topology.quorums
     // A server that attacks alone causes no dispute, which would prolong the grace period.

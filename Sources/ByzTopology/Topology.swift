@@ -248,10 +248,25 @@ extension Topology {
     ]
   }
 
+  /// A warning if the numbers of the servers rule out the default protocol.
+  private var agreementWarnings: [String] {
+    let byzantine = quorums.servers.byzantine
+    guard protocolKind == .paper, byzantine > 0, quorums.obstacleToAgreement(in: training.mode) != nil else {
+      return []
+    }
+    let limit = Quorums.maxByzantineForAgreement
+    let cause = byzantine > limit ? "servers.byzantine: \(byzantine)" : "quorum.servers: \(quorums.servers.quorum)"
+    let remedy = byzantine > limit ? "set it to \(limit) if that is enough" : "leave it out"
+    return [
+      "\(cause) turns agreement on inputs off: a Byzantine server can then do far more harm, and the model gets no "
+        + "certificate; \(remedy)"
+    ]
+  }
+
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
-      + signatureWarnings + ignoredFields
+      + agreementWarnings + signatureWarnings + ignoredFields
       + weakQuorums(in: faults.keys).map { quorum in
         let faulty = quorum.nodes.count
         let role = quorum.role.rawValue

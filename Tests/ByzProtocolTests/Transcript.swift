@@ -342,6 +342,8 @@ extension Transcript {
     case .generation(let vote): "generation \(vote.record.entered) \(vote.record.ready) \(flags(of: vote))"
     case .statements(let topic, let statements): "\(topic) \(statements.map(\.text).joined(separator: " "))"
     case .counts(let counts): "counts \(describe(counts))"
+    case .ping(let step): "ping \(step)"
+    case .pong(let step): "pong \(step)"
     case .arrival(let arrival): "arrival \(arrival.timing)"
     case .left(let step): "left \(step)"
     case .done: "done"

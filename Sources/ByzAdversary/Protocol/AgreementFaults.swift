@@ -245,7 +245,7 @@ extension FaultCatalogue {
     },
     FaultDescription(
       "shut-out",
-      [.integer("servers", 1, in: 1...1000, "how many honest servers it keeps late")],
+      [.integer("servers", 1, in: 0...1000, "how many honest servers it keeps late; 0 relies on a distant one")],
       traits: [.sendsHonestVectors],
       summary: "tries to keep honest workers out of the steps by timing",
       details:

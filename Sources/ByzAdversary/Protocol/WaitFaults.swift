@@ -29,6 +29,39 @@ struct EarlyVotes: Fault {
   }
 }
 
+/// A server that answers no ping, so that the others take it to be as far away as Delta permits.
+struct FeignedDistance: Fault {
+  func rewrite(_ action: Action) -> [Action] { if case .send(.pong, _) = action { [] } else { [action] } }
+}
+
+/// A worker that makes servers extend its time as often as they will, and uses up the other grace periods.
+///
+/// It holds one momentum back until the next step is nearly over. So it gets that step's model as late as possible.
+struct Straggler: Fault {
+  let setting: FaultSetting
+  private(set) var held = HeldMessages()
+  private(set) var now = Duration.zero
+  private(set) var computingSince = Duration.zero
+
+  /// The share of the permitted time that it uses.
+  private static let caution = 0.97
+
+  mutating func advance(to time: Duration) { now = time }
+
+  mutating func intercept(_ event: Event) -> Interception { held.intercept(event) }
+
+  mutating func rewrite(_ action: Action) -> [Action] {
+    if case .computeGradient = action { computingSince = now }
+    guard case .send(.vector(.momentum, let step, _), _) = action else { return [action] }
+    let gradient = (now - computingSince) / .milliseconds(1)
+    let allowed = gradient * (1 + setting.configuration.settings.graceShare)
+    // Accomplices take turns.
+    let isTurn = (step + 2 * setting.node.index) % setting.integer("every") == 1
+    let delay = Self.caution * allowed * (isTurn ? 2 : 1) - gradient
+    return [held.hold(action, afterMilliseconds: max(0, Int(delay)))]
+  }
+}
+
 extension FaultCatalogue {
   static let waits: [FaultDescription] = [
     FaultDescription(
@@ -36,6 +69,12 @@ extension FaultCatalogue {
       summary: "tries to end each agreement before the slowest honest vectors arrive",
       details: "It votes as soon as one server has announced its vectors, and shows its model of a gather to only one "
         + "server. Combine it with `shut-out`, which makes honest nodes late."
-    ) { EarlyVotes(honestServers: $0.honestServers) }
+    ) { EarlyVotes(honestServers: $0.honestServers) },
+    FaultDescription(
+      "straggle", [.integer("every", 8, in: 2...1000, "the steps between two that a worker begins late")],
+      traits: [.sendsHonestVectors], summary: "tries to make the servers wait as long as they will",
+      details: "A worker sends its momentums at the end of the grace period. Now and then it begins a step late, as if "
+        + "it had been restarted, so that servers extend its time. A server answers no ping, so that it seems far away."
+    ) { setting -> any Fault in setting.node.role == .server ? FeignedDistance() : Straggler(setting: setting) },
   ]
 }

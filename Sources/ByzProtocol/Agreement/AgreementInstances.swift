@@ -21,6 +21,7 @@ struct AgreementInstances {
   /// The newest step of which each server has sent a message that was beyond the window.
   private var dropped: [NodeID: Int] = [:]
   private var deadlines: VoteDeadlines
+  private var roundTrips: RoundTrips
   private var convicted: Set<NodeID> = []
 
   /// Nil unless the run agrees on inputs.
@@ -31,7 +32,9 @@ struct AgreementInstances {
     servers = configuration.quorums.serverIDs
     workers = configuration.quorums.workerIDs
     others = servers.filter { $0 != id }
-    deadlines = VoteDeadlines(servers: servers.count, deltaMilliseconds: configuration.agreementDeltaMilliseconds)
+    let delta = configuration.agreementDeltaMilliseconds
+    deadlines = VoteDeadlines(servers: servers.count, deltaMilliseconds: delta)
+    roundTrips = RoundTrips(from: position, servers: servers.count, deltaMilliseconds: delta)
   }
 
   /// - Invariant: whatever peers send, the server keeps a bounded number of instances.
@@ -98,7 +101,11 @@ extension AgreementInstances {
       instance.close(serving: servers.indices.filter { $0 != me && !absent.contains($0) })
       if window.contains(id.step) || !instance.vectors.isEmpty { instances[id] = instance }
     }
-    return update(next, at: time) { _ in } + ask(others.filter { dropped[$0] ?? -1 >= next.step })
+    var actions = update(next, at: time) { _ in } + ask(dropped.filter { $0.value >= next.step }.keys.sorted())
+    if next.kind == .momentum, let ping = roundTrips.ping(in: next.step, at: time) {
+      actions.append(.send(ping, to: others))
+    }
+    return actions
   }
 
   /// Sends `peers` this server's message again, and requests theirs.
@@ -128,8 +135,12 @@ extension AgreementInstances {
   /// Honest momentums can be late for any time, and attackers could use such a vote to split the servers.
   mutating func endGrace(at time: Duration) -> [Action] {
     guard !isGraceOver else { return [] }
-    let waiver = current.kind == .momentum ? [] : [current.schedule(.support, after: configuration.supportMilliseconds)]
-    return update(current, at: time) { $0.agreement.endGrace() } + waiver
+    let actions = update(current, at: time) { $0.agreement.endGrace() }
+    guard current.kind == .gatherModel, let hashes = instances[current]?.agreement.hashes else { return actions }
+    // A server whose model is missing may still be fetching the momentums of this step.
+    let mayBeFetching = servers.indices.contains { hashes[$0] == .empty && !deadlines.skipped.contains($0) }
+    let fetching = mayBeFetching ? configuration.maxFetchDelayMilliseconds + configuration.fetchMilliseconds : 0
+    return actions + [current.schedule(.support, after: fetching + configuration.supportMilliseconds)]
   }
 
   var isGraceOver: Bool { instances[current]?.agreement.isGraceOver == true }
@@ -149,6 +160,22 @@ extension AgreementInstances {
     instances.contains { id, instance in
       id < current && id.step >= current.step - 1 && !instance.agreement.isUnanimous(skipping: deadlines.skipped)
     }
+  }
+
+  /// By how much a worker can be late because it needs the model of the farthest live server. Before the first step,
+  /// nodes also introduce themselves.
+  var distanceAllowance: Duration {
+    guard current.step > 0 else { return .milliseconds(configuration.agreementDeltaMilliseconds) }
+    return roundTrips.longest(skipping: deadlines.skipped)
+  }
+
+  /// The live servers whose message keeps the instance from being decided, once most servers have sent theirs.
+  var laggards: [NodeID] {
+    guard let agreement = instances[current]?.agreement, agreement.decision == nil else { return [] }
+    let missing = servers.indices.filter {
+      (agreement.isUnderWay ? agreement.vote(of: $0) : agreement.announced[$0]) == nil
+    }
+    return 2 * missing.count < servers.count ? Set(missing).subtracting(deadlines.skipped).map { servers[$0] } : []
   }
 
   /// Starts the time limit for the decision, unless it has been started.
@@ -227,6 +254,11 @@ extension AgreementInstances {
       actions.append(.send(.input(id, vector, of: senders(of: id.kind)[request.slot]), to: [sender]))
     }
     return message.isWaiting ? actions + answer(server, in: id, at: time) : actions
+  }
+
+  mutating func receivePong(of step: Int, from sender: NodeID, at time: Duration) {
+    guard let server = configuration.quorums.position(of: sender) else { return }
+    roundTrips.receivePong(of: step, from: server, at: time)
   }
 
   /// Sends a waiting server the newest message, but not often: it can be far longer than the request for it.

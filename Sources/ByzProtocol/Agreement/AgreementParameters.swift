@@ -69,6 +69,9 @@ extension ProtocolConfiguration {
   /// W: how long a server with n - f votes waits for the decision.
   var decisionMilliseconds: Int { disputeMilliseconds + 2 * agreementDeltaMilliseconds }
 
+  /// The longest time for which a server puts off a fetch: that of the momentums of a step at 8 Mbit/s.
+  var maxFetchDelayMilliseconds: Int { milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 1e6) }
+
   /// How long a server waits for the vectors that it has requested. At 8 Mbit/s, that is enough for f + 1 copies of
   /// those of all Byzantine workers, behind the holder's models for the workers.
   var fetchMilliseconds: Int {
@@ -78,7 +81,7 @@ extension ProtocolConfiguration {
 
   /// The waits that attackers can add to a step or a gather while Delta holds; 0 without agreement.
   public var maxAgreementDelayMilliseconds: Int {
-    agreesOnInputs ? 2 * disputeMilliseconds + agreementDeltaMilliseconds : 0
+    agreesOnInputs ? 2 * disputeMilliseconds + 2 * agreementDeltaMilliseconds : 0
   }
 
   /// The longest time until a server gives an agreement up; 0 without agreement.

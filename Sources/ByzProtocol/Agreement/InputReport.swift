@@ -1,6 +1,6 @@
 import ByzNumerics
 
-/// What a node reports where servers agree on inputs.
+/// What a node reports about its inputs. Apart from `waited`, these occur only where servers agree on them.
 public enum InputReport: Hashable, Sendable {
   /// The votes alone did not decide, or the server had to request this many vectors.
   case disputed(fetched: Int)
@@ -10,6 +10,8 @@ public enum InputReport: Hashable, Sendable {
   /// A vote that has missed its deadline arrived this long after n - f others.
   case lateVote(NodeID, milliseconds: Int)
   case clearedMemory
+  /// Since its last such report, the server has waited this long for a peer after most others had answered.
+  case waited(for: NodeID, milliseconds: Int)
   /// The node has requested this many models, because it had none with the hash that a server had sent.
   case requested(Int)
   /// The server's own input to a gather, of which it has sent only the hash.

@@ -73,7 +73,7 @@ public struct VectorEncoding: Sendable {
     case .generation: GenerationVote.length
     case .statements(_, let statements): SignedStatement.length * statements.count
     case .counts: MomentumCounts.length
-    case .request, .arrival, .left, .done: 0
+    case .request, .arrival, .ping, .pong, .left, .done: 0
     }
   }
 }

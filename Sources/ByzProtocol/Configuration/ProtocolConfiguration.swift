@@ -186,6 +186,7 @@ public struct ProtocolConfiguration: Sendable {
     case .vector(_, _, let vector) where vector.count != dimension: return .wrongDimension
     case .agreement(let message):
       return agreementParameters(of: message.instance).map(message.fits) == true ? nil : .unexpected
+    case .ping, .pong: return agreesOnInputs ? nil : .unexpected
     case .input(let instance, let vector, let author):
       guard agreementParameters(of: instance) != nil, author.role == instance.kind.sender else { return .unexpected }
       return vector.count == dimension ? nil : .wrongDimension

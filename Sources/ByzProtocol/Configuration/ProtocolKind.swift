@@ -20,11 +20,16 @@ public enum ProtocolKind: Sendable {
 }
 
 extension Quorums {
+  /// The largest f_ps with which servers can agree. The relays grow as n_ps^f_ps.
+  public static let maxByzantineForAgreement = 2
+
   /// Why the servers of a run in `mode` cannot agree on their inputs; nil if they can.
   public func obstacleToAgreement(in mode: TrainingMode) -> String? {
     if servers.byzantine == 0 { return "no server may be Byzantine" }
     if mode.isSynchronous { return "the run is synchronous" }
-    if servers.byzantine > 2 { return "with more than two Byzantine servers, it would take too many messages" }
+    if servers.byzantine > Self.maxByzantineForAgreement {
+      return "with more than two Byzantine servers, it would take too many messages"
+    }
     if servers.quorum != servers.count - servers.byzantine { return "quorum.servers is below n_ps - f_ps" }
     return nil
   }

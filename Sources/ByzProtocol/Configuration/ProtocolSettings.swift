@@ -9,7 +9,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var graceShare = 0.25
   /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
   public var adaptAboveMilliseconds = 50
-  /// `graceMilliseconds` at step 0, where processes start one after the other.
+  /// The additional grace period of step 0, in which processes start one after the other.
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
   public var delay: DelayBound
@@ -64,7 +64,7 @@ public struct ProtocolSettings: Hashable, Sendable {
         + "at least this long; 0 for never."),
     .integer(
       "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
-      "The grace period of the first step, which gives all nodes time to start."),
+      "How much longer nodes wait for each other in the first step, so that all have time to start."),
     .integer(
       "delta_ms", \.delay.milliseconds, in: 0...maxWait,
       "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "

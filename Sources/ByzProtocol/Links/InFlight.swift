@@ -37,7 +37,8 @@ public struct InFlight: Sendable {
     switch message {
     case .request:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done:
+    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
+      .done:
       return receivers.map { ($0, 0) }
     case .vector(_, let step, _), .forwarded(_, let step, _, _):
       let slot = message.slot(retaining: retainedSteps)
@@ -56,7 +57,9 @@ public struct InFlight: Sendable {
     switch message {
     case .vector, .forwarded: endOfVector(number: number, from: peer)
     case .request: acknowledged[peer] = number
-    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: break
+    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
+      .done:
+      break
     }
   }
 

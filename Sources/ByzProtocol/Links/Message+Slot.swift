@@ -17,7 +17,7 @@ extension Message {
   /// the sender replace a message that is still needed.
   public func slot(retaining retainedSteps: Int) -> Int {
     let vectors = Self.vectorSlots(retaining: retainedSteps)
-    let hashes = vectors + VectorKind.allCases.count + 10
+    let hashes = vectors + VectorKind.allCases.count + 12
     let others = hashes + vectors
     let agreementSteps = 2 * (retainedSteps + InstanceID.maxExtraSteps)
     switch self {
@@ -34,6 +34,8 @@ extension Message {
     case .left: return vectors + VectorKind.allCases.count + 7
     case .arrival: return vectors + VectorKind.allCases.count + 8
     case .generation: return vectors + VectorKind.allCases.count + 9
+    case .ping: return vectors + VectorKind.allCases.count + 10
+    case .pong: return vectors + VectorKind.allCases.count + 11
     // Each accused node or author has its own slots, so that these messages do not replace each other.
     case .statements(.proof, let statements):
       let accused = statements.first?.statement.author ?? .server(0)

@@ -80,6 +80,7 @@ extension Message {
     case .generation: "generation"
     case .statements: "statements"
     case .counts: "counts"
+    case .ping, .pong: "ping"
     case .arrival: "arrival"
     case .left: "left"
     case .done: "done"

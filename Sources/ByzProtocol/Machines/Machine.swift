@@ -197,7 +197,7 @@ public enum Report: Sendable {
   /// How many momentums up to `step` arrived in time and were used: of all workers by a server's counts, or of the
   /// reporting worker by the median of the servers' counts.
   case counted(step: Int, [NodeID: MomentumCounts])
-  /// Something about the agreement on the inputs of `step`, or of the gather after it.
+  /// Something about the inputs of `step`, or of the gather after it.
   case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the

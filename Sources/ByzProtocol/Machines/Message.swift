@@ -67,6 +67,10 @@ public enum Message: Hashable, Sendable {
   indirect case agreement(AgreementMessage)
   /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node made it.
   indirect case input(InstanceID, Vector, of: NodeID)
+  /// A server measures its distance from the receiver at the beginning of `step` (`RoundTrips`).
+  case ping(step: Int)
+  /// The reply to the ping of `step`.
+  case pong(step: Int)
   /// The steps from which the sender, a restarted server, can resume.
   indirect case resumption(ResumeVote)
   /// The sender's generation, and whether it wants another one.
@@ -83,11 +87,11 @@ public enum Message: Hashable, Sendable {
   /// The sender needs nothing more: it reached the last step, or is a worker whose servers have stopped.
   case done
 
-  /// The step of the vector or hash that is sent or requested, or at which the sender left.
+  /// The step of the vector or hash that is sent or requested, or in which the message is sent.
   package var step: Int? {
     switch self {
     case .vector(_, let step, _), .forwarded(_, let step, _, _), .request(_, let step), .hash(_, let step, _),
-      .left(let step):
+      .left(let step), .ping(let step), .pong(let step):
       step
     case .agreement(let message): message.instance.step
     case .input(let instance, _, _): instance.step
@@ -99,7 +103,9 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): vector
-    case .request, .hash, .agreement, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .hash, .agreement, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
+      .done:
+      nil
     }
   }
 
@@ -119,7 +125,9 @@ public enum Message: Hashable, Sendable {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .hash(let kind, let step, _):
       .vector(kind, step: step)
-    case .request, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .left, .done: nil
+    case .request, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
+      .done:
+      nil
     }
   }
 
@@ -128,7 +136,8 @@ public enum Message: Hashable, Sendable {
   public var isBoundToGeneration: Bool {
     switch self {
     case .generation, .statements, .done: false
-    case .vector, .forwarded, .request, .hash, .agreement, .input, .resumption, .counts, .arrival, .left: true
+    case .vector, .forwarded, .request, .hash, .agreement, .input, .resumption, .counts, .arrival, .ping, .pong, .left:
+      true
     }
   }
 
@@ -151,7 +160,7 @@ public enum Message: Hashable, Sendable {
     case .vector(let kind, _, _): [kind.sender]
     case .forwarded: Role.allCases
     case .request(let kind, _): kind.receivers
-    case .hash, .agreement, .input, .resumption, .counts, .arrival: [.server]
+    case .hash, .agreement, .input, .ping, .pong, .resumption, .counts, .arrival: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }
@@ -165,7 +174,7 @@ public enum Message: Hashable, Sendable {
     case .request(let kind, _): [kind.sender]
     case .hash(let kind, _, _): [kind == .model ? .worker : .server]
     case .counts, .arrival: [.worker]
-    case .agreement, .input, .resumption: [.server]
+    case .agreement, .input, .ping, .pong, .resumption: [.server]
     case .generation, .statements, .left, .done: Role.allCases
     }
   }

@@ -27,6 +27,13 @@ extension ProtocolConfiguration {
       try id.role == .server && checkpoints == nil
       ? ServerMachine(id.index, self, model: initialModel(), inheriting: start.state)
       : resumed(checkpoints ?? [], start.state)
+    var signing = signing
+    let result = signing.flatMap { FinalSignatures(of: id, self, $0).signedCheckpoint(among: checkpoints ?? []) }
+    if var server = machine as? ServerMachine, let model = result?.model {
+      server.signedResult = result
+      machine = server
+      signing?.signedFinalModel = encoding.rounded(model)
+    }
     // Fewer servers cannot agree on a generation.
     if quorums.hasServerMajority {
       machine = GenerationMachine(

@@ -1,6 +1,6 @@
 /// Requests for the vectors that a server lacks.
 extension ServerMachine {
-  var missing: [NodeID] { isTraining ? inputs.awaited.missing(step) : [] }
+  var missing: [NodeID] { phase.isTraining ? inputs.awaited.missing(step) : [] }
 
   func ask(_ peers: [NodeID]) -> [Action] {
     peers.isEmpty ? [] : [.send(.request(inputs.wait.kind, step: step), to: peers)]

@@ -3,6 +3,7 @@ import ByzNumerics
 /// How a server reacts to each event. Whatever may complete its inputs ends with `advance`.
 extension ServerMachine {
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+    if phase.isTraining { inputs.recordWait(of: time - now) }
     now = time
     if case .reconnected(let peer) = event { noteReturn(of: peer) }
     if lingering.isOver { return [] }
@@ -87,6 +88,11 @@ extension ServerMachine {
         return [.reject(from: sender, rejection)]
       }
       return inputs.resolveHashes(at: now) + advance()
+    case .ping(let step):
+      return [.send(.pong(step: step), to: [sender])]
+    case .pong(let step):
+      inputs.agreement?.receivePong(of: step, from: sender, at: now)
+      return []
     case .counts, .arrival, .forwarded, .statements, .generation:
       // `rejection` drops counts and arrivals, which only workers get. The wrappers handle the rest.
       return []

@@ -7,7 +7,9 @@ extension ServerMachine {
   mutating func serve(_ worker: NodeID, modelFrom first: Int) -> [Action] {
     // The worker may have restarted, and its explicit request replaces earlier ones.
     if first > step || isResuming { service.dropRequest(of: worker) }
-    return deliver(.model, of: first, to: worker)
+    // A worker always begins by asking for step 0. Once no server needs that any more, computing it would cost a round.
+    let isStartOver = first == 0 && step >= 2 && configuration.kind != .synchronous
+    return deliver(.model, of: isStartOver ? service.models.newest?.step ?? 0 : first, to: worker)
   }
 
   /// Answers a momentum of `step`, which requests the next model or a newer one.

@@ -3,14 +3,6 @@ import ByzNumerics
 
 /// The details of Scatter, the update and Gather, in the order in which `ServerMachine.swift` uses them.
 extension ServerMachine {
-  /// Whether the server collects momentums or gathers.
-  var isTraining: Bool {
-    switch phase {
-    case .collecting, .gathering: true
-    case .resuming, .lingering, .diverged: false
-    }
-  }
-
   var oldestKept: Int { step - configuration.settings.retainedSteps + 1 }
 
   // MARK: - Scatter
@@ -156,9 +148,10 @@ extension ServerMachine {
       + lingering.begin(forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
   }
 
-  private func sendCounts() -> [Action] {
+  private mutating func sendCounts() -> [Action] {
     guard configuration.sendsCounts(at: step), let counts = inputs.arrivals.counts else { return [] }
     return (configuration.recordsCounts(at: step) ? [.report(.counted(step: step, counts))] : [])
+      + inputs.reportWaits(at: step)
       + workers.compactMap { worker in counts[worker].map { .send(.counts($0), to: [worker]) } }
   }
 }

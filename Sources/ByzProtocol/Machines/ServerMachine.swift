@@ -22,6 +22,13 @@ public struct ServerMachine: Machine {
     /// The last step is reached, or too many peers have left. Others may still need this server's vectors.
     case lingering
     case diverged
+
+    var isTraining: Bool {
+      switch self {
+      case .collecting, .gathering: true
+      case .resuming, .lingering, .diverged: false
+      }
+    }
   }
 
   public let id: NodeID
@@ -44,6 +51,8 @@ public struct ServerMachine: Machine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
+  /// The final model that this server has signed before it was restarted. It may sign no other, so it resumes from this.
+  var signedResult: Checkpoint?
   var lingering: Lingering
   /// The last step in which this server has reported a stall.
   var stalledStep: Int?
@@ -123,7 +132,7 @@ public struct ServerMachine: Machine {
 
   /// Continues if the inputs of this step or gather are there.
   mutating func advance() -> [Action] {
-    guard isTraining else { return [] }
+    guard phase.isTraining else { return [] }
     if isDeserted { return stop(after: .worker) }
     let requests = inputs.hasQuorum ? [] : askIfBehind()
     switch (inputs.poll(at: now), phase) {

@@ -214,7 +214,7 @@ public struct WorkerMachine: Machine {
     case .arrival(let arrival):
       workPolicy.note(arrival, from: sender, at: now)
       return []
-    case .agreement, .input, .resumption, .forwarded, .statements, .generation:
+    case .agreement, .input, .ping, .pong, .resumption, .forwarded, .statements, .generation:
       // `rejection` drops votes and forwarded vectors, which only servers get. The wrappers handle the rest.
       return []
     case .left(let step):
@@ -290,6 +290,11 @@ extension WorkerMachine {
       return estimate(at: step)
     }
     guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
+    // A model of most of a quorum is the agreed one. If the worker still waited, a server could make it late by silence.
+    // Only the wait of the first step remains, which gives all servers time to start.
+    if configuration.agreesOnInputs, models.wanted > 0, models.inbox.majority(of: models.wanted) != nil {
+      return estimate(at: models.wanted)
+    }
     let failureDetector = wait.followsPull ? pullFailureDetector : models.failureDetector
     let senders = servers.filter { hasAnswered($0, at: models.wanted) }
     guard let timers = wait.awaitOthers(than: senders, by: failureDetector, at: now) else {
@@ -315,9 +320,8 @@ extension WorkerMachine {
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
     let contributors = vectors.map(\.sender)
-    let all = vectors.map(\.vector)
     // A model of more than half of these servers is their median, without a copy.
-    let parameters = all.first { one in 2 * all.count { $0 === one } > all.count } ?? coordinatewiseMedian(of: all)
+    let parameters = models.inbox.majority(of: step) ?? coordinatewiseMedian(of: vectors.map(\.vector))
     // Honest models are closest after a gather, so Byzantine ones stand out most.
     let measuresDistances = step % configuration.training.gatherEvery == 0
     let distances = measuresDistances ? vectors.map { $0.vector.distance(to: parameters) / parameters.norm } : []

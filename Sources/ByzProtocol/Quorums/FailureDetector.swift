@@ -29,6 +29,9 @@ struct FailureDetector {
 
   mutating func exclude(_ peer: NodeID) { excluded.insert(peer) }
 
+  /// Waits for `peer` again, and does not count a miss in this round.
+  mutating func forgive(_ peer: NodeID) { suspicions[peer] = Suspicion(misses: -1) }
+
   func isSuspected(_ peer: NodeID, in round: Int) -> Bool {
     if excluded.contains(peer) { return true }
     let record = suspicions[peer] ?? Suspicion()

@@ -127,6 +127,12 @@ extension Inbox {
     vectors(of: step).first { $0.vector == vector }?.vector ?? vector
   }
 
+  /// The `shared` vector of more than half of those that have sent one of `step`; nil if there is none.
+  func majority(of step: Int) -> Vector? {
+    let all = vectors(of: step).map(\.vector)
+    return all.first { one in 2 * all.count { $0 === one } > all.count }
+  }
+
   /// Replaces each unresolved hash by a vector of its step with that hash.
   ///
   /// - Parameter own: the node's own vector of the wanted step.

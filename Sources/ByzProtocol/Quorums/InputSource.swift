@@ -43,6 +43,18 @@ struct InputSource {
   /// The workers that have sent anything: during step 0, and later until they are a quorum.
   private var heardWorkers: Set<NodeID> = []
   private var heardQuorumAt: Duration?
+  /// The times of this step's grace period, from when it is fixed until stragglers have been considered.
+  private var grace: Grace?
+  /// For how long the server has waited for each of the `laggards`, since it last reported that.
+  private var waited: [NodeID: Duration] = [:]
+
+  private struct Grace {
+    /// How long a worker has from its model to its momentum.
+    let allowed: Duration
+    let end: Duration
+    /// The latest end that `grace_ms` permits.
+    let limit: Duration
+  }
 
   init(of id: NodeID, besides others: [NodeID], _ configuration: ProtocolConfiguration, _ state: CrossGenerationState) {
     self.id = id
@@ -61,6 +73,7 @@ struct InputSource {
   /// Begins to wait for the momentums of `step` or, with the server's own `model`, for the models of its gather.
   mutating func begin(_ step: Int, gathering model: Vector? = nil, at time: Duration) -> [Action] {
     ownModel = model
+    grace = nil
     if model == nil {
       // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
       // keep doubling.
@@ -81,7 +94,7 @@ struct InputSource {
     let timers = hasQuorum ? awaitOthers(at: time) : []
     let isGraceOver = timers == nil
     var actions = timers ?? agreement?.endGrace(at: time) ?? []
-    let fetchDelay = fetchDelay
+    let fetchDelay = fetchDelay()
     if agreement?.hasFailed == false, let result = agreement?.poll(fetchDelay: fetchDelay, at: time) {
       switch result {
       case .waiting(let more): return .waiting(actions + more)
@@ -122,7 +135,10 @@ struct InputSource {
 
   /// How many milliseconds the server waits before it fetches a decided vector. On slow links, the last vector is often
   /// still in flight, and copies of it would delay it.
-  private var fetchDelay: Int { wait.hasRequestedEarly ? 0 : (arrivals.quorumTime / 4).wholeMilliseconds }
+  private mutating func fetchDelay() -> Int {
+    if wait.hasRequestedEarly { return 0 }
+    return min((arrivals.quorumTime / 4).wholeMilliseconds, configuration.maxFetchDelayMilliseconds)
+  }
 
   /// Runs the grace period. Returns its new timers, or nil if it is over.
   private mutating func awaitOthers(at time: Duration) -> [Action]? {
@@ -132,10 +148,45 @@ struct InputSource {
       present += momentums.absent(at: wait.step, after: departures)
       if wait.step == 0 { present += workersThatMissedTheStart(at: time) }
     }
-    if wait.isGraceOpen, agreement?.hasDispute == true {
-      wait.fixGrace(at: time, prolongedBy: configuration.disputeMilliseconds)
+    if configuration.kind != .synchronous, let share = wait.takeShare() { fixGrace(from: share, at: time) }
+    if let timers = wait.awaitOthers(than: present, by: awaited.failureDetector, at: time) { return timers }
+    guard let grace = grace.take() else { return nil }
+    awaitStragglers(besides: present, after: grace)
+    return wait.awaitOthers(than: present, by: momentums.failureDetector, at: time)
+  }
+
+  /// Decides how long the grace period of an asynchronous server is. In the first step, this follows `start_grace_ms`.
+  ///
+  /// It must outlast all by which attackers can delay a prompt worker, and that worker's slower gradient.
+  private mutating func fixGrace(from share: QuorumWait.Share, at time: Duration) {
+    var share = share
+    let isStep = wait.kind == .momentum
+    // The time in which the workers were started is not that of a gradient.
+    if isStep, wait.step == 0, let heardQuorumAt { share.start = max(share.start, heardQuorumAt) }
+    var length = Duration.milliseconds(share.milliseconds(at: time))
+    // Timers count whole milliseconds, so the distance is rounded.
+    if isStep, let distance = agreement?.distanceAllowance { length += distance + .microseconds(500) }
+    let allowed = share.taken(at: time) + length
+    if agreement?.hasDispute == true {
+      // A server can fetch some vectors in the time that this quorum has taken.
+      length += .milliseconds(configuration.disputeMilliseconds) + min(time - wait.startedAt, share.taken(at: time))
     }
-    return wait.awaitOthers(than: present, by: awaited.failureDetector, at: time)
+    wait.prolong(by: min(length.wholeMilliseconds, share.limit))
+    guard isStep, wait.step > 0 else { return }
+    grace = Grace(allowed: allowed, end: time + length, limit: time + .milliseconds(share.limit))
+  }
+
+  /// Prolongs the grace period for workers that are fast enough, but got their model late (`ArrivalCounter.extendTime`).
+  private mutating func awaitStragglers(besides present: [NodeID], after grace: Grace) {
+    var end = grace.end
+    for worker in Set(momentums.peers).subtracting(present).subtracting(momentums.convicted) {
+      let isSuspected = momentums.failureDetector.isSuspected(worker, in: wait.round)
+      guard let due = arrivals.extendTime(of: worker, in: wait.step, allowing: grace.allowed, isSuspected: isSuspected)
+      else { continue }
+      momentums.failureDetector.forgive(worker)
+      end = max(end, min(due, grace.limit))
+    }
+    wait.prolong(by: (end - grace.end).wholeMilliseconds)
   }
 
   /// The workers that have sent nothing within the grace period of the start, counted from when a quorum had.
@@ -151,6 +202,30 @@ struct InputSource {
   }
 
   private func isCutOffFromWorkers(at step: Int) -> Bool { heardWorkers.count < momentums.quorum(of: step) }
+
+  // MARK: - Who makes the server wait
+
+  /// The peers that the server waits for, although most of their role have sent what it needs.
+  private var laggards: [NodeID] {
+    if agreement?.isGraceOver == true { return agreement?.laggards ?? [] }
+    let collector = awaited
+    guard 2 * collector.inbox.count(of: wait.step) >= collector.peers.count else { return [] }
+    let missing = collector.missing(wait.step).filter { departures.steps[$0] == nil }
+    return missing.filter { !collector.failureDetector.isSuspected($0, in: wait.round) }
+  }
+
+  /// Charges the time between two events to the laggards. The first step and the gaps within a burst do not count.
+  mutating func recordWait(of duration: Duration) {
+    guard wait.step > 0, duration >= .milliseconds(2) else { return }
+    for peer in laggards { waited[peer, default: .zero] += duration }
+  }
+
+  mutating func reportWaits(at step: Int) -> [Action] {
+    defer { waited = [:] }
+    return waited.sorted { $0.key < $1.key }.map { peer, duration in
+      .report(.inputs(step: step, .waited(for: peer, milliseconds: duration.wholeMilliseconds)))
+    }
+  }
 
   // MARK: - Events
 

@@ -6,7 +6,7 @@ struct QuorumWait {
   let kind: VectorKind
   let step: Int
   /// The number of this wait among those for vectors of its kind.
-  private let round: Int
+  let round: Int
   /// The parts of the grace period, in milliseconds.
   private var parts: [Int]
   /// The minimum grace period, as a fraction of the step's time, until it is added to `parts`.
@@ -31,14 +31,16 @@ struct QuorumWait {
   /// `fraction` of the time since `start`, but at most `limit` milliseconds.
   struct Share {
     let fraction: Double
-    let start: Duration
+    var start: Duration
     /// The longest time since `start` that counts.
     let maxTime: Duration?
     let limit: Int
 
+    /// The time since `start`, as far as it counts.
+    func taken(at time: Duration) -> Duration { min(time - start, maxTime ?? time) }
+
     func milliseconds(at time: Duration) -> Int {
-      let taken = min(time - start, maxTime ?? time)
-      return min(limit, max(1, Int((taken / .milliseconds(1) * fraction).rounded())))
+      min(limit, max(1, Int((taken(at: time) / .milliseconds(1) * fraction).rounded())))
     }
   }
 
@@ -67,18 +69,11 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
-  /// Whether `fixGrace` will still decide on the length.
-  var isGraceOpen: Bool { share != nil }
+  /// Returns the share once, for a server that adds other times to it in place of `fixGrace`.
+  mutating func takeShare() -> Share? { share.take() }
 
-  /// Fixes a grace period that is longer by `milliseconds`, and by the time that this wait has taken. A server can
-  /// fetch some vectors in that time.
-  mutating func fixGrace(at time: Duration, prolongedBy milliseconds: Int) {
-    guard let share else { return }
-    let waited = Share(fraction: 1, start: startedAt, maxTime: share.maxTime, limit: share.limit)
-    let total = min(share.limit, share.milliseconds(at: time) + waited.milliseconds(at: time) + milliseconds)
-    parts = total > 0 ? [total] : []
-    self.share = nil
-  }
+  /// Appends a part to the grace period.
+  mutating func prolong(by milliseconds: Int) { if milliseconds > 0 { parts.append(milliseconds) } }
 
   /// Whether a deadline within a grace period of one part has passed. Before the period begins, this divides it at the
   /// deadline, so that a timer ends there.
@@ -196,9 +191,11 @@ struct WaitPolicy {
     let maxTime = kind == .model && configuration.agreesOnInputs ? gradientTime : stepTimes.median.map { $0 + $0 }
     let share = QuorumWait.Share(
       fraction: fraction, start: began, maxTime: maxTime, limit: configuration.settings.graceMilliseconds)
+    // The first gradients differ in time as later ones do.
+    let hasShare = !isStart || (kind == .momentum && delay == nil)
     return QuorumWait(
       kind, step: step, round: round(of: kind, at: step), graceInParts: parts.filter { $0 > 0 },
-      orShare: isStart ? nil : share)
+      orShare: hasShare ? share : nil)
   }
 
   func scheduleRetry(of wait: QuorumWait, at time: Duration) -> Action {

@@ -18,6 +18,7 @@ struct GenerationAgreement {
     var restartedIn = -1
     /// When its complaint about `record.entered` last arrived; nil if it was withdrawn.
     var complainedAt: Duration?
+    var isLingering = false
   }
 
   private(set) var record: GenerationRecord
@@ -50,6 +51,7 @@ struct GenerationAgreement {
     if vote.record.entered >= peer.record.entered {
       if vote.isRestarted { peer.restartedIn = vote.record.entered }
       peer.complainedAt = vote.isComplaining ? time : nil
+      peer.isLingering = vote.isLingering
     }
     peer.record = GenerationRecord(
       entered: max(peer.record.entered, vote.record.entered), ready: max(peer.record.ready, vote.record.ready))
@@ -81,10 +83,13 @@ struct GenerationAgreement {
   }
 
   /// How many other servers complain about this generation.
-  func complaints(at time: Duration) -> Int {
+  ///
+  /// - Parameter onlyTraining: whether to leave out those that take no further step in it.
+  func complaints(at time: Duration, onlyTraining: Bool = false) -> Int {
     servers.count { server in
-      server.record.entered > record.entered
-        || (server.record.entered == record.entered && server.complainedAt.map { time - $0 <= lifetime } == true)
+      guard server.record.entered == record.entered else { return server.record.entered > record.entered }
+      if onlyTraining, server.isLingering { return false }
+      return server.complainedAt.map { time - $0 <= lifetime } == true
     }
   }
 

@@ -215,7 +215,8 @@ public struct GenerationMachine: Machine {
     voting = .dormant
     writesForPeer = [:]
     stallTimeout.restart(at: now)
-    var actions = announce() + completion.begin(with: state) + process(.start)
+    let waiting = completion.begin(with: state)
+    var actions = announce() + waiting + process(.start)
     for peer in state.convicted { actions += process(.convicted(peer)) }
     return actions
   }
@@ -229,9 +230,10 @@ extension GenerationMachine {
   private var timer: Action { .schedule(.generation, afterMilliseconds: tickMilliseconds) }
 
   private func sendVote(to receivers: [NodeID], isWaiting: Bool = false) -> [Action] {
-    let vote = GenerationVote(
+    var vote = GenerationVote(
       agreement.record, isRestarted: standing == .restarted, isComplaining: voting == .complaining,
       isWaiting: isWaiting)
+    vote.isLingering = completion.stage == .lingering
     return receivers.isEmpty ? [] : [.send(.generation(vote), to: receivers)]
   }
 
@@ -285,7 +287,9 @@ extension GenerationMachine {
     if completion.stage == .lingering {
       // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
       // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
-      if agreement.complaints(at: now) > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
+      // It does not follow other lingering servers, or they would keep each other's complaints alive.
+      let complaints = agreement.complaints(at: now, onlyTraining: true)
+      if complaints > configuration.quorums.servers.byzantine { return stallTimeout.isOver(at: now) }
       guard completion.mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) else { return false }
     }
     return stallTimeout.isOver(at: now) && knowsOfRestart && agreement.hasWorkers

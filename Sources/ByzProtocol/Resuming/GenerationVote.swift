@@ -20,6 +20,8 @@ public struct GenerationVote: Hashable, Sendable {
   public var isComplaining: Bool
   /// Whether the sender wants the receiver's vote.
   public var isWaiting: Bool
+  /// Whether the sender takes no further step in its generation.
+  public var isLingering = false
 
   public init(
     _ record: GenerationRecord, isRestarted: Bool = false, isComplaining: Bool = false, isWaiting: Bool = false
@@ -31,24 +33,25 @@ public struct GenerationVote: Hashable, Sendable {
   }
 }
 
-/// The payload: `entered` and `ready` as little-endian numbers of 4 bytes, and a byte whose bits 0 to 2 are
-/// `isRestarted`, `isComplaining` and `isWaiting`.
+/// The payload: `entered` and `ready` as little-endian numbers of 4 bytes, and a byte whose bits 0 to 3 are
+/// `isRestarted`, `isComplaining`, `isWaiting` and `isLingering`.
 extension GenerationVote {
   public static let length = 9
 
   public var bytes: [UInt8] {
-    let flags = (isRestarted ? 1 : 0) | (isComplaining ? 2 : 0) | (isWaiting ? 4 : 0)
+    let flags = [isLingering, isWaiting, isComplaining, isRestarted].reduce(0) { 2 * $0 + ($1 ? 1 : 0) }
     let numbers = UInt64(UInt32(record.ready)) << 32 | UInt64(UInt32(record.entered))
     return (0..<Self.length).map { $0 < 8 ? UInt8(truncatingIfNeeded: numbers >> (8 * $0)) : UInt8(flags) }
   }
 
   /// Reads a payload; nil if no honest node sends it.
   public init?(_ bytes: UnsafeRawBufferPointer) {
-    guard bytes.count == Self.length, bytes[8] < 8 else { return nil }
+    guard bytes.count == Self.length, bytes[8] < 16 else { return nil }
     let numbers = [0, 4].map { Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: $0, as: UInt32.self))) }
     guard numbers[0] <= numbers[1] else { return nil }
     self.init(
       GenerationRecord(entered: numbers[0], ready: numbers[1]), isRestarted: bytes[8] & 1 != 0,
       isComplaining: bytes[8] & 2 != 0, isWaiting: bytes[8] & 4 != 0)
+    isLingering = bytes[8] & 8 != 0
   }
 }

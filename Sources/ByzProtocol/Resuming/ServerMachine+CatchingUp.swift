@@ -115,7 +115,7 @@ extension ServerMachine {
   /// Whether this server may adopt others' models. In a synchronous run it must have waited for its quorum for Delta:
   /// then it is one of the f_ps servers that may be late.
   var mayAdopt: Bool {
-    guard isTraining else { return false }
+    guard phase.isTraining else { return false }
     guard configuration.kind == .synchronous else { return isPastAgreement }
     let waited = inputs.wait.retriedAt - inputs.wait.startedAt
     return !inputs.hasQuorum && inputs.wait.requestCount > 0

@@ -6,6 +6,7 @@ extension ServerMachine {
   var isResuming: Bool { if case .resuming = phase { true } else { false } }
 
   mutating func startResuming() -> [Action] {
+    if let signedResult, let model = signedResult.model { return resume(from: signedResult, model) }
     inputs.wait = inputs.waitPolicy.wait(for: .model, step: 0)
     return retryResuming()
   }
@@ -39,7 +40,7 @@ extension ServerMachine {
     // Only servers that wait get a reply, and only from those that have resumed. So no reply causes another one.
     let reply = isReadyForMore ? sendVote(to: others) : vote.isWaiting && !isResuming ? sendVote(to: [server]) : []
     let resumed = resumeFromAgreedStep()
-    return reply + resumed + (!resumption.isRetrying && isTraining ? retryResuming() : [])
+    return reply + resumed + (!resumption.isRetrying && phase.isTraining ? retryResuming() : [])
   }
 
   /// Includes a new checkpoint in this server's vote. Without it, the vote on the newest step of restarted servers

@@ -34,7 +34,7 @@ struct StallTimeout {
     minimum = Self.minimum(in: configuration)
     startGrace = .milliseconds(configuration.startGraceMilliseconds)
     agreementDelay = .milliseconds(2 * configuration.maxAgreementDelayMilliseconds)
-    factor = 4 + (configuration.agreesOnInputs ? configuration.settings.graceShare : 0)
+    factor = 4 + (configuration.agreesOnInputs ? 2 * configuration.settings.graceShare : 0)
     limit = max(minimum, agreementDelay)
     self.highestStep = highestStep
   }

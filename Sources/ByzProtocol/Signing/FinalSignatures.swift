@@ -4,6 +4,9 @@ import ByzNumerics
 ///
 /// A server signs when `SigningGuard` lets its final model pass. So it signs one model in a generation, however often
 /// it is restarted. Its signatures leave before that model and before its `done`, for which all peers wait.
+///
+/// Without agreed inputs, honest servers end with different models, and keep their signatures to themselves. These still
+/// tell a restarted server which model it may send again.
 struct FinalSignatures {
   private let id: NodeID
   private let configuration: ProtocolConfiguration
@@ -11,13 +14,20 @@ struct FinalSignatures {
   /// The first statement of each server and precision in the node's generation.
   private var known: [SignedStatement]
 
-  /// Nil unless servers agree on inputs. Otherwise honest ones end with different models.
-  init?(of id: NodeID, _ configuration: ProtocolConfiguration, _ signing: Signing) {
-    guard configuration.agreesOnInputs else { return nil }
+  init(of id: NodeID, _ configuration: ProtocolConfiguration, _ signing: Signing) {
     self.id = id
     self.configuration = configuration
     self.signing = signing
     known = signing.persistedStatements.filter { $0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
+  }
+
+  /// The one of `checkpoints` with the final model that an earlier process has signed in the node's generation.
+  func signedCheckpoint(among checkpoints: [Checkpoint]) -> Checkpoint? {
+    guard let last = checkpoints.first(where: { $0.step == configuration.training.steps }), let model = last.model
+    else { return nil }
+    let hash = signing.exportedHash(configuration.encoding.rounded(model))
+    let statement = Statement(by: id, of: .finalModel(configuration.training.precision), in: signing.generation, hash)
+    return known.contains { $0.statement == statement } ? last : nil
   }
 
   /// `actions`, with this server's signatures before each final model that it sends.
@@ -54,12 +64,13 @@ struct FinalSignatures {
   /// Sends this server's signatures, if it has signed.
   func send(to peers: [NodeID], in generation: Int) -> [Action] {
     let statements = own(in: generation)
-    return statements.isEmpty ? [] : [.send(.statements(.finalModel, statements), to: peers)]
+    return statements.isEmpty || !configuration.agreesOnInputs
+      ? [] : [.send(.statements(.finalModel, statements), to: peers)]
   }
 
   /// Keeps the signatures of `server` itself.
   mutating func receive(_ statements: [SignedStatement], from server: NodeID, in generation: Int) -> [Action] {
-    guard server.role == .server, statements.count <= Precision.allCases.count,
+    guard configuration.agreesOnInputs, server.role == .server, statements.count <= Precision.allCases.count,
       statements.allSatisfy({ $0.statement.isOfFinalModel && $0.statement.author == server })
     else { return [.reject(from: server, .unexpected)] }
     let new = statements.filter { $0.statement.generation == generation && !isKnown($0.statement) }

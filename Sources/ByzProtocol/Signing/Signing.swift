@@ -32,6 +32,8 @@ public struct Signing: Sendable {
   public let reservationInterval: Duration
   /// The hash that an exported file with a model has. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
+  /// The final model that an earlier process has signed in `generation`, as workers get it.
+  var signedFinalModel: Vector?
 
   public init(
     by signer: any Signer, in generation: Int = 0, reserved: SigningPosition?, incarnation: Statement.Hash,

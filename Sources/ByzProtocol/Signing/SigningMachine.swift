@@ -23,8 +23,7 @@ public struct SigningMachine: Machine {
   /// would not keep them earlier.
   private var early: [NodeID: [SignedStatement]] = [:]
   private var inherited: InheritedQuorum
-  /// Nil unless servers agree on inputs.
-  private var finalSignatures: FinalSignatures?
+  private var finalSignatures: FinalSignatures
   private var generation: Int
   /// The peers that have sent a message, and so can be reached.
   private var contacted: Set<NodeID> = []
@@ -65,7 +64,7 @@ public struct SigningMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     let actions = react(to: event, at: time)
-    return finalSignatures?.add(to: actions, of: machine, in: generation) ?? actions
+    return finalSignatures.add(to: actions, of: machine, in: generation)
   }
 
   private mutating func react(to event: Event, at time: Duration) -> [Action] {
@@ -120,7 +119,7 @@ public struct SigningMachine: Machine {
     contacted.insert(peer).inserted ? introduce(to: [peer]) + resendFinal(to: peer) : []
   }
 
-  private func resendFinal(to peer: NodeID) -> [Action] { finalSignatures?.send(to: [peer], in: generation) ?? [] }
+  private func resendFinal(to peer: NodeID) -> [Action] { finalSignatures.send(to: [peer], in: generation) }
 
   /// Tells the machine if the node has lost its records, and may not sign all vectors of this generation.
   private mutating func reportSilence(at time: Duration) -> [Action] {
@@ -249,7 +248,7 @@ public struct SigningMachine: Machine {
       }
       return (signingGuard.hasLostRecords ? persist(signingGuard.incarnation) : []) + actions + reportSilence(at: time)
     case .finalModel:
-      return finalSignatures?.receive(statements, from: sender, in: generation) ?? [.reject(from: sender, .unexpected)]
+      return finalSignatures.receive(statements, from: sender, in: generation)
     case .news, .proof:
       let (proofs, isFalseAccusation) = equivocationDetector.receive(statements, from: sender, at: step)
       return convict(proofs, at: time) + (isFalseAccusation ? [.reject(from: sender, .falseAccusation)] : [])

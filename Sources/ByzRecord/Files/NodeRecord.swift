@@ -214,6 +214,9 @@ package final class NodeRecord {
     case .counted(_, let counts):
       known.momentums = counts[id]
       return write(report)
+    case .inputs(_, .waited(let peer, let milliseconds)):
+      known.waited = (known.waited ?? [:]).merging(["\(peer)": Double(milliseconds) / 1000], uniquingKeysWith: +)
+      return
     case .inputs(let step, let event):
       known.agreement?.count(event, at: step)
       return

@@ -8,7 +8,7 @@ import ByzWorkload
 
 extension ExportedFile {
   package static let certificateHint =
-    "the file has a certificate; check it with byzsgd verify FILE TOPOLOGY, with the topology of its run"
+    "the file has signatures; byzsgd verify FILE TOPOLOGY, with the topology of its run, says whether they certify it"
 
   /// The hash of the common model in hexadecimal.
   package func modelHash() throws -> String { try commonHash().bytes.hexadecimal }
@@ -49,7 +49,9 @@ extension ExportedFile {
   }
 
   /// Lines for a terminal: the file's columns and classes, the tensors that it lacks, and its hashes.
-  package func text() throws -> String {
+  ///
+  /// - Parameter isCertified: whether the file has enough valid signatures; nil if that was not checked.
+  package func text(isCertified: Bool? = nil) throws -> String {
     var lines = names.columns.prefix(10).map { "columns: \(DataNames.shown($0))" }
     if !names.classes.isEmpty { lines.append("classes: \(DataNames.shown(names.classes))") }
     for (role, all, option) in [("frozen", Set(metadata.frozen.keys), ""), ("local", metadata.local, " --local")] {
@@ -60,7 +62,14 @@ extension ExportedFile {
           + "byzsgd export RUN FILE PROGRAM\(option) adds them")
     }
     lines.append("model hash: \(try modelHash())")
-    if metadata.certificate != nil { lines.append(Self.certificateHint) }
+    switch isCertified {
+    case _ where metadata.certificate == nil: break
+    case nil: lines.append(Self.certificateHint)
+    case false?: lines.append("the file has too few signatures for a certificate")
+    case true?:
+      lines.append(
+        "the file has a certificate; check it with byzsgd verify FILE TOPOLOGY, with the topology of its run")
+    }
     if let hash = try hashOfAllTensors() {
       lines.append("hash of all tensors: \(hash)")
       lines.append(

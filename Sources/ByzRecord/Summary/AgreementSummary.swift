@@ -36,7 +36,7 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
       disputed += 1
       fetched += vectors
     case .requested(let models): requested += models
-    case .sentHash: break
+    case .sentHash, .waited: break
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):
@@ -100,7 +100,9 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
   private static let maxShownClearings = 5
 
   /// Nil unless the run agrees on inputs, and has an honest server here.
-  init?(of run: RunHistory, servers: [NodeSummary], workers: [NodeSummary]) {
+  ///
+  /// - Parameter modelSpread: how far the final models differ. They include adopted ones, which have no projection.
+  init?(of run: RunHistory, servers: [NodeSummary], workers: [NodeSummary], modelSpread: Double?) {
     let all = servers.compactMap { server in server.agreement.map { (server.id, $0) } }
     guard !all.isEmpty else { return nil }
     counts = AgreementCounts(medianOf: all)
@@ -114,7 +116,7 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     let compared = run.honestServers.map(\.history.steps).byStep { $0.projection.isEmpty ? nil : $0.projection }
       .filter { $0.step >= firstStep }.map(\.values).filter { $0.count > 1 }
     comparedSteps = compared.count
-    equalSteps = compared.count { Set($0).count == 1 }
+    equalSteps = compared.dropLast(modelSpread ?? 0 > 0 ? 1 : 0).count { Set($0).count == 1 }
   }
 
   /// A sentence for each finding, without a full stop.

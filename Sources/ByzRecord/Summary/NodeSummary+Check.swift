@@ -51,6 +51,7 @@ extension NodeSummary {
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
       ("its agreements", agreement?.isPossible(in: topology) ?? true),
+      ("its waits", (waited ?? [:]).allSatisfy { ids.contains($0.key) && 0...1e10 ~= $0.value }),
       ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),

@@ -91,6 +91,8 @@ public struct NodeSummary: Codable, Sendable {
   public var arrived: [String: Double]?
   /// Servers that agree on inputs only.
   public var agreement: AgreementCounts?
+  /// Servers only, by peer: the seconds for which the server has waited for it after most others had answered.
+  public var waited: [String: Double]?
   /// Workers only: what became of its momentums since the run's start; the median of its servers' counts.
   public var momentums: MomentumCounts?
   /// Workers only: its mean share of the full work of a step; nil if it always did all.

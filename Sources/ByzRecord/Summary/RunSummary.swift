@@ -98,6 +98,8 @@ public struct RunSummary: Codable, Sendable {
   public var modelSpread: Double?
   /// Nil unless servers agree on inputs.
   public var agreement: AgreementSummary? = nil
+  /// By node: the seconds for which servers have waited for it after most others had answered; nil if there are none.
+  public var waited: [String: Double]? = nil
   public var servers: [Node]
   public var workers: [Node]
   /// Nodes that did not reach the end.
@@ -271,7 +273,8 @@ struct SummaryBuilder {
     let useless = UselessModel(in: history, servers: servers).warning
     let outliers = Outliers(of: history, summaries: workerNodes, lost: result.lost, isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
-    let agreement = AgreementSummary(of: history, servers: servers, workers: workers)
+    let modelSpread = directory.modelSpread(of: finished, in: topology)
+    let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
       [recovery?.warning, agreement?.warning(after: steps, in: topology)].compactMap(\.self),
@@ -286,8 +289,7 @@ struct SummaryBuilder {
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
-      metrics: metrics(of: servers), modelSpread: directory.modelSpread(of: finished, in: topology),
-      agreement: agreement,
+      metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement, waited: waits(of: servers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery, messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
@@ -295,6 +297,18 @@ struct SummaryBuilder {
       memory: roles.compactMapValues(largestMemory), memoryOverTime: memoryOverTime(summaries.values),
       processorSecondsPerStep: processor, seed: topology.seed, topologyDigest: topology.digestText,
       version: Version.current)
+  }
+
+  /// For each node, the longest time that f_ps + 1 of the servers report. So no Byzantine server can blame a node.
+  private func waits(of servers: [NodeSummary]) -> [String: Double]? {
+    var waits: [String: Double] = [:]
+    for node in Set(servers.flatMap { ($0.waited ?? [:]).keys }) {
+      let reported = servers.map { $0.waited?[node] ?? 0 }.sorted()
+      if let seconds = reported.suffix(topology.quorums.servers.byzantine + 1).first, seconds > 0 {
+        waits[node] = seconds
+      }
+    }
+    return waits.isEmpty ? nil : waits
   }
 
   /// The nodes' own summaries, completed with the work of earlier processes from `history`.

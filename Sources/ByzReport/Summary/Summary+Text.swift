@@ -28,7 +28,7 @@ extension RunSummary {
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
     lines += validationLines(in: topology) + outageLines + recoveryLines
     lines += convictionLines
-    lines += shortened(fallbackLines) + agreementLines.groupingSimilar
+    lines += shortened(fallbackLines) + agreementLines.groupingSimilar + [waitLine(in: topology)].compactMap(\.self)
     if let best, best.step != steps {
       lines.append(
         "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
@@ -114,6 +114,24 @@ extension RunSummary {
     let part = timedSteps.map { ", the last \($0)" } ?? ""
     let clock = traceDigest == nil ? "" : " of virtual time"
     return "\(start)\(part) in \(timeText(seconds))\(clock) (\(speedText(stepsPerSecond)))"
+  }
+
+  /// Names the nodes that have slowed the run down; nil if there are none.
+  ///
+  /// In each step, some node is the last. So a node counts only if servers have waited for it longer than for the median
+  /// node of its role, by a second and by a tenth of the run.
+  func waitLine(in topology: Topology?) -> String? {
+    guard let waited, let seconds, let quorums = topology?.quorums else { return nil }
+    let slow = [quorums.serverIDs, quorums.workerIDs].flatMap { nodes in
+      let waits = nodes.map { (node: $0, seconds: waited["\($0)"] ?? 0) }
+      let usual = waits.map(\.seconds).sorted()[(waits.count - 1) / 2]
+      return waits.filter { $0.seconds - usual >= max(1, seconds / 10) }
+    }
+    if slow.isEmpty { return nil }
+    let longest = slow.sorted { $0.seconds > $1.seconds }.prefix(Self.maxEntries)
+    let parts = longest.map { "\(timeText($0.seconds)) for \($0.node)" }
+    let rest = slow.count > longest.count ? ["less for \(slow.count - longest.count) more"] : []
+    return "the run waited \((parts + rest).listed(or: "and"))"
   }
 
   /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.

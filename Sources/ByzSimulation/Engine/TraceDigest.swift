@@ -135,6 +135,8 @@ extension TraceDigest {
     case .counts(let counts):
       add(24 << 32)
       add(counts)
+    case .ping(let step): add(60 << 32 | step)
+    case .pong(let step): add(61 << 32 | step)
     case .arrival(let arrival):
       add(27 << 32)
       add(arrival.bits)

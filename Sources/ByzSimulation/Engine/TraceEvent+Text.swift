@@ -56,7 +56,7 @@ extension TraceEvent.What: CustomStringConvertible {
       "forges momentum \(step) from \(samples) " + (areOverheard ? "honest momentums" : "estimates")
     case .reported(.adapted(let step, let share)): "does \(share) of the work from step \(step) on"
     case .reported(.nonFinite(let step)): "has a non-finite loss or gradient at step \(step)"
-    case .reported(.inputs(let step, let report)): "reports of its agreement in step \(step): \(report)"
+    case .reported(.inputs(let step, let report)): "reports of its inputs in step \(step): \(report)"
     case .reported(.counted(let step, let counts)):
       "counts momentums that arrived in time by step \(step): \(counts.text)"
     case .rejected(let sender, let reason): "rejects a message of \(sender): \(reason.rawValue)"
@@ -90,6 +90,8 @@ extension Message {
     case .statements(.incarnation, _): "its incarnation"
     case .statements(.firstStatement, _): "the first statement of the receiver"
     case .counts(let counts): "counts: \(counts.inTime) momentums in time in \(counts.steps) steps"
+    case .ping(let step): "ping \(step)"
+    case .pong(let step): "pong \(step)"
     case .arrival(let arrival): "arrival: \(arrival.timing)"
     case .left(let step): "left \(step)"
     case .done: "done"

@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzFields
+import ByzProtocol
 import ByzPython
 import ByzText
 import ByzWorkload
@@ -34,13 +35,13 @@ public struct TopologyTemplate: Sendable {
   ///   - hosts: the hosts as ssh knows them, `HOST` or `USER@HOST`.
   ///   - servers: n_ps.
   ///   - workers: n_w.
-  ///   - byzantineServers: nil for the most that the protocol permits, (n_ps - 2) / 3.
+  ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 2) / 3, and 2 at most.
   ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
   public init(hosts: [String], servers: Int, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil) {
     self.hosts = hosts
     self.servers = servers
     self.workers = workers
-    self.byzantineServers = byzantineServers ?? max(0, (servers - 2) / 3)
+    self.byzantineServers = byzantineServers ?? min(max(0, (servers - 2) / 3), Quorums.maxByzantineForAgreement)
     self.byzantineWorkers =
       byzantineWorkers ?? min(max(0, (workers - 1) / 3), MinimumDiameterAveraging.maxByzantine)
   }

@@ -28,13 +28,13 @@ public struct Codec: Sendable {
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
 
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
-  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds an agreement message, as do
-  /// an announcement and a decision.
+  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a message, as do
+  /// an announcement, a decision, a ping and a pong.
   public var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine
-    let messages = configuration.agreesOnInputs ? quorums.servers.byzantine + 3 : 0
-    return 2 * retainedSteps + messages + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
+    let agreeing = configuration.agreesOnInputs ? quorums.servers.byzantine + 5 : 0
+    return 2 * retainedSteps + agreeing + (areVectorsSigned ? quorums.adoptionQuorum + proofs + 2 : 0)
   }
 
   /// Whether vectors travel in `Pieces`.
@@ -99,6 +99,8 @@ extension Codec {
     case .statements(let topic, _): header(.statements, elements: Int(topic.rawValue))
     case .counts: header(.counts)
     case .arrival(let arrival): header(.arrival, elements: Int(arrival.bits))
+    case .ping(let step): header(.ping, step: step)
+    case .pong(let step): header(.pong, step: step)
     case .left(let step): header(.left, step: step)
     case .done: header(.done)
     }
@@ -290,6 +292,8 @@ extension Codec {
       guard let arrival = Arrival(bits: fields.elements) else { throw .dimension(fields.elements) }
       if let payload { throw .payloadLength(payload.count) }
       return .arrival(arrival)
+    case .ping: return .ping(step: try step(of: fields, without: payload))
+    case .pong: return .pong(step: try step(of: fields, without: payload))
     case .left: return .left(step: try step(of: fields, without: payload))
     case .done:
       try requireNothing(in: fields, payload)

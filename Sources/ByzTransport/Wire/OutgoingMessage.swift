@@ -22,7 +22,10 @@ final class OutgoingMessage {
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
     let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
     try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
-    if case .agreement = message { isUrgent = true }
+    switch message {
+    case .agreement, .ping, .pong: isUrgent = true
+    default: break
+    }
   }
 
   init(header: [UInt8], payload whole: SharedBytes? = nil, isDivided: Bool = false) throws {
@@ -86,7 +89,7 @@ extension Message {
     case .generation(let vote): SharedBytes(vote.bytes)
     case .statements(_, let statements): SharedBytes(statements.flatMap(\.bytes))
     case .counts(let counts): SharedBytes(counts.bytes)
-    case .request, .arrival, .left, .done: nil
+    case .request, .arrival, .ping, .pong, .left, .done: nil
     }
   }
 

@@ -34,9 +34,11 @@ struct ModelExport {
       }
       try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
     }
+    let certificate = certificate()
+    let isCertified = certificate?.signatures.count ?? 0 >= topology.signaturesNeeded
     return try checkingUsage {
-      try ExportedFile.write(model.parameters, of: topology, adding: additions, certificate: certificate(), to: path)
-      return "\(path): \(model.origin)\n\(try ExportedFile(path: path).text())"
+      try ExportedFile.write(model.parameters, of: topology, adding: additions, certificate: certificate, to: path)
+      return "\(path): \(model.origin)\n\(try ExportedFile(path: path).text(isCertified: isCertified))"
     }
   }
 
