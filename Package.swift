@@ -33,6 +33,7 @@ let package = Package(
   targets: [
     .systemLibrary(name: "CZeroMQ", providers: [.apt(["libzmq3-dev"])]),
     .systemLibrary(name: "CSodium", providers: [.apt(["libsodium-dev"])]),
+    .systemLibrary(name: "CCrypto", providers: [.apt(["libssl-dev"])]),
     .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
     .systemLibrary(name: "CDNNL", providers: [.apt(["libdnnl-dev"])]),
     .target(name: "CKernels"),
@@ -45,7 +46,7 @@ let package = Package(
     .target(name: "ByzFields", dependencies: ["ByzAggregation", "ByzNumerics", "ByzText"]),
     .target(
       name: "ByzProtocol",
-      dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzText", "CKernels", "CSodium"]),
+      dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzText", "CCrypto", "CKernels"]),
     .target(
       name: "ByzAdversary", dependencies: ["ByzAggregation", "ByzNumerics", "ByzProtocol", "ByzText", "CKernels"]),
     .target(

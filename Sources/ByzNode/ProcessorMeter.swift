@@ -7,10 +7,18 @@ import Glibc
 struct ProcessorMeter {
   private var charged = ProcessorTime()
   private var last = Self.seconds(of: CLOCK_THREAD_CPUTIME_ID)
+  private var chargedAt = Self.seconds(of: CLOCK_MONOTONIC)
+
+  /// In less time than this, a thread has hardly slept or been preempted.
+  private static let shortSeconds = 1e-4
 
   /// Adds to `part` what the calling thread has used since the last charge.
+  ///
+  /// This runs twice for each message, and the thread's clock needs a system call. So a short time counts as CPU time.
   mutating func charge(_ part: WritableKeyPath<ProcessorTime, Double>) {
-    let now = Self.seconds(of: CLOCK_THREAD_CPUTIME_ID)
+    let elapsed = Self.seconds(of: CLOCK_MONOTONIC) - chargedAt
+    chargedAt += elapsed
+    let now = elapsed < Self.shortSeconds ? last + elapsed : max(last, Self.seconds(of: CLOCK_THREAD_CPUTIME_ID))
     charged[keyPath: part] += now - last
     last = now
   }

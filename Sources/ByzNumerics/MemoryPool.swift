@@ -1,3 +1,4 @@
+import Glibc
 import Synchronization
 
 /// Keeps the memory of released large vectors for new ones.
@@ -13,6 +14,7 @@ package enum MemoryPool {
   private static let spare = Mutex<[Block]>([])
   private static let minBytes = 1 << 17
   private static let maxBlocks = 12
+  private static let hugePageBytes = 1 << 21
 
   /// Allocates uninitialized memory, aligned to 64 bytes.
   package static func allocate(_ byteCount: Int) -> UnsafeMutableRawPointer {
@@ -22,7 +24,11 @@ package enum MemoryPool {
       }
       if let block { return block.memory }
     }
-    return .allocate(byteCount: byteCount, alignment: 64)
+    guard byteCount >= 4 * hugePageBytes else { return .allocate(byteCount: byteCount, alignment: 64) }
+    // Huge pages save page faults and address translations. A system without them ignores the advice.
+    let memory = UnsafeMutableRawPointer.allocate(byteCount: byteCount, alignment: hugePageBytes)
+    madvise(memory, byteCount, MADV_HUGEPAGE)
+    return memory
   }
 
   package static func deallocate(_ memory: UnsafeMutableRawPointer, _ byteCount: Int) {

@@ -4,11 +4,19 @@ extension Vector {
   /// Whether no element is a NaN or an infinity. Computed once.
   public var isFinite: Bool {
     let known = finiteness.load(ordering: .relaxed)
-    if known != 0 { return known == 1 }
-    let length = halves > 0 ? 16_384 : max(count, 1)
-    let isFinite = stride(from: 0, to: count, by: length).allSatisfy { start in
+    return known == 0 ? scan { _ in } : known == 1
+  }
+
+  /// Passes the elements to `body` in pieces, and returns `isFinite`. That costs little while a piece is in the cache.
+  @discardableResult package func scan(_ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    let length = 16_384
+    var isFinite = true
+    for start in stride(from: 0, to: count, by: length) {
       let piece = start..<min(count, start + length)
-      return withElements(of: [self], in: piece) { byz_is_finite(byz_best_instructions(), $0[0], piece.count) }
+      withElements(of: [self], in: piece) { rows in
+        body(UnsafeRawBufferPointer(start: rows[0], count: 4 * piece.count))
+        isFinite = isFinite && byz_is_finite(byz_best_instructions(), rows[0], piece.count)
+      }
     }
     finiteness.store(isFinite ? 1 : 2, ordering: .relaxed)
     return isFinite

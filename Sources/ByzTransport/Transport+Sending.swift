@@ -19,9 +19,10 @@ extension Transport {
       return true
     }
     let slot = message.slot(retaining: codec.retainedSteps)
+    let precision = codec.configuration.encoding
     var encodings: [Encoding: OutgoingMessage] = [:]
     for (peer, envelope) in session.send(message, signed, to: connected) {
-      let payloadBytes = codec.configuration.encoding.payloadBytes(of: envelope.message, to: peer.role)
+      let payloadBytes = precision.payloadBytes(of: envelope.message, to: peer.role)
       counters.countSent(envelope.message, payloadBytes: payloadBytes)
       let isShared = links[peer]?.isShared ?? (listener?.isShared == true)
       let encoding = Encoding(number: envelope.number, payloadBytes: payloadBytes, isShared: isShared)

@@ -111,7 +111,7 @@ import Testing
     queue.credit = try OutgoingMessage(header: [1])
     #expect(try flushed() == Pieces.window + 9)
     // A vote has a deadline.
-    let message = Message.message(AgreementMessage(InstanceID(.momentum, step: 0)))
+    let message = Message.agreement(AgreementMessage(InstanceID(.momentum, step: 0)))
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: TrainingParameters(), settings: ProtocolSettings(),
       rule: MinimumDiameterAveraging(), dimension: 1)

@@ -187,13 +187,13 @@ extension AgreementInstances {
 
   /// The decided inputs, if the server has all of them. Otherwise requests those that it lacks.
   ///
-  /// - Parameter fetchDelay: for how many milliseconds a vector may still come from its sender.
+  /// - Parameter quorumTime: how long a quorum of momentums usually takes.
   /// - Precondition: the agreement has not failed.
-  mutating func poll(fetchDelay: Int, at time: Duration) -> InputSource.Poll {
+  mutating func poll(quorumTime: Duration, at time: Duration) -> InputSource.Poll {
     guard let instance = instances[current], let decision = instance.agreement.decision else {
       return .waiting(isUnderWay ? limitWait() : [])
     }
-    guard instance.lacking.isEmpty else { return .waiting(fetch(after: fetchDelay, at: time)) }
+    guard instance.lacking.isEmpty else { return .waiting(fetch(quorumTime: quorumTime, at: time)) }
     if instance.sentAt == time, instance.phase != .ready {
       instances[current]?.phase = .flushing
       return .waiting(instance.phase == .flushing ? [] : [current.schedule(.flush, after: 0)])
@@ -206,7 +206,10 @@ extension AgreementInstances {
     return .ready(inputs, [.report(.inputs(step: current.step, .disputed(fetched: instance.fetched.count)))])
   }
 
-  private mutating func fetch(after delay: Int, at time: Duration) -> [Action] {
+  /// Requests the lacking vectors after a delay. On slow links, the last one is often still in flight, and copies of it
+  /// would hold it up. The delay only has to cover a transfer, however long a gradient takes.
+  private mutating func fetch(quorumTime: Duration, at time: Duration) -> [Action] {
+    let delay = min((quorumTime / 4).wholeMilliseconds, configuration.maxFetchDelayMilliseconds)
     var timers: [Action] = []
     if ![.awaitingSenders, .fetching].contains(instances[current]?.phase) {
       instances[current]?.phase = .awaitingSenders

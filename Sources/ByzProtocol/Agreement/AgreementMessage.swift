@@ -128,7 +128,9 @@ extension AgreementMessage {
     func append(_ entry: SlotEntry) {
       switch entry {
       case .empty: bytes.append(0)
-      case .hash(let hash): bytes += [1] + hash.bytes
+      case .hash(let hash):
+        bytes.append(1)
+        bytes += hash.bytes
       case .convicted: bytes.append(2)
       }
     }
@@ -145,10 +147,9 @@ extension AgreementMessage {
 
   /// The length of `bytes`.
   var byteCount: Int {
-    let hashVectors = [announced, decision] + rounds.joined()
-    let entries = hashVectors.compactMap(\.self).joined()
-    let hashes = entries.count(where: \.isHash) + (memory == nil ? 0 : 1)
-    return 3 + hashVectors.count + entries.count + 32 * hashes + 8 * requests.count
+    func length(_ hashes: HashVector?) -> Int { hashes?.reduce(1) { $0 + ($1.isHash ? 33 : 1) } ?? 1 }
+    let ofHashes = rounds.joined().reduce(length(announced) + length(decision)) { $0 + length($1) }
+    return 2 + (memory == nil ? 1 : 33) + ofHashes + 8 * requests.count
   }
 
   /// Reads a message; nil if no server can send these bytes in `instance`.

@@ -122,8 +122,7 @@ struct InputAgreement {
       send([hashes])
     }
     guard message.vote != nil else { return }
-    // With c + f equal votes, c honest servers have sent them to all.
-    let needsHelp = settled(by: parameters.fastQuorum + parameters.byzantine) == nil
+    let needsHelp = !willAllDecideAtOnce
     while needsHelp, message.rounds.count < parameters.rounds, isOver(message.rounds.count - 1, skipping: skipped) {
       relay()
     }
@@ -132,11 +131,22 @@ struct InputAgreement {
       isFast = decision != nil
       decision = decision ?? toldDecision ?? resolvedDecision
     }
-    // While a vote is missing, this server cannot know that the others will decide at once.
     if needsHelp, message.decision == nil, decision != nil {
       message.decision = decision
       isMessagePending = true
     }
+  }
+
+  /// Whether all honest servers get c equal votes, and so need neither relays nor this server's decision.
+  ///
+  /// With c + f equal votes, c honest servers have sent them to all. An announcement without an empty slot is as good as
+  /// a vote, since slots never change. That saves a third of the messages, and must make no server late. So it counts
+  /// only if a server's own vote and those of the n - 2f that a worker needs are enough for a decision.
+  private var willAllDecideAtOnce: Bool {
+    let areEnough = parameters.servers - 2 * parameters.byzantine + 1 >= parameters.fastQuorum
+    let areAllEqual = announced.indices.allSatisfy { vote(of: $0) ?? announced[$0] == hashes }
+    if areEnough, areAllEqual, !hashes.contains(.empty) { return true }
+    return settled(by: parameters.fastQuorum + parameters.byzantine) != nil
   }
 
   /// With n - f votes, all honest servers will vote whatever is announced.
@@ -181,8 +191,9 @@ struct InputAgreement {
 
   /// The decision if `needed` votes are equal in each slot. Here an empty slot is an entry like any other.
   private func settled(by needed: Int) -> HashVector? {
+    guard voteCount >= needed else { return nil }
     let votes = votes
-    guard votes.count >= needed else { return nil }
+    if votes.allSatisfy({ $0 == votes[0] }) { return votes[0] }
     var result = HashVector()
     for slot in 0..<parameters.slots {
       guard let common = votes.first(where: { one in votes.count { $0[slot] == one[slot] } >= needed }) else {

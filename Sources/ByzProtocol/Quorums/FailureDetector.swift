@@ -41,7 +41,8 @@ struct FailureDetector {
 
   func expectsMore(than present: [NodeID], in round: Int) -> Bool {
     let present = Set(present)
-    return suspicions.keys.contains { !present.contains($0) && !isSuspected($0, in: round) }
+    return present.count < suspicions.count
+      && suspicions.keys.contains { !present.contains($0) && !isSuspected($0, in: round) }
   }
 
   /// - Parameter isEarly: whether a peer's vector arrived before the grace period.

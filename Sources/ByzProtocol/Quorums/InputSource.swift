@@ -94,8 +94,9 @@ struct InputSource {
     let timers = hasQuorum ? awaitOthers(at: time) : []
     let isGraceOver = timers == nil
     var actions = timers ?? agreement?.endGrace(at: time) ?? []
-    let fetchDelay = fetchDelay()
-    if agreement?.hasFailed == false, let result = agreement?.poll(fetchDelay: fetchDelay, at: time) {
+    // If workers are past this step, no vector is in flight any more.
+    let quorumTime = wait.hasRequestedEarly ? .zero : arrivals.quorumTime
+    if agreement?.hasFailed == false, let result = agreement?.poll(quorumTime: quorumTime, at: time) {
       switch result {
       case .waiting(let more): return .waiting(actions + more)
       case .ready(let decided, let more): return .ready(decided, actions + more)
@@ -120,7 +121,9 @@ struct InputSource {
 
   var awaited: QuorumCollector { wait.kind == .momentum ? momentums : gatherModels }
 
-  var hasQuorum: Bool { awaited.inbox.count(of: wait.step) >= awaited.quorum(of: wait.step, after: departures) }
+  var hasQuorum: Bool {
+    wait.kind == .momentum ? momentums.hasQuorum(after: departures) : gatherModels.hasQuorum(after: departures)
+  }
 
   /// The vectors that have reached this server.
   private var received: StepInputs {
@@ -133,15 +136,9 @@ struct InputSource {
 
   // MARK: - Waits
 
-  /// How many milliseconds the server waits before it fetches a decided vector. On slow links, the last vector is often
-  /// still in flight, and copies of it would delay it.
-  private mutating func fetchDelay() -> Int {
-    if wait.hasRequestedEarly { return 0 }
-    return min((arrivals.quorumTime / 4).wholeMilliseconds, configuration.maxFetchDelayMilliseconds)
-  }
-
   /// Runs the grace period. Returns its new timers, or nil if it is over.
   private mutating func awaitOthers(at time: Duration) -> [Action]? {
+    if agreement?.isGraceOver == true { return nil }
     var present = awaited.inbox.senders(of: wait.step)
     if wait.kind == .momentum {
       if let timers = lockstep?.hold(grace: wait.fixGrace(at: time)) { return timers }
@@ -242,6 +239,8 @@ struct InputSource {
     guard sender.role == .worker else { return gatherModels.inbox.take(vector, step: step, from: sender) }
     let isQuorumComplete =
       step == wait.step && momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
+    // Hashing also finds out whether the vector is finite, which saves the inbox a pass over it.
+    if step < momentums.inbox.horizon, momentums.inbox.rejection(of: step, from: sender) == nil { _ = vector.hash }
     let rejection = momentums.inbox.take(vector, step: step, from: sender)
     if rejection == nil || rejection == .late {
       arrivals.receive(step, from: sender, at: time, isQuorumComplete: isQuorumComplete)

@@ -37,6 +37,11 @@ struct QuorumCollector {
     return quorums.momentumQuorum(besides: missingConvicted(at: step), left: left.count)
   }
 
+  /// Whether enough vectors of the wanted step are there.
+  func hasQuorum(after departures: Departures) -> Bool {
+    inbox.count(of: wanted) >= quorum(of: wanted, after: departures)
+  }
+
   /// The workers that have left, and whose vector of `step` will therefore not arrive.
   func absent(at step: Int, after departures: Departures) -> [NodeID] {
     departures.of(.worker, at: step).keys.filter { !inbox.holds(step, from: $0) && !convicted.contains($0) }

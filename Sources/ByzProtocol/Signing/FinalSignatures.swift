@@ -21,6 +21,17 @@ struct FinalSignatures {
     known = signing.persistedStatements.filter { $0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
   }
 
+  /// Whether servers have signed in `generation`, but too few so far for a certificate in each precision.
+  func areIncomplete(in generation: Int) -> Bool {
+    guard configuration.agreesOnInputs else { return false }
+    let statements = known.map(\.statement).filter { $0.generation == generation }
+    return Dictionary(grouping: statements, by: \.subject).values.contains { ofPrecision in
+      Dictionary(grouping: ofPrecision, by: \.hash).values.allSatisfy {
+        $0.count < configuration.quorums.certificateSize
+      }
+    }
+  }
+
   /// The one of `checkpoints` with the final model that an earlier process has signed in the node's generation.
   func signedCheckpoint(among checkpoints: [Checkpoint]) -> Checkpoint? {
     guard let last = checkpoints.first(where: { $0.step == configuration.training.steps }), let model = last.model
@@ -93,4 +104,10 @@ struct FinalSignatures {
   private func own(in generation: Int) -> [SignedStatement] {
     known.filter { $0.statement.author == id && $0.statement.generation == generation }
   }
+}
+
+extension Quorums {
+  /// The fewest servers that are more than (n + f) / 2. Any two such sets have an honest server in common, which signs
+  /// only one model in a generation, in each precision.
+  package var certificateSize: Int { (servers.count + servers.byzantine) / 2 + 1 }
 }

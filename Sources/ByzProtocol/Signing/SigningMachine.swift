@@ -29,6 +29,8 @@ public struct SigningMachine: Machine {
   private var contacted: Set<NodeID> = []
   private var step = 0
   private var reportedAt = 0
+  /// Whether the wrapped machine has finished, and the node only waits for the signatures of its certificate.
+  private var awaitsSignatures = false
 
   /// Wraps `machine`, which has not started.
   public init(_ machine: some Machine, _ configuration: ProtocolConfiguration, _ signing: Signing) {
@@ -63,8 +65,19 @@ public struct SigningMachine: Machine {
   public func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
-    let actions = react(to: event, at: time)
-    return finalSignatures.add(to: actions, of: machine, in: generation)
+    if awaitsSignatures { return awaitSignatures(event) }
+    let actions = finalSignatures.add(to: react(to: event, at: time), of: machine, in: generation)
+    guard case .finish? = actions.last, finalSignatures.areIncomplete(in: generation) else { return actions }
+    // A server's `done` may have overtaken its signatures.
+    awaitsSignatures = true
+    return actions.dropLast() + [.schedule(.linger, afterMilliseconds: configuration.agreementDeltaMilliseconds)]
+  }
+
+  private mutating func awaitSignatures(_ event: Event) -> [Action] {
+    if case .timer(.linger) = event { return [.finish] }
+    guard case .received(.statements(.finalModel, let statements), let sender, _) = event else { return [] }
+    let actions = finalSignatures.receive(statements, from: sender, in: generation)
+    return finalSignatures.areIncomplete(in: generation) ? actions : actions + [.finish]
   }
 
   private mutating func react(to event: Event, at time: Duration) -> [Action] {

@@ -9,7 +9,7 @@ import Foundation
 /// The proof that a node has signed two different vectors of one kind, step and generation, as a file. Anyone with the
 /// run's topology can verify it.
 public struct EvidenceFile: Codable, Sendable {
-  /// A vector's BLAKE2b-256 hash and the node's Ed25519 signature (`KeySigner` defines what is signed), in hexadecimal.
+  /// A vector's SHA-256 hash and the node's Ed25519 signature (`KeySigner` defines what is signed), in hexadecimal.
   public struct Vector: Codable, Sendable {
     public let hash: String
     public let signature: String

@@ -59,10 +59,6 @@ extension StrictJSON {
 extension Topology {
   /// Whether servers sign their final model.
   package var certifiesModel: Bool { settings.areVectorsSigned && agreesOnInputs }
-
-  /// The fewest servers that are more than (n + f) / 2. Any two such sets have an honest server in common, which signs
-  /// only one model in a generation, in each precision.
-  package var signaturesNeeded: Int { (quorums.servers.count + quorums.servers.byzantine) / 2 + 1 }
 }
 
 extension RunDirectory {

@@ -28,7 +28,7 @@ package struct CertificateCheck: Encodable {
 
   /// Checks the file at `path` against the keys and the digest of `topology`.
   package init(ofFileAt path: String, in topology: Topology) {
-    signaturesNeeded = topology.signaturesNeeded
+    signaturesNeeded = topology.quorums.certificateSize
     topologyDigest = topology.digestText
     do {
       try check(ExportedFile(path: path), in: topology)

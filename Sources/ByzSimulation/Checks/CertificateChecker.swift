@@ -23,7 +23,7 @@ struct CertificateChecker {
     guard topology.certifiesModel, topology.isTimely, schedule.outages.isEmpty else { return nil }
     servers = topology.quorums.servers
     lastStep = topology.training.steps
-    signaturesNeeded = topology.signaturesNeeded
+    signaturesNeeded = topology.quorums.certificateSize
     disturbed = Set(topology.faults.keys).union(schedule.restarts.map(\.node)).union(schedule.cuts.flatMap(\.nodes))
   }
 

@@ -35,7 +35,7 @@ struct ModelExport {
       try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
     }
     let certificate = certificate()
-    let isCertified = certificate?.signatures.count ?? 0 >= topology.signaturesNeeded
+    let isCertified = certificate?.signatures.count ?? 0 >= topology.quorums.certificateSize
     return try checkingUsage {
       try ExportedFile.write(model.parameters, of: topology, adding: additions, certificate: certificate, to: path)
       return "\(path): \(model.origin)\n\(try ExportedFile(path: path).text(isCertified: isCertified))"
@@ -57,12 +57,12 @@ struct ModelExport {
     }
     let certificate = directory.certificate(ofModel: topology.exportedHash(of: model.parameters), in: topology)
     let count = certificate?.signatures.count ?? 0
-    if count < topology.signaturesNeeded {
+    if count < topology.quorums.certificateSize {
       // A server that catches up at the last step gets only the rounded model.
       let rounded = topology.training.precision == .float32 ? "" : ". A worker's model (--node) may have more"
       note(
         "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
-          + "\(topology.signaturesNeeded). The others have ended with another model, or their signatures have not "
+          + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have not "
           + "arrived here; byzsgd collect merges those of other sites\(rounded)")
     }
     return certificate
