@@ -5,7 +5,7 @@ import Testing
 
 /// The run has 5 servers, of which one may be Byzantine, and 3 steps.
 @Suite struct FinalSignatureTests {
-  /// A server that sends each gradient as its final model.
+  /// A server that sends each gradient as its final model, and finishes when any peer is done.
   private struct Finishing: Machine {
     let id = NodeID.server(0)
     var checkpoints: [Checkpoint] = []
@@ -16,25 +16,32 @@ import Testing
     func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
 
     mutating func handle(_ event: Event, at time: Duration) -> [Action] {
+      if case .received(.done, _, _) = event { return [.finish] }
       guard case .gradient(_, _, let model, _) = event else { return [] }
       return [.send(.vector(.model, step: 3, model), to: [.worker(0)])]
     }
   }
 
-  private func node(
-    _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = [], precision: Precision = .float32
-  ) -> SigningMachine {
+  private func configuration(_ precision: Precision = .float32) -> ProtocolConfiguration {
     var settings = ProtocolSettings(areVectorsSigned: true)
     settings.wantsAgreement = true
     var training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
-    let configuration = ProtocolConfiguration(
+    return ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: training, settings: settings,
       rule: CoordinatewiseMedian(), dimension: 1)
-    let signing = Signing(
+  }
+
+  private func signing(reserved: Int, persisted: [SignedStatement]) -> Signing {
+    Signing(
       by: StubSigner(), reserved: SigningPosition(step: reserved), incarnation: Statement.Hash(1),
       persistedStatements: persisted)
-    return SigningMachine(machine, configuration, signing)
+  }
+
+  private func node(
+    _ machine: some Machine, reserved: Int = 0, persisted: [SignedStatement] = [], precision: Precision = .float32
+  ) -> SigningMachine {
+    SigningMachine(machine, configuration(precision), signing(reserved: reserved, persisted: persisted))
   }
 
   private func finishing(with value: Float) -> Event { .gradient(step: 0, draw: 0, Vector([value]), loss: 0) }
@@ -61,6 +68,37 @@ import Testing
     var restarted = node(Finishing(), reserved: 4, persisted: signatures)
     #expect(restarted.handle(finishing(with: 8), at: .zero).isEmpty)
     #expect(sent(restarted.handle(.reconnected(.worker(1)), at: .zero)) == [expected[0]])
+  }
+
+  @Test(arguments: [7, 8] as [Float]) func aRestartedServerSendsOnlyTheFinalModelThatItHasSigned(saved: Float) {
+    var first = node(Finishing())
+    let signatures = persisted(first.handle(finishing(with: 7), at: .zero))
+    var restarted = configuration().honestMachine(
+      of: .server(0), resuming: [Checkpoint(step: 3, model: Vector([saved]))], after: .init(),
+      signing: signing(reserved: 4, persisted: signatures)
+    ) { Vector([0]) }
+    var actions = restarted.handle(.start, at: .zero)
+    for peer in 1...3 {
+      actions += restarted.handle(.received(.vector(.model, step: 3, Vector([9])), from: .server(peer)), at: .zero)
+    }
+    #expect(sent(actions).contains(.done))
+    #expect(sent(actions).compactMap(\.vector) == (saved == 7 ? [Vector([7])] : []))
+    #expect(persisted(actions).isEmpty)
+  }
+
+  @Test(arguments: [true, false]) func aNodeWaitsBrieflyForSignaturesThatDoneHasOvertaken(doTheyCome: Bool) {
+    var server = node(Finishing())
+    func finishes(after event: Event) -> Bool {
+      if case .finish? = server.handle(event, at: .zero).last { true } else { false }
+    }
+    func signature(of index: Int) -> Event {
+      let statement = Statement(by: .server(index), of: .finalModel(.float32), Vector([7]).hash)
+      return .received(.statements(.finalModel, [StubSigner().sign(statement)]), from: .server(index))
+    }
+    for event in [finishing(with: 7), signature(of: 1), .received(.done, from: .server(3)), signature(of: 2)] {
+      #expect(!finishes(after: event))
+    }
+    #expect(finishes(after: doTheyCome ? signature(of: 3) : .timer(.linger)))
   }
 
   @Test func bothPrecisionsAreSigned() {

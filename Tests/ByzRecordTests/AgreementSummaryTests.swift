@@ -74,6 +74,24 @@ import Testing
     #expect(!summary.warnings.contains { $0.contains("delta_ms") })
   }
 
+  @Test func theNodesForWhichTwoServersHaveWaitedAreNamed() throws {
+    let summary = try summarize(unequal: 0) { server in
+      if server == 4 { return [.waited(for: .worker(0), milliseconds: 90_000)] }
+      let brief = InputReport.waited(for: .worker(1), milliseconds: 300)
+      return server < 2 ? [brief, .waited(for: .worker(3), milliseconds: 40_000)] : []
+    }
+    #expect(summary.waited == ["worker-1": 0.3, "worker-3": 40])
+    #expect(summary.text(directory: directory).contains("\nthe run waited 40.0 s for worker-3\n"))
+  }
+
+  @Test func differentFinalModelsAreNotTheSameModelInAllSteps() throws {
+    _ = try summarize(unequal: 0) { _ in [] }
+    let topology = try Topology(yaml: Self.text, file: "test.yaml")
+    let servers = topology.quorums.serverIDs.compactMap { directory.readSummary(of: $0, in: topology) }
+    let history = RunHistory(of: topology, in: directory).updated()
+    #expect(AgreementSummary(of: history, servers: servers, workers: [], modelSpread: 0.01)?.equalSteps == 9)
+  }
+
   @Test func aRunOfAnOlderVersionIsRefused() throws {
     let older = TemporaryDirectory()
     let text = try Topology(yaml: Self.text, file: "test.yaml").yaml

@@ -58,6 +58,8 @@ import Testing
     #expect(check.outcome == .certified)
     #expect(check.signedBy == ["server-0", "server-1", "server-2", "server-3"])
     #expect(check.text(tolerating: 1).contains("invalid signatures: server-4"))
+    #expect(try !ExportedFile(path: path).text().contains("has a certificate"))
+    #expect(try ExportedFile(path: path).text(isCertified: false).contains("too few signatures"))
     #expect(try ExportedFile(path: path).modelHash() == topology.hash(ofModel: honest))
   }
 

@@ -64,15 +64,6 @@ import Testing
     #expect(try Examples.read(other.yaml) == other)
   }
 
-  /// A new field is in the digest only if it is not the default.
-  @Test func aNewFieldDoesNotSeparateNodes() {
-    let new = FieldDeclaration<ProtocolSettings>.integer(
-      "new", \.graceMilliseconds, in: 0...9, scope: .shared, "")
-    #expect([new].digestLines(of: ProtocolSettings(), defaultValue: ProtocolSettings()) == [])
-    #expect(
-      [new].digestLines(of: ProtocolSettings(graceMilliseconds: 7), defaultValue: ProtocolSettings()) == ["new 7"])
-  }
-
   @Test(arguments: [Topology.schema, Grid.schema]) func schemasAreJSON(schema: JSONValue) throws {
     let object = try JSONSerialization.jsonObject(with: Data(schema.description.utf8)) as? [String: Any]
     #expect(object?["$schema"] as? String == "https://json-schema.org/draft/2020-12/schema")

@@ -269,12 +269,12 @@ import Testing
 
   /// A change of this text separates nodes of different versions.
   @Test func theDigestInputNamesTheMode() throws {
-    let names = ["filtered own", "certified own"]
+    let names = ["filtered", "certified"]
     let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).digestInput
     for (name, choice) in zip(names, Self.choices) {
       let digestInput = try Examples.read(Self.documented, set: choice).digestInput
-      #expect(agreement == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous \(name)\n"))
-      #expect(agreement != usual)
+      #expect(digestInput == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous\npull \(name)\n"))
+      #expect(digestInput != usual)
     }
   }
 

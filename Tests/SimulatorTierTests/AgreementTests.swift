@@ -67,7 +67,6 @@ import Testing
     #expect(with.violations.isEmpty)
   }
 
-  /// Server-0 must fetch in every step, and its round trip takes as long as eight steps of the others.
   @Test(arguments: ["false", "true"]) func aStepNeeds49Vectors(signatures: String) throws {
     let outcome = try Self.run(workers: "none", server: "none", agreeing: true, "quorum.signatures=\(signatures)")
     // A worker that waits for the last of the first models also requests those of step 1.
@@ -93,6 +92,7 @@ import Testing
     #expect(!outcome.unequalSteps.contains(20))
   }
 
+  /// Server-0 must fetch in every step, and its round trip takes as long as eight steps of the others.
   @Test func aDistantServerKeepsUp() throws {
     let outcome = try Self.run(
       workers: "shut-out", server: "reversed", agreeing: true, "simulation={gradient_ms: 5, slow_ms: {server-0: 30}}")
@@ -124,11 +124,8 @@ import Testing
 
   /// Without such scenarios, the swarm could not find a violation of `agreement`.
   @Test func aThirdOfTheSwarmIsTimely() {
-    let scenarios = (0..<600).map { Swarm.agreeingScenario(seed: $0) }
-    let timely = scenarios.filter { topology in
-      topology.schedule.deliversSoon
-        && AgreementChecker(topology, topology.protocolConfiguration, planEnd: .start) != nil
-    }
-    #expect(3 * timely.count >= scenarios.count)
+    let scenarios = (0..<600).map { Swarm.scenario(of: .mixed, seed: $0, steps: 3) }
+    #expect(3 * scenarios.count { !$0.promptWorkers.isEmpty } >= scenarios.count)
+    #expect(2 * scenarios.count(where: \.agreesOnInputs) > scenarios.count)
   }
 }

@@ -22,6 +22,7 @@ struct BuggyMachine: Machine {
   private var step = 0
   private var dimension = 0
   private var lastModel: (step: Int, vector: Vector)?
+  private var heldInputs: [Event] = []
   private var hasResumed = false
   private var skippedSteps: Set<Int> = []
   /// The authors of the checkpoints that were accepted in this generation, by step.
@@ -61,6 +62,9 @@ struct BuggyMachine: Machine {
     }
     var actions: [Action] = []
     for event in alteredEvents(event) { actions += machine.handle(event, at: time) }
+    for case .send(.ping(let step), let servers) in actions where bug == .ignoredDistance {
+      for server in servers { _ = machine.handle(.received(.pong(step: step), from: server), at: time) }
+    }
     for case .send(.done, _) in actions where id.role == .server { doneServers.insert(id) }
     for case .report(let report) in actions {
       if case .adopted = report { skippedSteps.formUnion(step + 1..<max(step + 1, report.step)) }
@@ -114,8 +118,17 @@ struct BuggyMachine: Machine {
       (.forgottenDepartures, .restored) where id.role == .server:
       // A request shows that a worker takes part.
       return [event] + peers.filter { $0.role == .worker }.map { .received(.request(.model, step: 0), from: $0) }
-    case (.frozenClaims, .saved):
+    case (.frozenClaims, .saved), (.ignoredDistance, .received(.pong, _, _)):
       return []
+    case (.echoedComplaints, .received(.generation(var vote), let sender, _)):
+      vote.isLingering = false
+      return [.received(.generation(vote), from: sender)]
+    case (.lateFetch, .received(.input, _, _)):
+      heldInputs.append(event)
+      return []
+    case (.lateFetch, .timer(.retry)):
+      defer { heldInputs = [] }
+      return heldInputs + [event]
     case (.newestCheckpointsOnly, .restored):
       checkpointAuthors = [:]
     case (.newestCheckpointsOnly, .received):
@@ -150,7 +163,11 @@ struct BuggyMachine: Machine {
   private func alteredAction(_ action: Action) -> Action? {
     switch (bug, action) {
     case (.unforwardedModels, .forward), (.unreportedStatements, .send(.statements(.news, _), _)): nil
-    case (.noFinalModel, .notify(.finalModel)): nil
+    case (.noFinalModel, .notify(.finalModel)), (.lateFetch, .schedule(.inputs(_, .fetch), _)): nil
+    case (.fixedFirstGrace, .schedule(.grace(.momentum, step: 0), let milliseconds)):
+      .schedule(.grace(.momentum, step: 0), afterMilliseconds: min(milliseconds, 10_000))
+    case (.unsentSignatures, .send(.statements(.finalModel, let signed), let receivers)):
+      .send(.statements(.finalModel, signed), to: receivers.filter { $0.role == .server })
     case (.earlyGivingUp, .schedule(.inputs(let instance, .decision), _)):
       .schedule(.inputs(instance, .decision), afterMilliseconds: 150)
     case (.unservedCatchUp, .send(.vector(.model, let step, _), _)) where skippedSteps.contains(step): nil

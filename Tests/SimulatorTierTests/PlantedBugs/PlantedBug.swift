@@ -73,12 +73,24 @@ enum PlantedBug: String, CaseIterable, Sendable {
   case shortGrace = "short-grace"
   /// A late server adopts the others' model although its own decision can still come.
   case hastyAdoption = "hasty-adoption"
-  /// A worker goes on once a majority of the servers has sent or named a model.
+  /// A worker goes on once a majority of the servers has sent a model or its hash.
   case majorityOfModels = "majority-of-models"
   /// A hash counts as any model of its step that the worker has.
   case uncheckedHashes = "unchecked-hashes"
   /// Servers never compare the memories of their rules.
   case unrepairedMemory = "unrepaired-memory"
+  /// The grace period does not include the round trip to the farthest server.
+  case ignoredDistance = "ignored-distance"
+  /// A server puts a fetch off for longer than the others wait for it in a gather.
+  case lateFetch = "late-fetch"
+  /// The grace period of the first step does not grow with the time of a gradient.
+  case fixedFirstGrace = "fixed-first-grace"
+  /// Workers do not get the servers' signatures of the final model.
+  case unsentSignatures = "unsent-signatures"
+  /// A server that has finished joins the complaints of others that have.
+  case echoedComplaints = "echoed-complaints"
+  /// A restarted server does not know which final model it has signed.
+  case forgottenFinalModel = "forgotten-final-model"
 }
 
 extension PlantedBug {
@@ -110,6 +122,7 @@ extension PlantedBug {
     case .shortGrace: hooks.configure = { $0.settings.graceMilliseconds = min($0.settings.graceMilliseconds, 12) }
     case .hastyAdoption: hooks.configure = { $0.hooks.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
+    case .forgottenFinalModel: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

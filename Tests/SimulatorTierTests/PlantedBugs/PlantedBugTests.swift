@@ -59,6 +59,10 @@ import Testing
     Case(.majorityOfModels, .quorum, seed: 5_000, steps: 12, .agreeing),
     Case(.uncheckedHashes, .range, seed: 5_007, steps: 12, .agreeing),
     Case(.unrepairedMemory, .agreement, seed: 5_006, steps: 60, .agreeing),
+    Case(.ignoredDistance, .agreement, seed: 5_000, steps: 4, .agreeing),
+    Case(.lateFetch, .agreement, seed: 5_000, steps: 4, .agreeing),
+    Case(.fixedFirstGrace, .agreement, seed: 5_000, steps: 3, .agreeing),
+    Case(.unsentSignatures, .certificate, seed: 5_000, steps: 3, .agreeing),
   ]
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {
@@ -69,6 +73,7 @@ import Testing
     }
     // The first seed alone, since with the bug some other scenarios take minutes.
     let finding = find(among: seeds.prefix(1)) ?? find(among: seeds.dropFirst())
+    if let finding, finding.seed != planted.seed { print("\(planted.bug) is found faster from seed \(finding.seed)") }
     let smallest = Swarm.shrink(try #require(finding), hooks: hooks, limit: 30)
     #expect(smallest.violations.first?.invariant == planted.invariant, "\(smallest.violations)")
     // The scenario as it is printed passes without the bug.

@@ -1,0 +1,121 @@
+import ByzNode
+import ByzProtocol
+import ByzTopology
+import Testing
+
+@testable import ByzSimulation
+
+/// The waits of the default protocol, with distant servers and long rounds.
+@Suite struct WaitTests {
+  /// A signed run of five servers and seven workers, which must violate no invariant.
+  private struct Run {
+    let topology: Topology
+    let seconds: Double
+    /// The nodes that hold a certificate for their final model.
+    let certified: [NodeID]
+    /// When server-0 completed each step, and whose momentums it had.
+    let updates: [(seconds: Double, workers: [NodeID])]
+    /// How many milliseconds server-0 has waited for each node.
+    let waited: [NodeID: Int]
+
+    init(gradient: Int, steps: Int, _ fields: String..., faults: [String] = []) throws {
+      let text = """
+        model: {analytic: quadratic, dimension: 10, noise: 1}
+        training: {steps: \(steps)}
+        checkpoint: {every: 1}
+        servers: {count: 5, byzantine: 1}
+        workers: {count: 7, byzantine: 2}
+        quorum: {signatures: true, adapt_above_ms: 0, retry_ms: \(max(250, gradient / 20))}
+        simulation: {gradient_ms: \(gradient), delay_ms: {from: 0.1, to: 0.25}}
+        """
+      let topology = try Topology(yaml: text, file: "/t.yaml", overriding: fields, faults: faults)
+      var updates: [(seconds: Double, workers: [NodeID])] = []
+      var waited: [NodeID: Int] = [:]
+      func observe(_ event: TraceEvent) {
+        guard event.node == .server(0), case .reported(let report) = event.what else { return }
+        if case .updated(_, _, let workers, _, _) = report { updates.append((event.time.seconds, workers)) }
+        if case .inputs(_, .waited(let node, let milliseconds)) = report { waited[node, default: 0] += milliseconds }
+      }
+      let simulation = try Simulation(of: topology, observer: observe) { try GradientPlan.source(of: $0, in: topology) }
+      let result = try simulation.run()
+      #expect(result.violations.isEmpty, "\(result.violations)")
+      self.topology = topology
+      self.updates = updates
+      self.waited = waited
+      seconds = result.end.seconds
+      certified = topology.quorums.nodeIDs.filter { simulation.certificates?.hasCertificate($0) == true }
+    }
+
+    func misses(of worker: Int, afterSeconds start: Double = 0) -> Int {
+      updates.count { $0.seconds > start && !$0.workers.contains(.worker(worker)) }
+    }
+  }
+
+  private static let slowerSites = "simulation.worker_gradient_ms={worker-3: 145000, worker-4: 145000}"
+
+  private static let shutOuts = [
+    ["server-4=shut-out"], ["server-4=shut-out:servers=0 + early-votes"], ["server-4=shut-out", "worker-0-1=shut-out"],
+  ]
+
+  /// The victims, worker-5 and worker-6, also need a fifth longer than the others.
+  @Test(arguments: [20, 1000, 120_000], shutOuts)
+  func distantServersKeepNoPromptWorkerOut(gradient: Int, faults: [String]) throws {
+    for distances in ["server-0: 7", "server-0: 240", "server-0: 120, server-2: 100"] {
+      let run = try Run(
+        gradient: gradient, steps: 12, "simulation.slow_ms={\(distances)}", "quorum.retained_steps=25",
+        "simulation.worker_gradient_ms={worker-5: \(gradient * 6 / 5), worker-6: \(gradient * 6 / 5)}", faults: faults)
+      #expect(run.topology.promptWorkers.contains(.worker(6)))
+      #expect(run.misses(of: 5) + run.misses(of: 6) == 0)
+    }
+  }
+
+  @Test(arguments: [10, 20_000]) func attackersCannotFailTheGathersOfLongRounds(dimension: Int) throws {
+    let run = try Run(
+      gradient: 40_000, steps: 6, "model.dimension=\(dimension)", "training.gather_every=1",
+      "training.precision=bfloat16", faults: ["worker-5-6=shut-out", "server-4=shut-out + early-votes"])
+    #expect(run.topology.isTimely)
+    #expect(run.certified.count == 9)
+  }
+
+  @Test(arguments: [true, false]) func slowerSitesCountFromTheFirstRound(agreement: Bool) throws {
+    let run = try Run(gradient: 120_000, steps: 5, Self.slowerSites, "quorum.agreement=\(agreement)")
+    #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
+  }
+
+  @Test(arguments: [60, 200, 400, 730, 860], [1, 100, 1500])
+  func aSlowerSiteGetsBackInStep(crashSeconds: Int, downSeconds: Int) throws {
+    let restart = "{node: worker-3, at_ms: \(1000 * crashSeconds), after_ms: \(1000 * downSeconds), disk: true}"
+    let run = try Run(gradient: 120_000, steps: 24, Self.slowerSites, "simulation.restarts=[\(restart)]")
+    #expect(run.misses(of: 3, afterSeconds: Double(crashSeconds + downSeconds)) <= 3)
+    #expect(run.misses(of: 4) == 0)
+  }
+
+  /// Each of two workers can double one step in eight. The grace period adds a quarter to all.
+  @Test(arguments: [2, 3, 8]) func extensionsAreRationed(every: Int) throws {
+    let run = try Run(gradient: 10_000, steps: 40, faults: ["worker-5-6=straggle:every=\(every)"])
+    #expect(run.seconds < 400 * 1.25 * 1.25)
+    #expect(run.seconds > 400 * 1.3)
+  }
+
+  @Test(arguments: ["server-1", "worker-1"]) func aCrashCostsAtMostAQuarterOfTheSpeed(node: String) throws {
+    let crashed = try Run(gradient: 20, steps: 500, faults: ["\(node)=crash:step=5"])
+    #expect(try 0.75 * crashed.seconds <= Run(gradient: 20, steps: 500).seconds)
+  }
+
+  @Test(arguments: ["float32", "bfloat16"], [20, 120_000])
+  func rollingRestartsEndWithACertificate(precision: String, gradient: Int) throws {
+    let restarts = (0..<5).map {
+      "{node: server-\($0), at_ms: \((5 * $0 + 2) * gradient + gradient / 2), after_ms: \(gradient), disk: true}"
+    }
+    let run = try Run(
+      gradient: gradient, steps: 26, "training.precision=\(precision)",
+      "simulation.restarts=[\(restarts.joined(separator: ", "))]")
+    #expect(Set(run.certified).isSuperset(of: run.topology.quorums.workerIDs))
+  }
+
+  @Test func theTimeThatAWorkerCostsIsChargedToIt() throws {
+    let run = try Run(gradient: 1000, steps: 11, "simulation.worker_gradient_ms={worker-2: 1200}")
+    #expect(Array(run.waited.keys) == [.worker(2)])
+    #expect(1950...2010 ~= run.waited[.worker(2), default: 0])
+  }
+}
