@@ -2,9 +2,9 @@ import ByzNumerics
 
 /// Combines several vectors into one, even if some of them come from Byzantine nodes.
 ///
-/// A rule is a pure function: equal inputs in equal order, equal contexts and equal memories give the same bits, on every
-/// server and for any number of threads. Messages are checked when they arrive, so only a bug of the caller can violate
-/// these preconditions:
+/// A rule is a pure function: equal inputs in equal order, equal contexts and equal memories give the same bits, on
+/// every server and for any number of threads. Messages are checked when they arrive, so only a bug of the caller can
+/// violate these preconditions:
 ///
 /// - Inputs are in the order of their senders' ids.
 /// - Inputs are finite and have the same length d.

@@ -2,9 +2,9 @@ import ByzProtocol
 import ByzSystem
 import Foundation
 
-/// A file with what a node must not forget of a run: its `CrossGenerationState.Durable`, and up to which position it may have
-/// signed vectors, so that it never signs two for one step. There is one file for each run. It is beside the secret key
-/// if vectors are signed, and else in the node's directory.
+/// A file with what a node must not forget of a run: its `CrossGenerationState.Durable`, and up to which position it
+/// may have signed vectors, so that it never signs two for one step. There is one file for each run. It is beside the
+/// secret key if vectors are signed, and else in the node's directory.
 ///
 /// - Line 1: the node's incarnation, 256 random bits. They stay the same when the node is restarted.
 /// - Line 2: the generation that the node has entered, and that for which it is ready.

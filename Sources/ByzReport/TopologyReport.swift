@@ -241,7 +241,7 @@ public struct TopologyReport {
         "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
           + "\(settings.graceMilliseconds) ms",
         "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
-          + "steps a second" + (topology.agreesOnInputs ? ", and more after a dispute about the inputs" : ""),
+          + "steps a second, and more by beginning steps late" + (topology.agreesOnInputs ? " or by disputes" : ""),
         topology.protocolConfiguration.adaptsWork
           ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
             + "take at least \(settings.adaptAboveMilliseconds) ms"

@@ -58,7 +58,7 @@ extension Draw {
     }
     var settings = ProtocolSettings(
       startGraceMilliseconds: pick([500, 10_000]), retryMilliseconds: max(5, Int(gradient / pick([1, 4, 20]))),
-      areVectorsSigned: isSigned, checkpointEvery: pick([1, 3, 10]))
+      areVectorsSigned: topology.settings.areVectorsSigned, checkpointEvery: pick([1, 3, 10]))
     settings.wantsAgreement = true
     settings.memoryCheckEvery = topology.settings.memoryCheckEvery
     settings.graceShare = pick([0.25, 0.25, 0.5])

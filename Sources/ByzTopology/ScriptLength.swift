@@ -74,9 +74,6 @@ extension Topology {
           + "and a run stops when its app ends; raise the app's number of rounds in model.run_config")
     }
     if !knowsSteps { note("the app has \(rounds) round\(rounds == 1 ? "" : "s"), and each is a step") }
-    return with {
-      if !knowsSteps { $0.training.steps = rounds }
-      $0.leftToProgram.remove(.steps)
-    }
+    return knowsSteps ? self : with { $0.setSteps(rounds) }
   }
 }

@@ -57,7 +57,7 @@ extension Topology {
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
   var digestInput: String {
-    var lines = ["byzsgd topology 2", "run \(runID ?? "")", "seed \(seed)"] + model.digestInput
+    var lines = ["byzsgd topology 2", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
     if initialModel != nil { lines.append("initial model") }
     lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
     lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]

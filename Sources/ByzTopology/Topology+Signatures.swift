@@ -9,8 +9,8 @@ extension Topology {
   package var signatureWarnings: [String] {
     guard security == .curve, signsWithKeys, !settings.areVectorsSigned else { return [] }
     return [
-      "signatures are turned off: a node can send different vectors to different nodes without being exposed, which "
-        + "the strongest attacks rely on; set quorum.signatures to true for all nodes"
+      "signatures are turned off: a node can send different vectors to different nodes without being exposed, and "
+        + "the model gets no certificate; set quorum.signatures to true for all nodes"
     ]
   }
 

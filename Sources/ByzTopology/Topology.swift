@@ -7,9 +7,9 @@ import ByzWorkload
 
 /// A validated description of a run.
 ///
-/// All fields are valid, paths are absolute, the protocol's inequalities hold, and every fault is possible for its node.
-/// The existence of files is checked when they are opened. Defaults are resolved once, when the file is read. The only
-/// exception is a model in Python, whose program must run first and complete the topology (`described(by:)`).
+/// All fields are valid, paths are absolute, the protocol's inequalities hold, and every fault is possible for its
+/// node. The existence of files is checked when they are opened. Defaults are resolved once, when the file is read. The
+/// only exception is a model in Python, whose program must run first and complete the topology (`described(by:)`).
 ///
 /// A topology is a value, and does no input or output: none of its members opens a file or a socket, starts a process
 /// or prints. Parsing one only asks for the current directory, to make paths absolute. What acts takes a topology as an
@@ -230,6 +230,13 @@ extension Topology {
   /// Whether `training.steps` is final.
   package var knowsSteps: Bool { !leftToProgram.contains(.steps) }
 
+  /// Takes the number of steps from a dry run of the program. A cooldown cannot be longer than these.
+  package mutating func setSteps(_ steps: Int) {
+    training.steps = steps
+    training.cooldownSteps = min(training.cooldownSteps, training.gradientCount)
+    leftToProgram.remove(.steps)
+  }
+
   /// The parameters of the protocol's state machines.
   public var protocolConfiguration: ProtocolConfiguration {
     let work = GradientPlan(training, on: model)
@@ -249,7 +256,7 @@ extension Topology {
   }
 
   /// A warning if the numbers of the servers rule out the default protocol.
-  private var agreementWarnings: [String] {
+  package var agreementWarnings: [String] {
     let byzantine = quorums.servers.byzantine
     guard protocolKind == .paper, byzantine > 0, quorums.obstacleToAgreement(in: training.mode) != nil else {
       return []

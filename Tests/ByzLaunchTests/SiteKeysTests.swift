@@ -89,7 +89,7 @@ import Testing
   }
 
   @Test(arguments: [
-    ("steps: 5", "steps: 5, aggregation: average"), ("signatures: true", "signatures: other"),
+    ("steps: 5", "steps: 5, aggregation: average"), ("quorum:", "run_id: other\nquorum:"),
     ("signatures: true", "signatures: true, grace_ms: 0"), ("site: beta}", "site: beta, work: 0.1}"),
     ("site: alpha}", "site: gamma}"),
   ])

@@ -80,6 +80,7 @@ import Testing
       let brief = InputReport.waited(for: .worker(1), milliseconds: 300)
       return server < 2 ? [brief, .waited(for: .worker(3), milliseconds: 40_000)] : []
     }
+    try directory.write(Topology(yaml: Self.text, file: "test.yaml"))
     #expect(summary.waited == ["worker-1": 0.3, "worker-3": 40])
     #expect(summary.text(directory: directory).contains("\nthe run waited 40.0 s for worker-3\n"))
   }

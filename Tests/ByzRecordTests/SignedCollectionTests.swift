@@ -121,7 +121,7 @@ import Testing
   }
 
   @Test func aRunWithoutANameComesWithAWarning() throws {
-    let unnamed = try run.topology(named: "false")
+    let unnamed = try run.topology(named: "null").with { $0.settings.areVectorsSigned = false }
     try leave(victims, at: "unnamed", in: unnamed, generation: 0)
     #expect(try run.collect(["unnamed"], in: unnamed).summary.warnings.contains { $0.contains("of an earlier run") })
   }

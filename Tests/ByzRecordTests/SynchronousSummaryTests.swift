@@ -186,7 +186,7 @@ import Testing
     #expect(run.workers[2].rejected?["server-4"]?["lipschitz"]?.models == 20 && run.workers[0].rejected == [:])
     let expected: [String] = [
       "6.00 models sent per step; honest workers used 25.0 % certified, 37.5 % filtered and 37.5 % median models",
-      "worker-1 rejected 1 model of server-3: 1 with a different digest",
+      "worker-1 rejected 1 model of server-3: 1 with a different hash",
       "worker-2 rejected 31 models of server-4: 1 late, "
         + "20 Lipschitz (1.8 times the bound on average), 10 outliers (3 times the bound on average)",
     ]

@@ -71,26 +71,39 @@ import Testing
     let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(
       topology.digestInput == """
-        byzsgd topology 1
+        byzsgd topology 2
+        run id ''
         seed 1
         model mlp 79510
         dataset mnist
         mode asynchronous
         steps 500
         batch 32
+        balance none
+        local steps 1
+        local learning rate none
+        precision float32
         learning rate 0.5 300.0
+        warmup steps 0
+        cooldown steps 0
         momentum dampened 0.9
         gradient clip 2.0
         weight decay 0.0001
         gather every 10
+        best by loss
         aggregation mda
         servers 5 1 4
         workers 7 2 5
         retained steps 3
-        agreement within 500 ms
+        signatures false
+        agreement true
+        memory check every 100
+        delta ms 500
+        checkpoint every 100
+        checkpoint keep best 3
 
         """)
     let hexadecimal = topology.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    #expect(hexadecimal == "d1abaacc63e2ff6fdb7808619f1ee8be9fb37075c2dcde7618696422b9d702de")
+    #expect(hexadecimal == "2e164c7f56e16f399e2dc1b078fdfb1f5ce1b22a9bd1e237c6883a7198f55488")
   }
 }

@@ -117,6 +117,7 @@ import Testing
       try Examples.read(Examples.analytic).yaml.hasPrefix(
         """
         name: mnist
+        run_id: null
         seed: 1
         model: {analytic: quadratic, dimension: 10, noise: 1.0}
         training:

@@ -115,7 +115,7 @@ import Testing
     #expect(topology.digest != changed.digest)
     #expect(
       topology.digestInput.hasSuffix(
-        "retained steps 3\nsignatures true\nkey server-0 \(Self.keys[0])\nkey server-1 \(Self.keys[1])\n"
+        "\nkey server-0 \(Self.keys[0])\nkey server-1 \(Self.keys[1])\n"
           + "key worker-0 \(Self.keys[2])\nkey worker-1 \(Self.keys[3])\n"
       ))
     // Addresses are not part of the digest.

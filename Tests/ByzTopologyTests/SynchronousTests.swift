@@ -61,7 +61,7 @@ import Testing
     #expect(ready.warnings.count == 1 && ready.warnings[0].hasPrefix(idle), "\(ready.warnings)")
     // It stays in the file for a later switch.
     #expect(try Examples.read(ready.yaml) == ready)
-    let synchronous = ["training.mode=synchronous"]
+    let synchronous = ["training.mode=synchronous", "quorum.agreement=null"]
     #expect(
       try Examples.read(ready.yaml, set: synchronous) == Examples.read(Examples.documented, set: choice + synchronous))
   }

@@ -122,7 +122,7 @@ import Testing
     template.name = ["mnist", "null", "5", "a.b-c"].randomElement(using: &generator)!
     let topology = try read(template)
     #expect(topology.quorums.servers.count == template.servers && topology.quorums.workers.count == template.workers)
-    #expect(topology.quorums.servers.byzantine == max(0, (template.servers - 2) / 3))
+    #expect(topology.quorums.servers.byzantine == min(2, max(0, (template.servers - 2) / 3)))
     #expect(topology.quorums.workers.byzantine == (template.workers - 1) / 3)
     #expect(topology.name == template.name)
     for (id, placement) in topology.nodes { #expect(placement.host == hosts[id.index % hosts.count]) }

@@ -93,15 +93,15 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       try worker.send(message, to: server.id)
       #expect(try run(server, worker) { server.has(message, from: worker.id) })
     }
-    let digest = Statement.Hash([UInt8](repeating: 9, count: 32))
-    try server.send(.hash(.model, step: 3, digest), to: worker.id)
-    #expect(try run(server, worker) { worker.has(.hash(.model, step: 3, digest), from: server.id) })
+    let hash = Statement.Hash([UInt8](repeating: 9, count: 32))
+    try server.send(.hash(.model, step: 3, hash), to: worker.id)
+    #expect(try run(server, worker) { worker.has(.hash(.model, step: 3, hash), from: server.id) })
     let silent = network.configuration.quorums.nodeIDs.filter { $0 > .server(0) && $0 != worker.id }
     #expect(
       try run(server, worker) {
         // On a busy host the report may be late. The node then uses the last one.
         let report = try server.links.report(silentFor: .seconds(60))
-        return report.counters.sent["model"]?.messages == 20 && report.counters.sent["digest"]?.messages == 1
+        return report.counters.sent["model"]?.messages == 20 && report.counters.sent["hash"]?.messages == 1
           && report.silentPeers.map(\.peer) == silent
       })
   }

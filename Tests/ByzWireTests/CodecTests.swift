@@ -22,6 +22,8 @@ import Testing
     (.vector(.gatherModel, step: 0, Vector(repeating: 0, count: 6)), .server(0), 3, 0, 0, [0, 0, 0, 0, 0, 0, 0, 0], 6),
     (.request(.model, step: 1), .worker(1), 17, 1, 1, [1, 0, 0, 0, 0, 0, 0, 0], 0),
     (.request(.momentum, step: 2), .server(3), 18, 0, 3, [2, 0, 0, 0, 0, 0, 0, 0], 0),
+    (.ping(step: 2), .server(3), 40, 0, 3, [2, 0, 0, 0, 0, 0, 0, 0], 0),
+    (.pong(step: 2), .server(3), 41, 0, 3, [2, 0, 0, 0, 0, 0, 0, 0], 0),
     (.request(.gatherModel, step: 3), .server(4), 19, 0, 4, [3, 0, 0, 0, 0, 0, 0, 0], 0),
     (.hash(.model, step: 6, Statement.Hash(otherDigest)), .server(1), 4, 0, 1, [6, 0, 0, 0, 0, 0, 0, 0], 0),
     // Larger than any run, to show the byte order.
@@ -36,7 +38,7 @@ import Testing
     message: Message, sender: NodeID, kind: UInt8, role: UInt8, index: UInt8, step: [UInt8], elements: UInt8
   ) {
     let magic: [UInt8] = [0x42, 0x59, 0x5A, 0x53]
-    var expected = magic + [8, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
+    var expected = magic + [9, 0, kind, role, index, 0, 0, 0, 0, 0, 0, 0]
     expected += step
     expected += [elements, 0, 0, 0, 0, 0, 0, 0]
     expected += digest
@@ -67,12 +69,12 @@ import Testing
   }
 
   @Test func refusalLayout() {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 8, 0, 64, 0, 3, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 9, 0, 64, 0, 3, 0, 0, 0]
     #expect(codec(.server(3)).refusalHeader == start + [UInt8](repeating: 0, count: 20) + digest)
   }
 
   @Test func helloLayout() throws {
-    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 8, 0, 33, 1, 2, 0, 0, 0]
+    let start: [UInt8] = [0x42, 0x59, 0x5A, 0x53, 9, 0, 33, 1, 2, 0, 0, 0]
     #expect(codec(.worker(2)).hello == start + [UInt8](repeating: 0, count: 20) + digest)
     #expect(try decode([codec(.worker(2)).hello]) == .hello(claimed: .worker(2)))
   }
@@ -137,7 +139,7 @@ import Testing
     #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
-    #expect(WireFormat.version == 8)
+    #expect(WireFormat.version == 9)
   }
 
   @Test(arguments: 0..<7) func noPeerCanClaimAnIDInAGap(index: Int) {

@@ -33,7 +33,7 @@ import Testing
     return results.map(\.errors).joined()
   }
 
-  @Test func aSecondRunIsToldItsNewName() throws {
+  @Test func aSecondRunIsToldItsNewID() throws {
     #expect(try !complete("first").contains("has already signed"))
     let node = try start("server-0", in: "second")
     #expect(node.waits(for: " --set run_id=run-2"))

@@ -66,7 +66,7 @@ import Testing
     #expect(refusal.output.contains("\"outcome\" : \"not-certified\""), "\(refusal)")
   }
 
-  /// A resumed run gets a new name. Earlier proofs stay valid.
+  /// A resumed run gets a new id. Earlier proofs stay valid.
   @Test(arguments: Precision.allCases) func anInterruptedRunIsResumed(precision: Precision) throws {
     let run = try launch(
       steps: 1_000_000, "--fault", "worker-5=equivocation", "--set", "training.precision=\(precision.rawValue)")

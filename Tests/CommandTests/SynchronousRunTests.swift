@@ -35,7 +35,7 @@ import Testing
       #expect(try #require(pulled["median"]) >= 0.1 && (pulled["filtered"] ?? 0) > 0.5)
     }
     // Models times -100 are always rejected, and reported.
-    let reason = pull == "certified" ? "digest" : "outliers"
+    let reason = pull == "certified" ? "hash" : "outliers"
     for worker in summary.workers where worker.honest {
       let refused = try #require(worker.rejected?["server-4"]?[reason], "\(worker)")
       #expect(refused.models > 0)

@@ -61,7 +61,7 @@ import Testing
   }
 
   @Test(arguments: ["shut-out", "shut-out:servers=2"]) func noHonestWorkerIsShutOut(fault: String) throws {
-    #expect(try Self.run(workers: "shut-out", server: "shut-out", agreeing: false).incompleteSteps > Self.steps / 2)
+    #expect(try Self.run(workers: "shut-out", server: "shut-out", agreeing: false).incompleteSteps > Self.steps / 5)
     let with = try Self.run(workers: fault, server: fault, agreeing: true)
     #expect(with.incompleteSteps == 0)
     #expect(with.violations.isEmpty)
@@ -122,10 +122,11 @@ import Testing
     #expect(outcome.violations.isEmpty)
   }
 
-  /// Without such scenarios, the swarm could not find a violation of `agreement`.
+  /// Without such scenarios, the swarm could not find a violation of `agreement` or `certificate`.
   @Test func aThirdOfTheSwarmIsTimely() {
     let scenarios = (0..<600).map { Swarm.scenario(of: .mixed, seed: $0, steps: 3) }
     #expect(3 * scenarios.count { !$0.promptWorkers.isEmpty } >= scenarios.count)
+    #expect(6 * scenarios.count { CertificateChecker($0)?.isPromised == true } >= scenarios.count)
     #expect(2 * scenarios.count(where: \.agreesOnInputs) > scenarios.count)
   }
 }

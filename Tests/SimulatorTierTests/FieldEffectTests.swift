@@ -81,6 +81,7 @@ import Testing
   /// Fields without an effect in such a run, and the reason.
   private static let exceptions = [
     "name": "names the run directory",
+    "run_id": "changes only what real nodes sign",
     "model.architecture": "needs data",
     "model.python": "needs a program",
     "model.flower": "needs an app",

@@ -114,6 +114,6 @@ import Testing
   /// Deliberate changes of the machines or the simulator change it.
   @Test func digestIsPinned() throws {
     let (_, result) = try Self.run("worker-wants-a-forgotten-step", backsOff: false)
-    #expect(result.digest == "90fc4c6d27ceb715")
+    #expect(result.digest == "ed2b4ba26a69cb80")
   }
 }

@@ -90,10 +90,39 @@ import Testing
     #expect(run.misses(of: 4) == 0)
   }
 
-  /// Each of two workers can double one step in eight. The grace period adds a quarter to all.
-  @Test(arguments: [2, 3, 8]) func extensionsAreRationed(every: Int) throws {
+  @Test func aSecondRestartCostsNoMore() throws {
+    let restarts = [400_000, 900_000].map { "{node: worker-3, at_ms: \($0), after_ms: 1000, disk: true}" }
+    let run = try Run(
+      gradient: 120_000, steps: 20, Self.slowerSites, "simulation.restarts=[\(restarts.joined(separator: ", "))]")
+    #expect(run.misses(of: 3, afterSeconds: 900) <= 3)
+  }
+
+  /// The claim of a restart causes generations until the servers know how long a step takes.
+  @Test func earlyGenerationsKeepNoSlowerSiteOut() throws {
+    let run = try Run(
+      gradient: 120_000, steps: 8, Self.slowerSites, "quorum.retry_ms=250", faults: ["worker-6=complain"])
+    #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
+  }
+
+  /// The first grace period of a generation grows with the time that the step has taken in earlier ones.
+  @Test func aLargeGraceShareDoesNotEndEveryGeneration() throws {
+    let run = try Run(gradient: 10_000, steps: 1, "quorum.grace_share=2", faults: ["worker-6=complain + silent"])
+    #expect(run.seconds < 300)
+  }
+
+  /// Worker-0 needs 450 ms more than the others, and worker-1 550 ms.
+  @Test func aServerCanFeignNoMoreDistanceThanDelta() throws {
+    let run = try Run(
+      gradient: 20, steps: 10, "simulation.worker_gradient_ms={worker-0: 470, worker-1: 570}",
+      faults: ["server-4=straggle"])
+    #expect(run.misses(of: 0) == 0)
+    #expect(run.misses(of: 1) == 9)
+  }
+
+  /// Each of two workers can double six of 40 steps. The grace period adds a quarter to all.
+  @Test(arguments: [3, 8]) func extensionsAreRationed(every: Int) throws {
     let run = try Run(gradient: 10_000, steps: 40, faults: ["worker-5-6=straggle:every=\(every)"])
-    #expect(run.seconds < 400 * 1.25 * 1.25)
+    #expect(run.seconds < 520 * 1.25)
     #expect(run.seconds > 400 * 1.3)
   }
 

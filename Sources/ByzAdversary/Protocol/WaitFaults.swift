@@ -66,13 +66,13 @@ extension FaultCatalogue {
   static let waits: [FaultDescription] = [
     FaultDescription(
       "early-votes", of: [.server], [], traits: [.sendsHonestVectors],
-      summary: "tries to end each agreement before the slowest honest vectors arrive",
+      summary: "votes before the slowest honest vectors arrive",
       details: "It votes as soon as one server has announced its vectors, and shows its model of a gather to only one "
         + "server. Combine it with `shut-out`, which makes honest nodes late."
     ) { EarlyVotes(honestServers: $0.honestServers) },
     FaultDescription(
       "straggle", [.integer("every", 8, in: 2...1000, "the steps between two that a worker begins late")],
-      traits: [.sendsHonestVectors], summary: "tries to make the servers wait as long as they will",
+      traits: [.sendsHonestVectors], summary: "makes the servers wait as long as they will",
       details: "A worker sends its momentums at the end of the grace period. Now and then it begins a step late, as if "
         + "it had been restarted, so that servers extend its time. A server answers no ping, so that it seems far away."
     ) { setting -> any Fault in setting.node.role == .server ? FeignedDistance() : Straggler(setting: setting) },

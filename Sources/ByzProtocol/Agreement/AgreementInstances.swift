@@ -209,7 +209,8 @@ extension AgreementInstances {
   /// Requests the lacking vectors after a delay. On slow links, the last one is often still in flight, and copies of it
   /// would hold it up. The delay only has to cover a transfer, however long a gradient takes.
   private mutating func fetch(quorumTime: Duration, at time: Duration) -> [Action] {
-    let delay = min((quorumTime / 4).wholeMilliseconds, configuration.maxFetchDelayMilliseconds)
+    let maxDelay = configuration.hooks.capsFetchDelay ? configuration.maxFetchDelayMilliseconds : .max
+    let delay = min((quorumTime / 4).wholeMilliseconds, maxDelay)
     var timers: [Action] = []
     if ![.awaitingSenders, .fetching].contains(instances[current]?.phase) {
       instances[current]?.phase = .awaitingSenders

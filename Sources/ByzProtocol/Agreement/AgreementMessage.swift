@@ -120,8 +120,8 @@ extension AgreementMessage: CustomStringConvertible {
 /// | | the announced hash vector, the decision, and the hash vectors of all rounds |
 /// | 8 each | the requests: slot and holder, little-endian |
 ///
-/// A hash vector is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes for a
-/// hash, or 2 for a conviction.
+/// A hash vector is the byte 0 if it is absent, or else 1 and its entries. An entry is 0 if it is empty, 1 and 32 bytes
+/// for a hash, or 2 for a conviction.
 extension AgreementMessage {
   public var bytes: [UInt8] {
     var bytes: [UInt8] = [isWaiting ? 1 : 0, UInt8(clamping: rounds.count)]

@@ -139,9 +139,9 @@ struct InputAgreement {
 
   /// Whether all honest servers get c equal votes, and so need neither relays nor this server's decision.
   ///
-  /// With c + f equal votes, c honest servers have sent them to all. An announcement without an empty slot is as good as
-  /// a vote, since slots never change. That saves a third of the messages, and must make no server late. So it counts
-  /// only if a server's own vote and those of the n - 2f that a worker needs are enough for a decision.
+  /// With c + f equal votes, c honest servers have sent them to all. An announcement without an empty slot is as good
+  /// as a vote, since slots never change. That saves one of three broadcasts, and must make no server late. So it
+  /// counts only if a server's own vote and those of the n - 2f that a worker needs are enough for a decision.
   private var willAllDecideAtOnce: Bool {
     let areEnough = parameters.servers - 2 * parameters.byzantine + 1 >= parameters.fastQuorum
     let areAllEqual = announced.indices.allSatisfy { vote(of: $0) ?? announced[$0] == hashes }

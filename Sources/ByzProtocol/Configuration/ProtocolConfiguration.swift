@@ -13,6 +13,8 @@ public struct ProtocolConfiguration: Sendable {
     package var toleratedLag = 0
     /// Whether a server that is behind still waits for a decision on its inputs, while one can come.
     package var awaitsDecisions = true
+    /// Whether a server puts a fetch off only for as long as a transfer can take.
+    package var capsFetchDelay = true
     /// Where steps are fast, the longest pause between requests, as a multiple of `retry_ms` (`WaitPolicy`).
     package var maxRetryFactor = 4
   }

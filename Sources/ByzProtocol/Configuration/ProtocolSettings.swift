@@ -9,7 +9,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var graceShare = 0.25
   /// Late workers reduce their work if it takes at least this long, and so does a step; 0 for never.
   public var adaptAboveMilliseconds = 50
-  /// The additional grace period of step 0, in which processes start one after the other.
+  /// The shortest grace period of step 0, in which processes start one after the other.
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
   public var delay: DelayBound
@@ -53,18 +53,19 @@ public struct ProtocolSettings: Hashable, Sendable {
     .integer(
       "grace_ms", \.graceMilliseconds, in: 0...maxWait,
       "The upper limit of the grace period. The period is usually far shorter: a share of the time that the "
-        + "step has taken, which is `grace_share` for momentums and an eighth for models."),
+        + "step has taken, which is `grace_share` for momentums and an eighth for models, with "
+        + "[some additions](../concepts/agreement.md#the-waits)."),
     .number(
       "grace_share", \.graceShare, in: NumberBounds(0...100, description: "a number from 0 to 100"),
       "How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum "
-        + "was complete. A larger share admits slower workers, and lets Byzantine ones prolong each step by as much."),
+        + "was complete. A larger share admits slower workers, and lets Byzantine ones prolong each step further."),
     .integer(
       "adapt_above_ms", \.adaptAboveMilliseconds, in: 0...maxWait,
       "In an asynchronous run, [late workers compute less](../guides/slow-sites.md) if their work and the steps take "
         + "at least this long; 0 for never."),
     .integer(
       "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
-      "How much longer nodes wait for each other in the first step, so that all have time to start."),
+      "The shortest grace period of the first step, which gives all nodes time to start."),
     .integer(
       "delta_ms", \.delay.milliseconds, in: 0...maxWait,
       "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
@@ -99,7 +100,8 @@ public struct ProtocolSettings: Hashable, Sendable {
       "signatures", \.areVectorsSigned, scope: .shared,
       "With `true`, nodes [sign their vectors](../concepts/signatures.md), which exposes a node that tells "
         + "different things to different nodes. Without this field, an asynchronous run signs if it has keys and "
-        + "several servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise stall."
+        + "several servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise "
+        + "stall."
     ),
     .boolean(
       "agreement", \.wantsAgreement, scope: .shared,

@@ -9,12 +9,14 @@ struct ArrivalCounter {
     var models: [(step: Int, sentAt: Duration)] = []
     var needed = RecentTimes()
     /// The last step in which its time was extended.
-    var extendedIn = -ArrivalCounter.extensionPeriod
+    var extendedIn = -1
+    /// The first step in which that may happen again.
+    var nextExtension = Int.min
   }
 
   private static let maxModels = 4
-  /// A worker's time is extended at most once in this many steps.
-  static let extensionPeriod = 8
+  /// A worker's time is extended twice in a row at most, and once in this many steps on average.
+  private static let extensionPeriod = 8
 
   private let workers: Group
   /// By position.
@@ -82,25 +84,25 @@ struct ArrivalCounter {
     for position in Set(selected).compactMap(position(of:)) { byWorker[position].counts.used += 1 }
   }
 
-  /// Gives a *straggler* the `allowed` time from when it got its model, and returns the end of that. Nil for others.
+  /// When a *straggler* has had the `allowed` time since it got its model; nil if `worker` may not be treated as one.
   ///
   /// A straggler is fast enough, but has begun `step` late, as after a restart. It would begin the next step late, too,
-  /// and so on. One longer step brings it back. For example, the others need 120 s, and the straggler 145 s of the 150 s
-  /// that are allowed. If it begins 60 s late, the step ends after 205 s, and all begin the next one together.
+  /// and so on. One longer step brings it back. For example, the others need 120 s, and the straggler 145 s of the 150
+  /// s that are allowed. If it begins 60 s late, the step ends after 205 s, and all begin the next one together.
   ///
   /// A Byzantine worker can act like that to double a step, so extensions are rationed.
-  ///
-  /// - Parameter isSuspected: whether the server would not even wait for the worker in the usual grace period.
-  mutating func extendTime(of worker: NodeID, in step: Int, allowing allowed: Duration, isSuspected: Bool) -> Duration?
-  {
-    guard let position = position(of: worker) else { return nil }
-    let record = byWorker[position]
-    let isDue = step >= record.extendedIn + Self.extensionPeriod && record.counted >= record.extendedIn
-    guard isDue, let needed = record.needed.shortest, needed <= allowed,
-      let sentAt = record.models.first(where: { $0.step == step })?.sentAt, sentAt > began || isSuspected
+  func extendedDeadline(of worker: NodeID, in step: Int, allowing allowed: Duration) -> Duration? {
+    guard let record = position(of: worker).map({ byWorker[$0] }) else { return nil }
+    let hasSentSinceExtension = record.counted >= record.extendedIn
+    guard step >= record.nextExtension, hasSentSinceExtension, let needed = record.needed.shortest, needed <= allowed
     else { return nil }
+    return record.models.first { $0.step == step }.map { min($0.sentAt, began + allowed) + allowed }
+  }
+
+  mutating func recordExtension(of worker: NodeID, in step: Int) {
+    guard let position = position(of: worker) else { return }
     byWorker[position].extendedIn = step
-    return min(sentAt, began + allowed) + allowed
+    byWorker[position].nextExtension = max(step, byWorker[position].nextExtension + Self.extensionPeriod)
   }
 
   /// How long a quorum usually takes; zero if unknown.

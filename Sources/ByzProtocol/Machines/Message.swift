@@ -65,7 +65,8 @@ public enum Message: Hashable, Sendable {
   indirect case hash(VectorKind, step: Int, Statement.Hash)
   /// What the sender, a server, has said in an agreement on inputs.
   indirect case agreement(AgreementMessage)
-  /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node made it.
+  /// A decided vector that the receiver has requested in its agreement message. Only its hash shows that the given node
+  /// made it.
   indirect case input(InstanceID, Vector, of: NodeID)
   /// A server measures its distance from the receiver at the beginning of `step` (`RoundTrips`).
   case ping(step: Int)

@@ -19,8 +19,8 @@ extension ServerMachine {
     catchUp.forget(before: oldestKept)
   }
 
-  /// Tells the servers of a synchronous run that this one has reached `step`. Where steps are slow, a request also tells
-  /// the workers that get neither its model nor a hash.
+  /// Tells the servers of a synchronous run that this one has reached `step`. Where steps are slow, a request also
+  /// tells the workers that get neither its model nor a hash.
   mutating func announceStep() -> [Action] {
     guard configuration.kind == .synchronous else { return [] }
     let uninformed = missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing }
@@ -61,7 +61,8 @@ extension ServerMachine {
 
   // MARK: - Gather
 
-  /// Sends the server's `own` model, or its hash where honest servers have the same, and begins to wait for the others'.
+  /// Sends the server's `own` model, or its hash where honest servers have the same, and begins to wait for the
+  /// others'.
   mutating func exchange(_ own: Vector) -> [Action] {
     // The momentums of this step are no longer needed.
     inputs.momentums.inbox.want(step + 1)

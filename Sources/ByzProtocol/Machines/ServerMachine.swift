@@ -51,7 +51,8 @@ public struct ServerMachine: Machine {
   /// The checkpoints of those of the last R steps that the server has not skipped, oldest first.
   var recentCheckpoints: [Checkpoint] = []
   var resumption: Resumption
-  /// The final model that this server has signed before it was restarted. It may sign no other, so it resumes from this.
+  /// The final model that this server has signed before it was restarted. It may sign no other, so it resumes from
+  /// this.
   var signedResult: Checkpoint?
   var lingering: Lingering
   /// The last step in which this server has reported a stall.

@@ -290,10 +290,10 @@ extension WorkerMachine {
       return estimate(at: step)
     }
     guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
-    // A model of most of a quorum is the agreed one. If the worker still waited, a server could make it late by silence.
-    // Only the wait of the first step remains, which gives all servers time to start.
+    // A model of most of a quorum is the agreed one. If the worker still waited, a server could make it late by
+    // silence. Only the wait of the first step remains, which gives all servers time to start.
     if configuration.agreesOnInputs, models.wanted > 0, models.inbox.majority(of: models.wanted) != nil {
-      return estimate(at: models.wanted)
+      return awaitNewerModels() ?? estimate(at: models.wanted)
     }
     let failureDetector = wait.followsPull ? pullFailureDetector : models.failureDetector
     let senders = servers.filter { hasAnswered($0, at: models.wanted) }
@@ -306,15 +306,23 @@ extension WorkerMachine {
     return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders)] : timers
   }
 
+  /// If an honest server is past the wanted step, waits up to Delta for a newer quorum. The inputs of this step are
+  /// most likely decided, and its gradient would only make the worker late for the next. Nil if it need not wait any
+  /// more.
+  private mutating func awaitNewerModels() -> [Action]? {
+    let reached = models.newestSteps[configuration.quorums.servers.byzantine]
+    guard reached > models.wanted else { return nil }
+    var requests: [Action] = []
+    if let share = wait.takeShare() {
+      wait.prolong(by: min(share.limit, configuration.agreementDeltaMilliseconds))
+      requests = [.send(.request(.model, step: reached), to: models.missing(reached))]
+    }
+    return wait.runGrace().map { requests + $0 }
+  }
+
   /// Whether the worker no longer waits for the model of `server`. An unknown hash is requested only for the quorum.
   private func hasAnswered(_ server: NodeID, at step: Int) -> Bool {
     configuration.agreesOnInputs ? models.inbox.hasAnswer(step, from: server) : models.inbox.holds(step, from: server)
-  }
-
-  /// The newest step for which `server` has answered.
-  private func newestStep(of server: NodeID) -> Int? {
-    let hashed = configuration.agreesOnInputs ? models.inbox.newestHashedStep(by: server) : nil
-    return [models.inbox.newestStep(from: server), hashed].compactMap(\.self).max()
   }
 
   private mutating func estimate(at step: Int) -> [Action] {
@@ -372,7 +380,7 @@ extension WorkerMachine {
   /// several steps ahead of all others. These are too few to catch up from, so the others need this worker's momentums
   /// of the steps between.
   private mutating func catchUp() -> [Action] {
-    let newest = servers.compactMap(newestStep(of:)).sorted(by: >)
+    let newest = models.newestSteps
     let byzantine = configuration.quorums.servers.byzantine
     let quorum = models.quorum(of: models.wanted)
     let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
@@ -402,8 +410,7 @@ extension WorkerMachine {
   /// of a run, they would not send them otherwise.
   private func askForNewer() -> [Action] {
     let holders = servers.filter { models.inbox.holds(models.wanted, from: $0) }
-    let newest = servers.map { newestStep(of: $0) ?? 0 }
-    guard newest.contains(where: { $0 > models.wanted }) else { return [] }
+    guard models.newestSteps.first ?? 0 > models.wanted else { return [] }
     let next = Dictionary(grouping: holders) { (models.inbox.newestStep(from: $0) ?? models.wanted) + 1 }
     return next.filter { $0.key < configuration.modelSteps }.sorted { $0.key < $1.key }
       .map { .send(.request(.model, step: $0.key), to: $0.value) }

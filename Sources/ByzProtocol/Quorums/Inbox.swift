@@ -129,7 +129,7 @@ extension Inbox {
 
   /// The `shared` vector of more than half of those that have sent one of `step`; nil if there is none.
   func majority(of step: Int) -> Vector? {
-    let all = vectors(of: step).map(\.vector)
+    let all = step == wanted ? Array(current.values) : vectors(of: step).map(\.vector)
     return all.first { one in 2 * all.count { $0 === one } > all.count }
   }
 
@@ -138,6 +138,7 @@ extension Inbox {
   /// - Parameter own: the node's own vector of the wanted step.
   /// - Returns: the new vectors.
   @discardableResult mutating func resolveHashes(own: Vector? = nil) -> [(sender: NodeID, step: Int, vector: Vector)] {
+    guard own != nil || !current.isEmpty || !newest.isEmpty else { return [] }
     let pending = unresolved
     return pending.compactMap { entry in
       let known = (entry.step == wanted ? [own].compactMap(\.self) : []) + vectors(of: entry.step).map(\.vector)
@@ -149,7 +150,7 @@ extension Inbox {
     }
   }
 
-  /// The peers that must still be asked for the unresolved hashes of the wanted step, so that `count` are for each.
+  /// The peers that must still be asked, so that `count` are asked for each unresolved hash of the wanted step.
   mutating func takePeersToAsk(_ count: Int, besides convicted: Set<NodeID>) -> [NodeID] {
     var peers: [NodeID] = []
     for (index, entry) in unresolved.enumerated()

@@ -47,6 +47,10 @@ struct InputSource {
   private var grace: Grace?
   /// For how long the server has waited for each of the `laggards`, since it last reported that.
   private var waited: [NodeID: Duration] = [:]
+  /// The time that is not in `waited` yet.
+  private var uncharged = Duration.zero
+  /// How long the server's first step has already taken in earlier generations; zero afterwards.
+  private var interruptedTime: Duration
 
   private struct Grace {
     /// How long a worker has from its model to its momentum.
@@ -68,6 +72,7 @@ struct InputSource {
     if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
     arrivals = ArrivalCounter(workers: configuration.quorums.workers)
     departures = Departures(configuration.quorums, inheriting: state.durable)
+    interruptedTime = state.interruptedTime
   }
 
   /// Begins to wait for the momentums of `step` or, with the server's own `model`, for the models of its gather.
@@ -91,6 +96,8 @@ struct InputSource {
   }
 
   mutating func poll(at time: Duration) -> Poll {
+    // This runs for every message. For the property `hasQuorum`, the compiler would copy all of `self`.
+    let hasQuorum = (wait.kind == .momentum ? momentums : gatherModels).hasQuorum(after: departures)
     let timers = hasQuorum ? awaitOthers(at: time) : []
     let isGraceOver = timers == nil
     var actions = timers ?? agreement?.endGrace(at: time) ?? []
@@ -110,6 +117,7 @@ struct InputSource {
   /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.
   mutating func finish(with contributors: [NodeID], selected: [NodeID] = [], at time: Duration) {
     waitPolicy.close(wait)
+    interruptedTime = .zero
     let present = awaited.inbox.senders(of: wait.step)
     guard wait.kind == .momentum else { return gatherModels.failureDetector.record(present: present) }
     for fetched in contributors where !present.contains(fetched) {
@@ -152,7 +160,7 @@ struct InputSource {
     return wait.awaitOthers(than: present, by: momentums.failureDetector, at: time)
   }
 
-  /// Decides how long the grace period of an asynchronous server is. In the first step, this follows `start_grace_ms`.
+  /// Decides how long the grace period of an asynchronous server is.
   ///
   /// It must outlast all by which attackers can delay a prompt worker, and that worker's slower gradient.
   private mutating func fixGrace(from share: QuorumWait.Share, at time: Duration) {
@@ -160,6 +168,7 @@ struct InputSource {
     let isStep = wait.kind == .momentum
     // The time in which the workers were started is not that of a gradient.
     if isStep, wait.step == 0, let heardQuorumAt { share.start = max(share.start, heardQuorumAt) }
+    share.start -= interruptedTime
     var length = Duration.milliseconds(share.milliseconds(at: time))
     // Timers count whole milliseconds, so the distance is rounded.
     if isStep, let distance = agreement?.distanceAllowance { length += distance + .microseconds(500) }
@@ -168,18 +177,23 @@ struct InputSource {
       // A server can fetch some vectors in the time that this quorum has taken.
       length += .milliseconds(configuration.disputeMilliseconds) + min(time - wait.startedAt, share.taken(at: time))
     }
-    wait.prolong(by: min(length.wholeMilliseconds, share.limit))
+    // The first step has `start_grace_ms` already. A worker whose first model is withheld spends that time waiting, so
+    // the default protocol adds the two periods. The others take the longer one.
+    let overlap = isStep && wait.step == 0 && agreement == nil ? configuration.startGraceMilliseconds : 0
+    wait.prolong(by: min(length.wholeMilliseconds, share.limit) - overlap)
     guard isStep, wait.step > 0 else { return }
     grace = Grace(allowed: allowed, end: time + length, limit: time + .milliseconds(share.limit))
   }
 
-  /// Prolongs the grace period for workers that are fast enough, but got their model late (`ArrivalCounter.extendTime`).
+  /// Prolongs the grace period for workers that are fast enough, but got their model late.
   private mutating func awaitStragglers(besides present: [NodeID], after grace: Grace) {
     var end = grace.end
     for worker in Set(momentums.peers).subtracting(present).subtracting(momentums.convicted) {
       let isSuspected = momentums.failureDetector.isSuspected(worker, in: wait.round)
-      guard let due = arrivals.extendTime(of: worker, in: wait.step, allowing: grace.allowed, isSuspected: isSuspected)
+      guard let due = arrivals.extendedDeadline(of: worker, in: wait.step, allowing: grace.allowed),
+        isSuspected || due > grace.end + .milliseconds(1)
       else { continue }
+      arrivals.recordExtension(of: worker, in: wait.step)
       momentums.failureDetector.forgive(worker)
       end = max(end, min(due, grace.limit))
     }
@@ -211,10 +225,13 @@ struct InputSource {
     return missing.filter { !collector.failureDetector.isSuspected($0, in: wait.round) }
   }
 
-  /// Charges the time between two events to the laggards. The first step and the gaps within a burst do not count.
+  /// Charges the time between two events to the laggards. The first step does not count.
   mutating func recordWait(of duration: Duration) {
-    guard wait.step > 0, duration >= .milliseconds(2) else { return }
-    for peer in laggards { waited[peer, default: .zero] += duration }
+    if wait.step > 0 { uncharged += duration }
+    // Finding the laggards for each message of a burst would take too long.
+    guard uncharged >= .milliseconds(2) else { return }
+    for peer in laggards { waited[peer, default: .zero] += uncharged }
+    uncharged = .zero
   }
 
   mutating func reportWaits(at step: Int) -> [Action] {

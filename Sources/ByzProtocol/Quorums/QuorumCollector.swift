@@ -3,6 +3,8 @@ struct QuorumCollector {
   private let kind: VectorKind
   private let quorums: Quorums
   private let mayWorkersLeave: Bool
+  /// Whether a hash answers a request. In a synchronous run, it only confirms another server's model.
+  private let takesHashes: Bool
   let peers: [NodeID]
   var inbox: Inbox
   var failureDetector: FailureDetector
@@ -13,12 +15,24 @@ struct QuorumCollector {
     self.kind = kind
     quorums = configuration.quorums
     mayWorkersLeave = configuration.loop.mayEndEarly
+    takesHashes = configuration.agreesOnInputs
     self.peers = peers
     inbox = Inbox(wanting: step)
     failureDetector = FailureDetector(of: peers, in: configuration.training.mode)
   }
 
   var wanted: Int { inbox.wanted }
+
+  /// The newest step of each peer that has answered, in descending order.
+  var newestSteps: [Int] {
+    var steps: [Int] = []
+    steps.reserveCapacity(peers.count)
+    for peer in peers {
+      let hashed = takesHashes ? inbox.newestHashedStep(by: peer) : nil
+      if let step = inbox.newestStep(from: peer) ?? hashed { steps.append(max(step, hashed ?? step)) }
+    }
+    return steps.sorted(by: >)
+  }
 
   /// How many vectors of `step` are needed.
   func quorum(of step: Int) -> Int {

@@ -69,7 +69,7 @@ struct QuorumWait {
     return parts.reduce(0, +)
   }
 
-  /// Returns the share once, for a server that adds other times to it in place of `fixGrace`.
+  /// Returns the share once, for a node that chooses the length itself in place of `fixGrace`.
   mutating func takeShare() -> Share? { share.take() }
 
   /// Appends a part to the grace period.
@@ -92,7 +92,12 @@ struct QuorumWait {
   /// - Returns: nil if the node may proceed. Otherwise the timer of the grace period's next part, unless that runs.
   mutating func awaitOthers(than peers: [NodeID], by failureDetector: FailureDetector, at time: Duration) -> [Action]? {
     fixGrace(at: time)
-    guard passed < parts.count, failureDetector.expectsMore(than: peers, in: round) else { return nil }
+    return failureDetector.expectsMore(than: peers, in: round) ? runGrace() : nil
+  }
+
+  /// The timer of the grace period's next part, unless that runs; nil if the period is over.
+  mutating func runGrace() -> [Action]? {
+    guard passed < parts.count else { return nil }
     if isPartRunning { return [] }
     isPartRunning = true
     return [.schedule(graceTimer, afterMilliseconds: parts[passed])]
@@ -185,10 +190,11 @@ struct WaitPolicy {
       delay == nil
       ? (kind == .momentum ? configuration.settings.graceShare : 0.125)
       : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 0.25 : 0.5
-    //
+    // After a restart, a server has seen only a part of its first step.
+    let usualTime = kind == .momentum && delay == nil && stepTimes.count < 2 ? nil : stepTimes.median
     // Servers that agree on inputs have equal models, so a further one is worth little. Attackers can make a worker's
     // step long while the next is short for the servers, and a share of that step would keep the worker out.
-    let maxTime = kind == .model && configuration.agreesOnInputs ? gradientTime : stepTimes.median.map { $0 + $0 }
+    let maxTime = kind == .model && configuration.agreesOnInputs ? gradientTime : usualTime.map { $0 + $0 }
     let share = QuorumWait.Share(
       fraction: fraction, start: began, maxTime: maxTime, limit: configuration.settings.graceMilliseconds)
     // The first gradients differ in time as later ones do.

@@ -210,6 +210,7 @@ public struct GenerationMachine: Machine {
   private mutating func resume(from checkpoints: [Checkpoint]) -> [Action] {
     var inherited = state
     inherited.ruleMemory = machine.ruleMemory
+    inherited.interruptedTime = stallTimeout.timeSinceLastStep(at: now, graceShare: configuration.settings.graceShare)
     machine = makeMachine(checkpoints, inherited)
     if standing == .restarted { standing = .intact }
     voting = .dormant

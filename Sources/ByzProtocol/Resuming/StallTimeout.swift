@@ -68,9 +68,16 @@ struct StallTimeout {
     restart(at: time)
   }
 
-  func isOver(at time: Duration) -> Bool {
-    time - since >= limit + (highestStep == 0 ? startGrace : .zero)
+  /// The time since the last step, as far as a grace period of `graceShare` of it fits into half of T. A longer one
+  /// would let attackers end each new generation, too.
+  func timeSinceLastStep(at time: Duration, graceShare: Double) -> Duration {
+    min(time - (highestStepAt ?? .zero), timeout / 2 / max(0.25, graceShare))
   }
+
+  /// T, and in the first step the time for all nodes to start.
+  private var timeout: Duration { limit + (highestStep == 0 ? startGrace : .zero) }
+
+  func isOver(at time: Duration) -> Bool { time - since >= timeout }
 
   private mutating func updateLimit() {
     limit = max(minimum, (stepTimes.median ?? .zero) * factor + agreementDelay) * (1 << doublings)

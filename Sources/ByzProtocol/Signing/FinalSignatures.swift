@@ -5,8 +5,8 @@ import ByzNumerics
 /// A server signs when `SigningGuard` lets its final model pass. So it signs one model in a generation, however often
 /// it is restarted. Its signatures leave before that model and before its `done`, for which all peers wait.
 ///
-/// Without agreed inputs, honest servers end with different models, and keep their signatures to themselves. These still
-/// tell a restarted server which model it may send again.
+/// Without agreed inputs, honest servers end with different models, and keep their signatures to themselves. These
+/// still tell a restarted server which model it may send again.
 struct FinalSignatures {
   private let id: NodeID
   private let configuration: ProtocolConfiguration
@@ -21,14 +21,13 @@ struct FinalSignatures {
     known = signing.persistedStatements.filter { $0.statement.isOfFinalModel && signing.signer.isGenuine($0) }
   }
 
-  /// Whether servers have signed in `generation`, but too few so far for a certificate in each precision.
+  /// Whether the node lacks a certificate of `generation` for the exact or the rounded model, in a run that gives them.
   func areIncomplete(in generation: Int) -> Bool {
     guard configuration.agreesOnInputs else { return false }
     let statements = known.map(\.statement).filter { $0.generation == generation }
-    return Dictionary(grouping: statements, by: \.subject).values.contains { ofPrecision in
-      Dictionary(grouping: ofPrecision, by: \.hash).values.allSatisfy {
-        $0.count < configuration.quorums.certificateSize
-      }
+    return [configuration.training.precision, .float32].contains { precision in
+      let byModel = Dictionary(grouping: statements.filter { $0.subject == .finalModel(precision) }, by: \.hash)
+      return byModel.values.allSatisfy { $0.count < configuration.quorums.certificateSize }
     }
   }
 

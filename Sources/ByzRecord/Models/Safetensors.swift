@@ -34,8 +34,6 @@ enum Safetensors {
   static let checksumKey: ExactText = "crc32"
 
   /// Writes `parts` atomically, even if the host crashes.
-  ///
-  /// - Parameter metadata: metadata.
   static func write(_ parts: [TensorGroup], metadata: [String: String] = [:], to path: String) throws {
     let metadata = Dictionary(uniqueKeysWithValues: metadata.map { (ExactText($0), $1) })
     try withExtendedLifetime(parts) { try write(tensors: parts.flatMap(\.contents), metadata: metadata, to: path) }

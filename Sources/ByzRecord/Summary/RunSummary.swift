@@ -100,6 +100,8 @@ public struct RunSummary: Codable, Sendable {
   public var agreement: AgreementSummary? = nil
   /// By node: the seconds for which servers have waited for it after most others had answered; nil if there are none.
   public var waited: [String: Double]? = nil
+  /// By worker: a server whose model it has hardly used, although most workers have; nil if there are none.
+  public var missedServers: [String: String]? = nil
   public var servers: [Node]
   public var workers: [Node]
   /// Nodes that did not reach the end.
@@ -290,6 +292,7 @@ struct SummaryBuilder {
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement, waited: waits(of: servers),
+      missedServers: missedServers(of: workers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery, messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
@@ -299,7 +302,7 @@ struct SummaryBuilder {
       version: Version.current)
   }
 
-  /// For each node, the longest time that f_ps + 1 of the servers report. So no Byzantine server can blame a node.
+  /// For each node, the longest time that f_ps + 1 of the servers report. One of these is honest.
   private func waits(of servers: [NodeSummary]) -> [String: Double]? {
     var waits: [String: Double] = [:]
     for node in Set(servers.flatMap { ($0.waited ?? [:]).keys }) {
@@ -309,6 +312,16 @@ struct SummaryBuilder {
       }
     }
     return waits.isEmpty ? nil : waits
+  }
+
+  private func missedServers(of workers: [NodeSummary]) -> [String: String]? {
+    var missed: [String: String] = [:]
+    for server in topology.quorums.serverIDs.map(\.description) {
+      let shares = workers.compactMap { worker in worker.arrived.map { (worker: worker.id, share: $0[server] ?? 0) } }
+      guard median(of: shares.map(\.share)) ?? 0 > 0.5 else { continue }
+      for (worker, share) in shares where share < 0.1 { missed[worker] = server }
+    }
+    return missed.isEmpty ? nil : missed
   }
 
   /// The nodes' own summaries, completed with the work of earlier processes from `history`.

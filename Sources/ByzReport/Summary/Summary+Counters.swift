@@ -46,7 +46,7 @@ extension RunSummary.Node {
     }
   }
 
-  private static let names = ["lipschitz": "Lipschitz", "digest": "with a different digest", "absent": "late"]
+  private static let names = ["lipschitz": "Lipschitz", "hash": "with a different hash", "absent": "late"]
 }
 
 extension NodeSummary.Forgeries {

@@ -118,8 +118,8 @@ extension RunSummary {
 
   /// Names the nodes that have slowed the run down; nil if there are none.
   ///
-  /// In each step, some node is the last. So a node counts only if servers have waited for it longer than for the median
-  /// node of its role, by a second and by a tenth of the run.
+  /// In each step, some node is the last. So a node counts only if servers have waited for it longer than for the
+  /// median node of its role, by a second and by a tenth of the run.
   func waitLine(in topology: Topology?) -> String? {
     guard let waited, let seconds, let quorums = topology?.quorums else { return nil }
     let slow = [quorums.serverIDs, quorums.workerIDs].flatMap { nodes in
@@ -129,7 +129,10 @@ extension RunSummary {
     }
     if slow.isEmpty { return nil }
     let longest = slow.sorted { $0.seconds > $1.seconds }.prefix(Self.maxEntries)
-    let parts = longest.map { "\(timeText($0.seconds)) for \($0.node)" }
+    let parts = longest.map { node, seconds in
+      let claim = missedServers?["\(node)"].map { " (which says that it lacked the models of \($0))" }
+      return "\(timeText(seconds)) for \(node)\(claim ?? "")"
+    }
     let rest = slow.count > longest.count ? ["less for \(slow.count - longest.count) more"] : []
     return "the run waited \((parts + rest).listed(or: "and"))"
   }

@@ -18,6 +18,9 @@ struct AgreementChecker {
   private var newestUnequalStep: Int?
   /// Slow steps can cause one, together with an attacker that claims a restart.
   private var hasGeneration = false
+  /// The first step that must have all prompt workers. A generation can make them miss a few, as a restart can. After
+  /// one, an honest server may also fall behind, and then too many are faulty.
+  private var firstCompleteStep = 0
 
   /// Nil unless the run is timely.
   init?(_ topology: Topology, _ configuration: ProtocolConfiguration, planEnd: VirtualTime) {
@@ -34,10 +37,11 @@ struct AgreementChecker {
 
   /// Follows an action of an honest node, and returns the promise that it breaks.
   mutating func performed(_ action: Action, at time: VirtualTime) -> String? {
+    if case .report(.adopted) = action { firstCompleteStep = .max }
     switch action {
     case .report(.updated(let step, let model, let contributors, _, _)):
       if let flaw = note(model, of: step, at: time) { return flaw }
-      guard isUndisturbed, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
+      guard step > firstCompleteStep, let missing = promptWorkers.first(where: { !contributors.contains($0) }) else {
         return nil
       }
       return "completed step \(step - 1) without \(missing), which is honest and prompt"
@@ -54,6 +58,7 @@ struct AgreementChecker {
       return isUndisturbed && !isDue ? "cleared its memory after step \(step), although honest ones were equal" : nil
     case .enter:
       defer { hasGeneration = true }
+      firstCompleteStep = max(firstCompleteStep, highestStep + 3)
       // Until servers know how long a step takes, their timeout can be too short for one.
       let isForced = isUndisturbed && highestStep > 2 && promptWorkers.count >= configuration.quorums.workers.quorum
       return isForced ? "began a generation without a restart" : nil

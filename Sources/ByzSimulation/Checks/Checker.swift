@@ -166,7 +166,7 @@ struct Checker {
       return configuration.lockstepMilliseconds(at: wait.step, grace: grace) + 2 * (grace + 1)
     }
     if wait.kind == .momentum, wait.step == 0, configuration.kind != .synchronous {
-      return grace + configuration.settings.graceMilliseconds
+      return max(grace, configuration.settings.graceMilliseconds)
     }
     // A worker of a synchronous run may try one server after the other.
     return configuration.training.mode.isSynchronous ? (configuration.quorums.servers.count + 2) * (grace + 1) : grace

@@ -23,6 +23,6 @@ struct Disk {
   /// Loses the checkpoint that was being written when the host crashed.
   mutating func loseCheckpoint(of step: Int) { checkpoints.removeAll { $0.step == step } }
 
-  /// The disk in a run with a new name.
+  /// The disk in a run with a new id.
   var withoutRecords: Disk { Disk(checkpoints: checkpoints) }
 }

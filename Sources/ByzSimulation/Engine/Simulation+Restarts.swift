@@ -65,7 +65,7 @@ extension Simulation {
     for checkpoint in checkpoints { insert(.saved(checkpoint), for: node, afterMilliseconds: 0) }
   }
 
-  /// Stops all nodes, also finished ones, and resumes the run under a new name.
+  /// Stops all nodes, also finished ones, and resumes the run under a new id.
   func stopAll(_ plan: Int) throws {
     let outage = topology.schedule.outages[plan]
     for node in roster.all where isHonest[node] || nodes[node].condition != .ended {

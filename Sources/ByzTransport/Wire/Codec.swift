@@ -28,8 +28,8 @@ public struct Codec: Sendable {
   private var maxStatementsBytes: Int { SignedStatement.length * configuration.maxStatements }
 
   /// The most messages that an honest peer sends in a row: models and gathered models of R steps for a lagging peer
-  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a message, as do
-  /// an announcement, a decision, a ping and a pong.
+  /// and, if vectors are signed, forwarded models and proofs. Each round of an agreement on inputs adds a message, as
+  /// do an announcement, a decision, a ping and a pong.
   public var maxBurst: Int {
     let quorums = configuration.quorums
     let proofs = quorums.servers.byzantine + quorums.workers.byzantine

@@ -36,7 +36,7 @@ struct InitCommand: Command {
   @Option(help: ArgumentHelp("Give a large site several workers, as in alpha=3. Repeatable.", valueName: "host=number"))
   var workersOf: [String] = []
 
-  @Option(help: "How many servers may be Byzantine. Default: the maximum, (servers - 2) / 3.")
+  @Option(help: "How many servers may be Byzantine. Default: (servers - 2) / 3, but at most 2.")
   var byzantineServers: Int?
 
   @Option(help: "How many workers may be Byzantine. Default: the maximum, (workers - 1) / 3, but at most 64.")
@@ -85,7 +85,11 @@ struct InitCommand: Command {
     template.dataPath = data ?? template.appDirectory ?? installed ?? template.dataPath
     let named = template.program.map { runName(ofProgram: RunDirectory.absolute(besideOutput($0))) }
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
-    try write(checkingUsage { try template.yaml(file: output) })
+    let text = try checkingUsage { try template.yaml(file: output) }
+    try write(text)
+    for warning in try TopologyDraft(yaml: text, file: output).topology.agreementWarnings {
+      note("warning: \(warning)")
+    }
     return try finish(printing: report(template))
   }
 

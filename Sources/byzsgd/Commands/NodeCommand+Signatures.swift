@@ -8,12 +8,12 @@ import ByzTopology
 
 extension NodeCommand {
   /// What to do if `node` has signed under the run's id, but has no unfinished run in its directory.
-  func adviceOnReusedName(of topology: Topology, by node: NodeID, recordsIn keys: KeyDirectory) -> String {
+  func adviceOnReusedID(of topology: Topology, by node: NodeID, recordsIn keys: KeyDirectory) -> String {
     func isUsed(_ name: String) -> Bool {
       let renamed = topology.with { $0.runID = name }
       return RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: renamed.digestText)
     }
-    // Nodes that took part in the same runs suggest the same name.
+    // Nodes that took part in the same runs suggest the same id.
     var number = 2
     while isUsed("run-\(number)") { number += 1 }
     let command = ["byzsgd"] + programArguments.dropFirst() + ["--set", "run_id=run-\(number)"]

@@ -116,10 +116,10 @@ struct NodeCommand: Command {
       )
     }
     let hasSigned = signingRecord?.reserved ?? SigningPosition() != SigningPosition()
-    let reusedName =
+    let reusedID =
       hasSigned && !directory.isUnfinished(for: node, in: topology)
-      ? adviceOnReusedName(of: topology, by: node, recordsIn: recordDirectory) : nil
-    if let reusedName, !resume { throw UsageFailure(description: reusedName) }
+      ? adviceOnReusedID(of: topology, by: node, recordsIn: recordDirectory) : nil
+    if let reusedID, !resume { throw UsageFailure(description: reusedID) }
     let placement = VectorPlacement(topology)
     // Without nodes, only the environment variables can be wrong.
     if let problem = placement.problem(running: [], in: directory.path) { throw UsageFailure(description: problem) }
@@ -152,8 +152,8 @@ struct NodeCommand: Command {
       }
     }
     for warning in topology.warnings { logger.warning("\(warning)") }
-    // This is no error, since the node may have lost its files. A launcher has chosen or checked the name.
-    if let reusedName, launcher.launchedBy == nil { logger.warning("\(reusedName)") }
+    // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
+    if let reusedID, launcher.launchedBy == nil { logger.warning("\(reusedID)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
     do {
       let process = try Node(

@@ -130,7 +130,7 @@ struct TryCommand: Command {
     }
     // An app has been rehearsed by now.
     let length = try isApp ? nil : ScriptLength(in: topology)
-    if !given.knowsSteps, let steps = length?.steps { topology.training.steps = steps }
+    if !given.knowsSteps, let steps = length?.steps { topology.setSteps(steps) }
     try requireSimulable(topology.training.steps, of: "training.steps")
     return (topology, length)
   }

@@ -11,7 +11,7 @@ import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
-  /// Checks the keys, the terms and the run's name. No code of the topology has run before, or runs for this.
+  /// Checks the keys, the terms and the run's id. No code of the topology has run before, or runs for this.
   func checkTerms(of site: String) throws -> Terms {
     let keys = try localKeys()
     let faults = options.overrides.faults
@@ -32,12 +32,12 @@ extension RunLaunch {
         to: site, by: keys, continuing: previous?.directory.path,
         advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
     }
-    if !isResuming { try checkNameIsNew(in: topology, for: nodes, keys) }
+    if !isResuming { try checkIDIsNew(in: topology, for: nodes, keys) }
     announce(terms, of: topology, for: nodes)
     return terms
   }
 
-  private func checkNameIsNew(in topology: Topology, for nodes: [NodeID], _ keys: KeyDirectory) throws {
+  private func checkIDIsNew(in topology: Topology, for nodes: [NodeID], _ keys: KeyDirectory) throws {
     for node in nodes {
       try require(
         !RestartRecord.mayHaveSigned(in: keys.signingRecords(of: "\(node)"), run: topology.digestText),

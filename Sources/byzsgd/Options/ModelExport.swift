@@ -62,8 +62,8 @@ struct ModelExport {
       let rounded = topology.training.precision == .float32 ? "" : ". A worker's model (--node) may have more"
       note(
         "warning: this directory has signatures of \(count) servers for this model, and a certificate needs "
-          + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have not "
-          + "arrived here; byzsgd collect merges those of other sites\(rounded)")
+          + "\(topology.quorums.certificateSize). The others have ended with another model, or their signatures have "
+          + "not arrived here; byzsgd collect merges those of other sites\(rounded)")
     }
     return certificate
   }

@@ -22,7 +22,6 @@ struct BuggyMachine: Machine {
   private var step = 0
   private var dimension = 0
   private var lastModel: (step: Int, vector: Vector)?
-  private var heldInputs: [Event] = []
   private var hasResumed = false
   private var skippedSteps: Set<Int> = []
   /// The authors of the checkpoints that were accepted in this generation, by step.
@@ -123,12 +122,6 @@ struct BuggyMachine: Machine {
     case (.echoedComplaints, .received(.generation(var vote), let sender, _)):
       vote.isLingering = false
       return [.received(.generation(vote), from: sender)]
-    case (.lateFetch, .received(.input, _, _)):
-      heldInputs.append(event)
-      return []
-    case (.lateFetch, .timer(.retry)):
-      defer { heldInputs = [] }
-      return heldInputs + [event]
     case (.newestCheckpointsOnly, .restored):
       checkpointAuthors = [:]
     case (.newestCheckpointsOnly, .received):
@@ -163,7 +156,7 @@ struct BuggyMachine: Machine {
   private func alteredAction(_ action: Action) -> Action? {
     switch (bug, action) {
     case (.unforwardedModels, .forward), (.unreportedStatements, .send(.statements(.news, _), _)): nil
-    case (.noFinalModel, .notify(.finalModel)), (.lateFetch, .schedule(.inputs(_, .fetch), _)): nil
+    case (.noFinalModel, .notify(.finalModel)): nil
     case (.fixedFirstGrace, .schedule(.grace(.momentum, step: 0), let milliseconds)):
       .schedule(.grace(.momentum, step: 0), afterMilliseconds: min(milliseconds, 10_000))
     case (.unsentSignatures, .send(.statements(.finalModel, let signed), let receivers)):

@@ -123,6 +123,7 @@ extension PlantedBug {
     case .hastyAdoption: hooks.configure = { $0.hooks.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }
     case .forgottenFinalModel: hooks.disk = { $0.statements.removeAll(where: \.statement.isOfFinalModel) }
+    case .lateFetch: hooks.configure = { $0.hooks.capsFetchDelay = false }
     case .sentTwice: hooks.hasHonestLinks = false
     case .trustedClaim: hooks.authenticatesPeers = false
     default: break

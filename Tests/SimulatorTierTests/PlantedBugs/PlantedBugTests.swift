@@ -27,7 +27,7 @@ import Testing
   }
 
   private static let cases = [
-    Case(.oneRetainedStep, .liveness, seed: 20_066, steps: 40, .asynchronous),
+    Case(.oneRetainedStep, .liveness, seed: 20_145, steps: 40, .asynchronous),
     Case(.sentTwice, .uniqueness, seed: 5_008, steps: 40, .asynchronous),
     Case(.lateCatchUp, .liveness, seed: 5_911, steps: 40, .asynchronous),
     Case(.unservedCatchUp, .liveness, seed: 31_967, steps: 60, .asynchronous),
@@ -36,8 +36,8 @@ import Testing
     Case(.trustedClaim, .quorum, seed: 5_000, steps: 100, .asynchronous),
     Case(.noHonestMajority, .quorum, seed: 5_000, steps: 100, .asynchronous),
     Case(.staleMomentum, .quorum, seed: 5_000, steps: 100, .asynchronous),
-    Case(.noLingering, .liveness, seed: 20_092, steps: 40, .asynchronous),
-    Case(.forgottenWorkers, .liveness, seed: 5_000, steps: 20, .asynchronous),
+    Case(.noLingering, .liveness, seed: 20_102, steps: 40, .asynchronous),
+    Case(.forgottenWorkers, .liveness, seed: 5_019, steps: 20, .asynchronous),
     Case(.zerosAfterLoop, .updates, seed: 5_028, steps: 20, .asynchronous),
     Case(.noFinalModel, .result, seed: 5_000, steps: 20, .asynchronous),
     Case(.unforwardedModels, .liveness, seed: 7_451, steps: 40, .signed),
@@ -54,15 +54,15 @@ import Testing
     Case(.creditedForwarder, .quorum, seed: 9_342, steps: 6, .signed),
     Case(.shortDeadlines, .agreement, seed: 5_003, steps: 20, .agreeing),
     Case(.earlyGivingUp, .agreement, seed: 5_003, steps: 20, .agreeing),
-    Case(.shortGrace, .agreement, seed: 6_045, steps: 14, .agreeing),
-    Case(.hastyAdoption, .agreement, seed: 5_056, steps: 20, .agreeing),
-    Case(.majorityOfModels, .quorum, seed: 5_000, steps: 12, .agreeing),
-    Case(.uncheckedHashes, .range, seed: 5_007, steps: 12, .agreeing),
-    Case(.unrepairedMemory, .agreement, seed: 5_006, steps: 60, .agreeing),
-    Case(.ignoredDistance, .agreement, seed: 5_000, steps: 4, .agreeing),
-    Case(.lateFetch, .agreement, seed: 5_000, steps: 4, .agreeing),
-    Case(.fixedFirstGrace, .agreement, seed: 5_000, steps: 3, .agreeing),
-    Case(.unsentSignatures, .certificate, seed: 5_000, steps: 3, .agreeing),
+    Case(.shortGrace, .agreement, seed: 6_048, steps: 14, .agreeing),
+    Case(.hastyAdoption, .agreement, seed: 5_176, steps: 20, .agreeing),
+    Case(.majorityOfModels, .quorum, seed: 5_001, steps: 12, .agreeing),
+    Case(.uncheckedHashes, .range, seed: 5_020, steps: 12, .agreeing),
+    Case(.unrepairedMemory, .agreement, seed: 5_262, steps: 60, .agreeing),
+    Case(.ignoredDistance, .agreement, seed: 5_015, steps: 4, .agreeing),
+    Case(.lateFetch, .agreement, seed: 5_149, steps: 4, .agreeing),
+    Case(.fixedFirstGrace, .agreement, seed: 5_010, steps: 3, .agreeing),
+    Case(.unsentSignatures, .certificate, seed: 5_004, steps: 3, .agreeing),
   ]
 
   @Test(arguments: cases) func isFoundAndReduced(planted: Case) throws {

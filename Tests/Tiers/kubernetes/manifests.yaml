@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: byzsgd-joint-run-fe3660d1-1930efb8
+  name: byzsgd-joint-run-552fd64c-cee90c11
   labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
 immutable: true
 data:
@@ -12,6 +12,7 @@ data:
     raise SystemExit('this must not run')
   "topology.yaml": |+
     name: Joint_Run
+    run_id: null
     seed: 1
     model: {python: /etc/byzsgd/program.py, loss: loss, tensors: {w: [1000000]}, statistics: {}}
     data: {path: /srv/data, partition: equal}
@@ -145,7 +146,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-1930efb8}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
         - {name: tmp, emptyDir: {}}
@@ -205,7 +206,7 @@ spec:
             - {name: shm, mountPath: /dev/shm}
             - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-fe3660d1-1930efb8}}
+        - {name: topology, configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}}
         - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
         - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
         - {name: tmp, emptyDir: {}}

@@ -1,6 +1,6 @@
 """Reads an exported file, and loads it into a PyTorch module. Documentation/reference/model-files.md has the format.
 
-`ExportedFile.swift` and `ExportNotes.swift` must accept the same files.
+`ExportedFile.swift` and `ExportMetadata.swift` must accept the same files.
 """
 
 from __future__ import annotations
