@@ -177,10 +177,11 @@ class Loading(unittest.TestCase):
     def load(self, module, source, omitted=(), **options):
         """Loads a file like that of `byzsgd export` for the module `source`."""
         arrays = {name: array for part in Network(source, None, **options).start() for name, array in part.items()}
-        notes = {name: json.dumps(arrays.pop(name).tolist()) for name in list(arrays) if ":" in name}
+        samples = {name: json.dumps(arrays.pop(name).tolist()) for name in list(arrays) if ":" in name}
         with tempfile.NamedTemporaryFile() as file:
             tensors = {name: torch.tensor(array) for name, array in arrays.items() if not name.startswith(omitted)}
-            safetensors.write(file, tensors, {**notes, "seed": "1"})
+            lists = {"common": json.dumps(list(tensors)), "added": "[]", "columns": "[]", "classes": "[]"}
+            safetensors.write(file, tensors, {"export_version": "2", "seed": "1", **lists, **samples})
             file.flush()
             return byzsgd.load(module, file.name)
 
