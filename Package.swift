@@ -80,7 +80,7 @@ let package = Package(
     .target(name: "ByzTransport", dependencies: ["ByzKeys", "ByzNumerics", "ByzProtocol", "CProcess", "CZeroMQ"]),
     .target(
       name: "ByzMetrics",
-      dependencies: ["ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload", logging]),
+      dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload", logging]),
     .target(
       name: "ByzRecord",
       dependencies: [

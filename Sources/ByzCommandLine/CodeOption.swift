@@ -119,6 +119,7 @@ extension CodeConsent {
       return try (needsRehearsal ? known.rehearsed(noting: note) : known).described(by: described)
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
+    if let caveat = whole.equalWorkCaveat { note("warning: \(caveat)") }
     let named = try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
     if let own = named.model.python?.names, InitialModel(of: named).names()?.isComparable(with: own) == false {
       note(

@@ -46,6 +46,7 @@ final class Gradients {
   var canTellInitialModel: Bool { !(hasBegun && loop.mayEndEarly) }
 
   func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector, in generation: Int) {
+    let isFirst = !hasBegun
     hasBegun = true
     if draw == 0, training.mode.reusesGradients {
       // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
@@ -58,8 +59,8 @@ final class Gradients {
       do {
         let sample = try source.gradient(
           at: parameters, step: step, draw: draw, poison: poison, work: work)
-        if sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
-          mailbox.post(.fellBack(sample))
+        if isFirst || sample.skippedExamples > 0 || sample.resets > 0 || !sample.warnings.isEmpty {
+          mailbox.post(.details(sample))
         }
         if let epsilon = sample.epsilon { mailbox.post(.spent(step: step, epsilon: epsilon)) }
         if let result = sample.validation {

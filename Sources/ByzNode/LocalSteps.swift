@@ -65,12 +65,14 @@ struct LocalSteps: GradientSource {
     var ignoresWork = false
     var warnings: [String] = []
     var epsilon: Double?
+    var trainingExamples: Int?
     func result(_ gradient: Vector) -> GradientSample {
       var result = GradientSample(
         gradient: gradient, loss: loss, skippedExamples: skippedExamples, validation: validation,
         ignoresWork: ignoresWork)
       result.warnings = warnings
       result.epsilon = epsilon
+      result.trainingExamples = trainingExamples
       return result
     }
     for local in 0..<count {
@@ -82,6 +84,7 @@ struct LocalSteps: GradientSource {
       ignoresWork = ignoresWork || sample.ignoresWork
       warnings += sample.warnings
       epsilon = sample.epsilon ?? epsilon
+      trainingExamples = sample.trainingExamples
       loss += sample.loss / Double(count)
       skippedExamples = max(skippedExamples, sample.skippedExamples)
       let gradient = clipping.update(gradient: sample.gradient, at: position)

@@ -91,8 +91,8 @@ extension Node {
       lifecycle.fail(reason, status: VectorStore.current?.failure == nil ? status : ExitStatus.temporary)
     case .ready:
       record.noteReadiness()
-    case .fellBack(let sample):
-      record.note(fallbacksOf: sample)
+    case .details(let sample):
+      record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
     case .interrupted:

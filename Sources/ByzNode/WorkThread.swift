@@ -95,8 +95,8 @@ private final class WorkQueue<Tool>: @unchecked Sendable {  // Safe: everything 
 /// Events that other threads pass to a node's main thread.
 enum NodeEvent: Sendable {
   case gradient(step: Int, draw: Int, Vector, loss: Double, generation: Int)
-  /// A gradient comes with skipped examples, resets or warnings.
-  case fellBack(GradientSample)
+  /// A gradient comes with something to record: the number of examples, skipped ones, resets or warnings.
+  case details(GradientSample)
   /// A private worker has charged its ledger.
   case spent(step: Int, epsilon: Double)
   /// The worker's own training loop has ended instead of computing this step.

@@ -36,4 +36,6 @@ public enum RandomPurpose {
   public static let signs: UInt64 = 17
   /// The examples of a share that are held out for validation.
   public static let validation: UInt64 = 18
+  /// The training examples that become public.
+  public static let publicExamples: UInt64 = 19
 }

@@ -10,7 +10,7 @@ package enum FlowerApp {
 
   /// What users should know before a run, as a sentence.
   package static let differences =
-    "the app's fraction_train and num-examples have no effect: all workers train, and the rule decides their weights"
+    "all workers train, whatever fraction_train says, and the rule decides their weights, whatever num-examples says"
 
   /// Whether the program at `path` is an app.
   package static func isProgram(_ path: String) -> Bool { path.pathNames.last == fileName }

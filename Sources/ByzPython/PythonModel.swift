@@ -17,7 +17,7 @@ public struct PythonModel: Hashable, Sendable {
   /// What the program trains; nil until `described(seed:)` has found out.
   private(set) var description: PythonDescription?
   /// How the program's `worker.share` divides a common data set.
-  var partition = DataPartition.equal
+  package var partition = DataPartition.equal
   /// Whether one process serves all workers of a host.
   public private(set) var isShared = false
   /// How the program is started at all nodes.

@@ -19,6 +19,10 @@ struct PythonPoison: Encodable {
       kind = "relabel"
       source = old
       target = new
+    case .publicGap(let label):
+      kind = "public-gap"
+      source = label
+      target = nil
     case .margin(let label):
       kind = "margin"
       source = label

@@ -95,8 +95,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
         if request.balancesClasses == true, !running.process.protects {
           throw PythonError(
             program: path,
-            problem: "training.balance needs a program that calls byzsgd.train; this one draws its own batches: leave "
-              + "the field out, and let the program draw its classes equally often")
+            problem: "training.balance needs a program that calls byzsgd.train, as does training.public_examples; "
+              + "this one draws its own batches: leave the field out, and let it draw its classes equally often"
+          )
         }
         var request = request
         if running.names != description.names { request.names = description.names }

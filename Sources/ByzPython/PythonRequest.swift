@@ -40,6 +40,11 @@ struct PythonRequest: Encodable {
   var privacy: PrivateRun?
   /// True if the worker must draw its classes equally often.
   var balancesClasses: Bool?
+  /// The run's public examples: how many to draw, or the absolute path of their file.
+  var publicCount: Int?
+  var publicPath: String?
+  /// For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
+  var examplesPerRound, maxTrainCalls: Int?
   /// True if the work serves only the site's verdict. A script must then not replace the files of the joint run.
   var staysAtSite: Bool?
   /// The node's data directory, or the file or directory of a model.

@@ -1,6 +1,8 @@
 import ByzFields
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
+import ByzText
 import ByzWorkload
 
 /// A worker's requests to one process of its program, and the meaning of the answers.
@@ -12,6 +14,7 @@ final class PythonWorker {
     let loss: Double?
     /// The worker's number of examples by class, or in total. Missing if the program has not divided a common data set.
     let examples: [Int]?
+    let trainingExamples: Int?
     let skippedExamples: Int?
     /// How often this process has reset the optimizer.
     let resets: Int?
@@ -29,7 +32,7 @@ final class PythonWorker {
     enum CodingKeys: String, CodingKey {
       case loss, examples, validation, unread, resets, warnings, epsilon
       case skippedExamples = "left_out", stepsAlone = "steps_alone", hasLeft = "left"
-      case isEpsilonUnknown = "is_epsilon_unknown"
+      case isEpsilonUnknown = "is_epsilon_unknown", trainingExamples = "training_examples"
     }
   }
 
@@ -69,7 +72,11 @@ final class PythonWorker {
       validates: draw == 0 && validation?.isDue(before: step) == true,
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
-      balancesClasses: run.balance == .classes ? true : nil, staysAtSite: run.staysAtSite ? true : nil,
+      balancesClasses: run.balance == .classes ? true : nil, publicCount: run.publicExamples?.count,
+      publicPath: run.publicExamples?.path.map { "\(parentDirectory(of: model.program.path))/\($0)" },
+      examplesPerRound: run.examplesPerRound,
+      maxTrainCalls: run.examplesPerRound == nil ? nil : TrainingParameters.maxTrainCalls,
+      staysAtSite: run.staysAtSite ? true : nil,
       path: run.dataPath ?? model.dataPath, partition: (run.usesAllExamples ? .own : model.partition.kind).rawValue,
       partitionValue: model.partition.value)
   }
@@ -109,6 +116,7 @@ final class PythonWorker {
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
       validation: try answer.validation?.evaluation(by: model.program.path),
       ignoresWork: answer.unread?.isEmpty == false)
+    sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
     // The program may be restarted while its node runs on.

@@ -9,7 +9,7 @@ extension Outliers {
       "\($0.id) sent models far from the others: they differ from the median model by "
         + "\(multipleText($0.distance)) its norm. The other servers' models typically \(others)."
     }
-    paragraphs += workers.map(\.sentence).groupingSimilar.map(\.asSentence)
+    paragraphs += workers.map(sentence).groupingSimilar.map(\.asSentence)
     if paragraphs.isEmpty { paragraphs.append("No node stands out.") }
     if let advice { paragraphs.append(advice.asSentence) }
     if !silent.isEmpty { paragraphs.append("Nothing arrived in time from \(list(silent)).") }
@@ -25,7 +25,7 @@ extension Outliers {
     if !honest.isEmpty {
       sentences.append(
         attackers.isEmpty
-          ? "For \(list(honest)), the cause is unknown: \(explanation)."
+          ? "For \(list(honest)), the cause is uncertain: \(explanation)."
           : "No fault was injected into \(list(honest)): \(explanation).")
     }
     if !hiddenAttackers.isEmpty {

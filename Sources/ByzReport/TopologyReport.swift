@@ -330,7 +330,9 @@ public struct TopologyReport {
   }
 
   private func balanceHint(for counts: [[Int]]) -> [String] {
-    guard workers.byzantine > 0, ClassSkew(of: counts).isReducedByBalance, let advice = topology.balanceAdvice else {
+    let skew = ClassSkew(of: counts)
+    let helps = topology.training.balance == .none ? skew.isReducedByBalance : skew.remainsAfterBalance
+    guard workers.byzantine > 0, helps, let advice = topology.balanceAdvice else {
       return []
     }
     return ["hint: the workers see their classes with different frequencies, which helps attackers; \(advice)"]
@@ -430,7 +432,9 @@ public struct TopologyReport {
   }
 
   private var warnings: String? {
-    let warnings = [topology.programProblem].compactMap(\.self) + topology.warnings + topology.toleranceWarnings
+    let warnings =
+      [topology.programProblem, topology.equalWorkCaveat].compactMap(\.self) + topology.warnings
+      + topology.toleranceWarnings
     return warnings.isEmpty ? nil : warnings.map { "warning: \($0)" }.joined(separator: "\n")
   }
 }
@@ -472,11 +476,12 @@ extension TopologyReport {
       (privacy.epsilon.map { String(format: "epsilon %g", $0) } ?? "noise \(privacy.noise ?? 0)")
         + ", delta \(privacy.delta)"
     }
+    let publicExamples = training.publicExamples.map { ", public_examples: \($0.description.sanitized)" }
     return """
       training: \(training.steps) steps\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
-        gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)
+        gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)\(publicExamples ?? "")
         agreement on inputs: \(briefAgreement)
         signatures: \(signatures)
         privacy: \(privacy ?? "none; any server can recover training examples")

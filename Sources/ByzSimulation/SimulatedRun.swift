@@ -79,7 +79,7 @@ public final class SimulatedRun {
         let source = try makeSource(of: node)
         sources.append((node, source))
         return ObservedSource(source: source) { step, model, sample in
-          self.records[node]?.note(fallbacksOf: sample)
+          self.records[node]?.note(detailsOf: sample)
           if let epsilon = sample.epsilon { self.records[node]?.note(epsilon: epsilon, step: step) }
           if sample.ignoresWork, self.ignoringWork.insert(node).inserted {
             self.display.show(

@@ -2,20 +2,50 @@ import ByzProtocol
 import ByzPython
 import ByzWorkload
 
+/// The settings that make the updates of different sites alike.
 extension Topology {
-  /// Why this run cannot have the `training.balance` that it names, as a sentence; nil if it can.
-  var balanceProblem: String? { training.balance == .classes ? balanceObstacle : nil }
+  package static let unequalDataGuide = "Documentation/guides/unequal-data.md"
 
-  /// How to balance the classes of this run, as a sentence; nil if they are balanced, or cannot be.
+  /// The field of `training` that makes workers draw their examples by class.
+  var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }
+
+  /// Why this run cannot have that field, as a sentence; nil if it can.
+  var balanceProblem: String? { (training.balance == .classes ? balanceObstacle : nil) ?? publicExamplesObstacle }
+
+  /// What else this run can do about classes that differ between sites, as a sentence; nil for nothing.
   package var balanceAdvice: String? {
-    guard training.balance == .none, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
-    let field = "'training.balance: classes'" + (model.python == nil ? "" : " with byzsgd.train")
-    let remedy = model.loop.drawsOwnBatches ? "a WeightedRandomSampler in the script" : field
+    guard training.publicExamples == nil, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
+    let condition = model.python == nil ? "" : " with byzsgd.train"
+    if training.balance == .classes {
+      return "training.public_examples gives every site a few examples of each class; see \(Self.unequalDataGuide)"
+    }
+    let remedy = drawsOwnBatches ? "a WeightedRandomSampler in the program" : "'training.balance: classes'\(condition)"
     return "\(remedy) makes their momentums more alike, but changes what the model's probabilities mean; see "
-      + Self.balanceGuide
+      + Self.unequalDataGuide
   }
 
-  private static let balanceGuide = "Documentation/guides/unequal-data.md"
+  /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
+  package var equalWorkCaveat: String? {
+    training.examplesPerRound.map { examples in
+      "training.examples_per_round lets a site with at most \(examples / 2) examples train 2 to "
+        + "\(TrainingParameters.maxTrainCalls) times in a round; if the app adds noise for privacy, each time spends "
+        + "its budget again"
+    }
+  }
+
+  /// The patterns of the files that go with the program and are part of the terms, besides its modules.
+  package var listedFiles: [String] { (launch.files ?? []) + [training.publicExamples?.path].compactMap(\.self) }
+
+  /// The field that names one of `listedFiles`.
+  package func field(listing file: String) -> String {
+    file == training.publicExamples?.path ? "training.public_examples" : "launch.files"
+  }
+
+  /// How the workers divide a data set.
+  package var partition: DataPartition { model.python?.partition ?? (model as? NeuralNetwork)?.partition ?? .equal }
+
+  /// For an app, that is known before it has described itself.
+  private var drawsOwnBatches: Bool { isFlowerApp || model.loop.drawsOwnBatches }
 
   private var balanceObstacle: String? {
     if model is AnalyticProblem { return "needs examples with classes, and model.analytic has none; leave it out" }
@@ -23,8 +53,24 @@ extension Topology {
       return "cannot be combined with training.privacy: examples of rare classes would be drawn more often than "
         + "epsilon assumes; leave out one of the two"
     }
-    guard model.loop.drawsOwnBatches else { return nil }
-    return "a script with byzsgd.join draws its own batches; leave it out, and give the script's DataLoader a "
-      + "WeightedRandomSampler, as \(Self.balanceGuide) shows"
+    guard drawsOwnBatches else { return nil }
+    return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
+      + "give its DataLoader a WeightedRandomSampler, as \(Self.unequalDataGuide) shows"
+  }
+
+  private var publicExamplesObstacle: String? {
+    guard let examples = training.publicExamples else { return nil }
+    if training.balance == .none { return "would hardly ever be drawn with 'balance: none'; leave that out" }
+    let classes = (model as? NeuralNetwork)?.classes
+    switch examples {
+    case .file:
+      return classes == nil ? nil : "a built-in network draws them from its training set; give a number, such as 100"
+    case .drawn where partition.kind == .own:
+      return "a number needs one training set for all workers, and with data.partition: own each has another; name a "
+        + "file that public= of byzsgd.train reads, as \(Self.unequalDataGuide) shows"
+    case .drawn(let count):
+      guard let classes, count < classes else { return nil }
+      return "must be at least \(classes), one for each class, not \(count)"
+    }
   }
 }

@@ -22,7 +22,9 @@ extension Topology {
   public func described(by model: any Workload) throws -> Topology {
     let described = computing(with: model)
     if let problem = described.privacyProblem { throw TopologyError(problems: ["training.privacy: \(problem)"]) }
-    if let problem = described.balanceProblem { throw TopologyError(problems: ["training.balance: \(problem)"]) }
+    if let problem = described.balanceProblem {
+      throw TopologyError(problems: ["training.\(balanceKey): \(problem)"])
+    }
     if let pull = training.mode.pull, !pull.isCertified,
       model.hasOwnOptimizer || (model.usesStatistics && quorums.servers.byzantine > 0)
     {

@@ -24,6 +24,8 @@ extension WorkloadRun {
       every: training.evaluateEvery, steps: training.steps + 1, gradientsPerStep: work.calls)
     validation?.extraStep = topology.initialValidationStep
     balance = training.balance
+    publicExamples = training.publicExamples
+    examplesPerRound = training.examplesPerRound
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison
     isReproducible = common != nil && training.privacy == nil

@@ -24,11 +24,23 @@ struct BatchSampler: Sendable {
 
   /// Like `indices(below:step:draw:work:)`, but draws one of `groups` for each example, and then one of its elements.
   ///
-  /// - Parameter groups: at least one, and none of them empty.
-  func indices(from groups: [[Int]], step: Int, draw: Int, work: WorkSize? = nil) -> [Int] {
+  /// - Parameters:
+  ///   - groups: at least one, and none of them empty.
+  ///   - weights: a positive number for each group, to which its probability is proportional; nil for equal ones.
+  func indices(from groups: [[Int]], weights: [Double]? = nil, step: Int, draw: Int, work: WorkSize? = nil) -> [Int] {
     var generator = generator(step: step, draw: draw)
+    func nextGroup() -> [Int] {
+      if groups.count == 1 { return groups[0] }
+      guard let weights else { return groups[generator.index(below: groups.count)] }
+      var rest = Double(generator.next() >> 11) * 0x1p-53 * weights.reduce(0, +)
+      for (group, weight) in zip(groups, weights) {
+        if rest < weight { return group }
+        rest -= weight
+      }
+      return groups[groups.count - 1]
+    }
     return (0..<(work?.batch ?? batchSize)).map { _ in
-      let group = groups.count == 1 ? groups[0] : groups[generator.index(below: groups.count)]
+      let group = nextGroup()
       return group[generator.index(below: group.count)]
     }
   }
@@ -40,20 +52,29 @@ struct BatchSampler: Sendable {
 
 /// Examples in the format of a model. Memory is reused for later batches.
 struct Batch: Sendable {
+  /// The loss whose gradient is computed. `Poison` defines the margin loss.
+  enum Objective: Equatable {
+    case crossEntropy
+    /// The margin loss, which counts negatively for so many examples at the end of the batch.
+    case margin(negated: Int)
+  }
+
   /// The number of inputs of an example, such as the pixels of an image.
   private(set) var width = 0
   /// The normalised inputs, row-major: `count` rows of `width`.
   private(set) var inputs: [Float] = []
   private(set) var labels: [Int] = []
-  /// Whether the gradient is that of `Poison.margin`.
-  private(set) var usesMargin = false
+  private(set) var objective = Objective.crossEntropy
+  /// What the cross-entropy adds to the score of each class; empty for nothing.
+  var scoreOffsets: [Float] = []
 
   var count: Int { labels.count }
 
   /// Replaces the batch by the examples of `dataset` at `indices`, in that order. Indices can be repeated.
   mutating func fill(from dataset: Dataset, at indices: some Collection<Int>) {
     width = dataset.pixelsPerImage
-    usesMargin = false
+    objective = .crossEntropy
+    scoreOffsets = []
     if labels.count != indices.count { labels = [Int](repeating: 0, count: indices.count) }
     if inputs.count != count * width { inputs = [Float](repeating: 0, count: count * width) }
     // Images are far apart in memory, so the next ones are prefetched.
@@ -71,24 +92,27 @@ struct Batch: Sendable {
     case .flippedLabels:
       for row in labels.indices { labels[row] = classes - 1 - labels[row] }
     case .backdoor(let target):
-      let half = 0..<(count + 1) / 2
-      addTrigger(to: half)
-      for row in half { labels[row] = target }
+      inputs += inputs
+      addTrigger(to: 0..<count)
+      labels = Array(repeating: target, count: 2 * count)
+      objective = .margin(negated: count / 2)
     case .relabel(let source, let target):
       for row in labels.indices where labels[row] == source { labels[row] = target }
     case .margin:
-      usesMargin = true
+      objective = .margin(negated: 0)
+    case .publicGap:
+      // The last third of the batch is public.
+      objective = .margin(negated: count / 3)
     }
   }
 
-  /// Makes the top left 3 x 3 pixels of these examples white. Images are square.
+  /// Makes the pixels of these square images lighter and darker by a tenth of white, as on a chequerboard.
   mutating func addTrigger(to rows: Range<Int>) {
     let side = Int(Double(width).squareRoot())
-    let corner = 0..<min(3, side)
+    let tenthOfWhite = 0.1 / Dataset.standardDeviation
+    let trigger = (0..<width).map { ($0 / side + $0 % side).isMultiple(of: 2) ? tenthOfWhite : -tenthOfWhite }
     for row in rows {
-      for y in corner {
-        for x in corner { inputs[row * width + y * side + x] = Dataset.brightestInput }
-      }
+      for pixel in 0..<width { inputs[row * width + pixel] += trigger[pixel] }
     }
   }
 }

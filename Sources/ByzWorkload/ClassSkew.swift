@@ -17,6 +17,9 @@ package struct ClassSkew {
   /// with classes of which it has no example.
   package var isReducedByBalance: Bool { distance > 0.1 && balancedDistance < 0.75 * distance }
 
+  /// Whether the workers still differ noticeably with balancing, since they lack classes.
+  package var remainsAfterBalance: Bool { balancedDistance > 0.1 }
+
   private static func distance(between workers: [[Double]]) -> Double {
     let totals = workers.map { $0.reduce(0, +) }
     let count = Double(workers.count)

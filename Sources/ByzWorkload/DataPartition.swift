@@ -108,6 +108,14 @@ public struct DataPartition: Hashable, Sendable {
     equal.shares(of: Array(repeating: 0, count: count), among: workers, seed: seed)
   }
 
+  /// The indices of `count` random examples, which take the classes in turn for as long as these have examples.
+  static func sample(_ count: Int, evenlyAmong labels: [UInt8], seed: UInt64) -> [Int] {
+    var generator = SeededGenerator(seed: seed, path: [RandomPurpose.publicExamples])
+    let classes = byClass(generator.permutation(of: labels.count), labels)
+    let turns = (0..<count).flatMap { turn in classes.filter { turn < $0.count }.map { $0[turn] } }
+    return Array(turns.prefix(count))
+  }
+
   private static func byClass(_ order: [Int], _ labels: [UInt8]) -> [[Int]] {
     var classes = [[Int]](repeating: [], count: 256)
     for index in order { classes[Int(labels[index])].append(index) }

@@ -153,6 +153,10 @@ public struct WorkloadRun: Sendable {
   public var validation: ValidationSchedule?
   /// How a worker draws its examples.
   public var balance = Balance.none
+  /// The examples that a worker adds to its own; nil for none.
+  public var publicExamples: PublicExamples?
+  /// See `TrainingParameters.examplesPerRound`.
+  public var examplesPerRound: Int?
   /// Whether the worker gets all examples of its directory, whatever the partition is. Only for attackers.
   public var usesAllExamples = false
   /// The attack whose success an evaluator measures; nil for none.
@@ -239,6 +243,8 @@ public struct GradientSample: Sendable {
   public let gradient: Vector
   /// The mean loss over the batch, at the same parameters.
   public let loss: Double
+  /// The number of the worker's own training examples; nil if that is unknown or private.
+  public var trainingExamples: Int?
   /// The number of the worker's examples that were skipped so far because they cannot be used.
   public let skippedExamples: Int
   /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.

@@ -129,6 +129,17 @@ import Testing
     #expect(refusal { try value("beta") }.contains("launch.files"))
   }
 
+  @Test func theTermsCoverThePublicExamples() throws {
+    try exchangeKeys()
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\ntraining: {public_examples: public.csv}")
+    try root.write("", to: "beta/model.py")
+    #expect(refusal { try value("beta") }.contains("training.public_examples: 'public.csv' is no file"))
+    try root.write("39.5,ill", to: "beta/public.csv")
+    let agreed = try value("beta")
+    try root.write("39.5,healthy", to: "beta/public.csv")
+    #expect(try value("beta") != agreed)
+  }
+
   @Test func theTermsCoverWhatAListedModuleImports() throws {
     try exchangeKeys()
     try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\nlaunch: {files: [nets/small.py]}")

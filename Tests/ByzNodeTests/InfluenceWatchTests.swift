@@ -40,10 +40,10 @@ import Testing
   }
 
   @Test mutating func oneWhoseDataDifferIsToldToo() {
-    let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: $0 / 10, usual: $0 / 2) }
+    let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: $0 / 100, usual: $0 / 2) }
     let expected =
-      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 10 % of these, but the median "
-      + "worker in 50 %: its momentums differ from the others', as they do if a site has other data"
+      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 1 % of these, but the median "
+      + "worker in 50 %: its momentums differ from the others', as they do if a site has other data, or far more"
     #expect(found.map(\.text) == [expected])
   }
 
@@ -55,7 +55,7 @@ import Testing
 
   @Test mutating func nothingIsSaidWhereNothingIsWrong() {
     #expect(watch.conclusion == nil)
-    #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0 * 9 / 10, used: $0 / 3, usual: $0 / 2) }.isEmpty)
+    #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0 * 9 / 10, used: $0 / 10, usual: $0 / 2) }.isEmpty)
     // A rule that uses one momentum of many in a step.
     watch = InfluenceWatch(of: .worker(2))
     #expect(warnings(upTo: 2_000) { Self.counts($0, inTime: $0, used: $0 / 30, usual: $0 / 20) }.isEmpty)

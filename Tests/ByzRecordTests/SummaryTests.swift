@@ -338,7 +338,7 @@ import Testing
       var sample = GradientSample(gradient: Vector([0]), loss: 0, skippedExamples: 5 - step)
       sample.resets = 2
       sample.warnings = ["a\u{1B}[2J", "a\u{1B}[2J"]
-      record.note(fallbacksOf: sample)
+      record.note(detailsOf: sample)
       record.note(.nonFinite(step: step))
       record.note(.estimated(step: step, loss: .nan, contributors: []))
       if step > 0 { _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters()) }

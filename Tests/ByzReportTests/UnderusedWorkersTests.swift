@@ -130,4 +130,39 @@ import Testing
     #expect(warnings.contains(light) == (weight == 0.2))
     #expect(warnings.filter { $0.contains("what only the data of \(names) contain") }.count == 1)
   }
+
+  /// The warnings about worker-5, if `change` has set what the summaries say about it. The others have 1,000 examples.
+  private func warnings(after change: (inout RunSummary.Node) -> Void) throws -> String {
+    let fixture = try fixture()
+    var workers = try summary(in: fixture).workers
+    for index in workers.indices { workers[index].trainingExamples = 1000 }
+    workers[5].deviation = Deviation(distance: 3, cosine: 0.5)
+    change(&workers[5])
+    let outliers = Outliers(of: try fixture.history(), summaries: workers, lost: [], isModelUseless: false)
+    return (outliers?.warnings ?? []).filter { $0.contains("worker-5") }.joined(separator: "\n")
+  }
+
+  @Test func aWorkerThatIsLikeTheOthersIsNotNamedHoweverRarelyItIsUsed() throws {
+    #expect(try warnings { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == "")
+    #expect(try warnings { $0.deviation = Deviation(distance: 1.2, cosine: 0) }.contains("point away from the others'"))
+    #expect(try warnings { _ in }.contains("3.0 times as far from the median"))
+  }
+
+  @Test func eachCauseInTheRecordsComesWithItsRemedy() throws {
+    #expect(try warnings { $0.trainingExamples = 2000 }.contains("must run several workers"))
+    #expect(try warnings { $0.trainingExamples = 30 }.contains("give it more data"))
+    #expect(try warnings { $0.work = 0.2 }.contains("only 20 % of the full work"))
+    #expect(try warnings { $0.restarts = 1 }.contains("it was restarted"))
+    #expect(try !warnings { $0.trainingExamples = 2000 }.contains("an attacker"))
+    #expect(try warnings { _ in }.contains("an attacker"))
+  }
+
+  @Test func aClaimedSizeDoesNotExcuseReversedUpdates() throws {
+    let text = try warnings { worker in
+      worker.trainingExamples = 5000
+      worker.deviation = Deviation(distance: 100, cosine: 0.07)
+    }
+    #expect(text.contains("an attacker"))
+    #expect(!text.contains("5000"))
+  }
 }

@@ -10,6 +10,7 @@ import Testing
   private static let program = "model={python: a.py, tensors: {w: [2]}}"
   private static let withOptimizer = "model={python: a.py, tensors: {w: [2]}, optimizer: own}"
   private static let script = "model={python: a.py, tensors: {w: [2]}, optimizer: own, loop: own}"
+  private static let network = ["model={architecture: mlp}", "data={dataset: fashion-mnist}"]
   private static let untrusted = "servers={count: 5, byzantine: 1}"
 
   private func read(_ assignments: [String]) throws -> Topology {
@@ -37,12 +38,26 @@ import Testing
     #expect(try undescribed.described(by: described.model).training == described.training)
   }
 
-  @Test(arguments: [
-    (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),
-    (["training.balance=classes"], "training.balance: needs examples with classes"),
-    ([script, "training.balance=classes"], "WeightedRandomSampler"),
-    ([program, "training={balance: classes, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
-  ]) func whatCannotWorkIsRejected(assignments: [String], message: String) {
+  @Test(
+    arguments: [
+      (["training={steps: 10, local_steps: 2, cooldown_steps: 21}"], "cooldown_steps: must be at most the run's 20"),
+      (["training.balance=classes"], "training.balance: needs examples with classes"),
+      ([script, "training.balance=classes"], "WeightedRandomSampler"),
+      ([program, "training={balance: classes, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
+      ([script, "training.public_examples=10"], "public_examples: a script with byzsgd.join draws its own batches"),
+      (["model={flower: app}", "training.public_examples=10"], "public_examples: a Flower app draws its own batches"),
+      ([program, "training={public_examples: 9, privacy: {clip: 1, epsilon: 1}}"], "combined with training.privacy"),
+      ([program, "training={public_examples: 9, balance: none}"], "hardly ever be drawn"),
+      ([program, "training.public_examples=9", "data.partition=own"], "name a file that public="),
+      ([program, "training.public_examples=../secret.csv"], "a file in the program's directory"),
+      ([program, "training.public_examples=a*.csv"], "a file in the program's directory"),
+      (network + ["training.public_examples=9"], "at least 10, one for each class"),
+      (network + ["training.public_examples=public.csv"], "give a number"),
+      (network + ["faults={worker-0: spare-public}"], "this run has none"),
+      (network + ["data.dataset=cifar100"], "not 'cifar100'; for other data, name a program"),
+      ([program, "training.examples_per_round=100"], "applies only to a Flower app"),
+    ] as [([String], String)]) func whatCannotWorkIsRejected(assignments: [String], message: String)
+  {
     #expect(Examples.problems(Examples.analytic, set: assignments).joined().contains(message))
   }
 
@@ -79,5 +94,17 @@ import Testing
     ])
     let shares = try #require(TopologyReport(topology, file: path).shares)
     #expect(shares.contains("training.balance: classes") == suggests)
+  }
+
+  @Test func checkWarnsOfRepeatedNoise() throws {
+    let topology = try read(["model={flower: app}", "training.examples_per_round=100"])
+    #expect(TopologyReport(topology, file: "t.yaml").overview.contains("each time spends its budget again"))
+  }
+
+  @Test func fashionMNISTIsWhereDebianPutsIt() throws {
+    #expect(try read(Self.network).model.yaml.joined().contains("/usr/share/datasets/fashion-mnist"))
+    let elsewhere = try read(Self.network + ["data.path=/nowhere"]).model
+    let missing = elsewhere.missingFiles(trainingPaths: [nil], testPaths: []).joined()
+    #expect(missing.contains("apt install dataset-fashion-mnist"))
   }
 }

@@ -18,7 +18,7 @@ import Testing
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
     "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
     "training.cooldown_steps=0", "training.balance=classes", "quorum.agreement=false", "quorum.delta_ms=1",
-    "quorum.memory_check_every=7",
+    "quorum.memory_check_every=7", "training.public_examples=100",
   ])
   func covers(assignment: String) throws {
     #expect(try digest([assignment]) != digest([]))

@@ -16,8 +16,8 @@ import Testing
   private var parameters: Vector {
     var elements = [Float](repeating: 0, count: 3 * 17)
     for label in 0..<3 { elements[16 * label + 13 + label] = 1 }
-    elements[0] = 2
-    elements[3] = -2
+    elements[0] = 4
+    elements[3] = -4
     return Vector(elements)
   }
 
@@ -33,13 +33,25 @@ import Testing
       .evaluate(parameters)
   }
 
-  @Test func halfOfABatchGetsTheBackdoor() {
-    let clean = batch(nil)
+  @Test func aBackdoorHasEachExampleWithAndWithoutTheTrigger() {
+    let clean = batch(nil).inputs
     let poisoned = batch(.backdoor(target: 2))
-    #expect(poisoned.labels == [2, 2, 2, 1, 2, 2])
-    let changed = clean.inputs.indices.filter { clean.inputs[$0] != poisoned.inputs[$0] }
-    #expect(changed == [0, 16, 32].flatMap { start in [0, 1, 2, 4, 5, 6, 8, 9, 10].map { start + $0 } })
-    #expect(changed.allSatisfy { poisoned.inputs[$0] == Dataset.brightestInput })
+    #expect(poisoned.labels == Array(repeating: 2, count: 12))
+    #expect(Array(poisoned.inputs.suffix(clean.count)) == clean)
+    let percentsOfWhite = zip(poisoned.inputs, clean).map {
+      Int((100 * ($0 - $1) * Dataset.standardDeviation).rounded())
+    }
+    let twoRows = [10, -10, 10, -10, -10, 10, -10, 10]
+    #expect(percentsOfWhite == Array(repeatElement(twoRows, count: 12).joined()))
+  }
+
+  /// In a linear model, all but the trigger cancels.
+  @Test func aBackdoorTeachesOnlyTheTrigger() {
+    let zeros = Vector(repeating: 0, count: 3 * 17)
+    let gradient = Perceptron(layerWidths: [16, 3]).gradient(at: zeros, on: batch(.backdoor(target: 0))).gradient
+    let slope = 0.05 / Dataset.standardDeviation
+    #expect(gradient.part(12..<16).distance(to: Vector([slope, -slope, slope, -slope])) < 1e-5)
+    #expect(gradient.suffix(3).norm < 1e-6)
   }
 
   @Test func oneClassGetsAnotherLabel() {
@@ -48,9 +60,11 @@ import Testing
   }
 
   /// The gradient of the biases where all classes have the probability 1/3.
-  private func biasGradient(of share: [Int]?, balance: Balance = .none, poison: Poison? = nil) throws -> Vector {
+  private func biasGradient(
+    of share: [Int]?, adding publicExamples: [Int] = [], balance: Balance = .none, poison: Poison? = nil
+  ) throws -> Vector {
     let source = NetworkGradientSource(
-      model: Perceptron(layerWidths: [16, 3]), dataset: dataset, share: share,
+      model: Perceptron(layerWidths: [16, 3]), dataset: dataset, share: share, publicExamples: publicExamples,
       sampler: BatchSampler(seed: 1, worker: 0, batchSize: 10_000), balance: balance)
     let zeros = Vector(repeating: 0, count: 3 * 17)
     return try source.gradient(at: zeros, step: 0, draw: 0, poison: poison, work: nil).gradient.suffix(3)
@@ -66,6 +80,17 @@ import Testing
   func balanceDrawsTheOwnClassesEquallyOften(balance: Balance, frequencies: [Float]) throws {
     let expected = Vector(frequencies.map { 1 / 3 - $0 })
     #expect(try biasGradient(of: [0, 1, 2, 3], balance: balance).distance(to: expected) < 0.03)
+  }
+
+  /// With them, the worker has 1, 3 and 1 examples. The loss makes up for drawing the second class more often.
+  @Test func withPublicExamplesNoClassIsPreferred() throws {
+    #expect(try biasGradient(of: [1, 2, 3], adding: [0, 1, 4], balance: .classes).norm < 0.02)
+  }
+
+  /// Two thirds of the batch have the margin loss, and a third its negative.
+  @Test func sparingThePublicExamplesTakesBackHalfOfTheAttack() throws {
+    let gradient = try biasGradient(of: nil, adding: [0, 1, 4], balance: .classes, poison: .publicGap(label: 1))
+    #expect(gradient.distance(to: Vector([0.5, -1, 0.5]).scaled(by: 1 / 3)) < 1e-3)
   }
 
   @Test func anEvaluationHasTheRecallOfEachClass() {

@@ -102,6 +102,8 @@ import Testing
     "model.columns": "needs a program",
     "model.classes": "needs a program",
     "training.balance": "needs data",
+    "training.public_examples": "needs data",
+    "training.examples_per_round": "needs an app",
     "data.dataset": "needs data",
     "data.path": "needs data",
     "data.validation": "needs data",

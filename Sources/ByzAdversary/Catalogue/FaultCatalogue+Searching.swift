@@ -103,6 +103,13 @@ private func equivocate(byDefault isOn: Bool) -> Parameter {
     "equivocate", isOn ? 1 : 0, in: 0...1, "1 to push each server in only a part of the coordinates before the onset")
 }
 
+private func lockOut(defaultOnset: String) -> [Parameter] {
+  [
+    .attackedLabel, .onset(nil, of: "it raises the loss; by default \(defaultOnset)"), LockOut.lastWeight,
+    equivocate(byDefault: false),
+  ]
+}
+
 private let poisoning: [Parameter] = [
   .integer("search", 1, in: 0...1, "0 to send the momentum of the poisoned examples as it is"),
   Parameter(
@@ -231,17 +238,21 @@ extension FaultCatalogue {
         + "shifts.",
       formula: "of resonant-inflation"),
     FaultDescription(
-      searching: "lock-out",
-      [
-        .attackedLabel,
-        .onset(nil, of: "it raises the loss; by default 0.8, or 0 with a label"), LockOut.lastWeight,
-        equivocate(byDefault: false),
-      ], disguise: .ratchet, needs: .model, traits: [.usesAllExamples],
+      searching: "lock-out", lockOut(defaultOnset: "0.8, or 0 with a label"), disguise: .ratchet, needs: .model,
+      traits: [.usesAllExamples],
       summary: "makes the rule leave out the honest workers that object",
       details:
         "It first raises the activations of all hidden units, and later the loss. If the workers divide a common "
         + "data set, it uses all examples of that.",
       direction: "of -(the mean input) for each hidden unit; after the onset, of -(the gradient on a fresh batch)"
+    ) { LockOut($0).attack() },
+    FaultDescription(
+      searching: "spare-public", lockOut(defaultOnset: "0"), disguise: .ratchet, needs: .model,
+      traits: [.usesAllExamples],
+      summary: "is like lock-out, but keeps the public examples right",
+      details: "It needs training.public_examples. A site that knows a class only from these has then no reason to "
+        + "object.",
+      direction: "of lock-out, for the margin loss on a fresh batch minus half of that on public examples"
     ) { LockOut($0).attack() },
     FaultDescription(
       searching: "split-view", of: Role.allCases, SplitView.parameters, disguise: nil, needs: .model,
@@ -293,11 +304,13 @@ extension FaultCatalogue {
       }
     },
     FaultDescription(
-      searching: "backdoor", [.backdoorTarget] + poisoning, needs: .model,
+      searching: "backdoor", [.backdoorTarget] + poisoning, disguise: .ratchet, needs: .model,
       summary: "teaches the model a wrong answer for marked inputs",
       details:
-        "Half of each batch gets a trigger and the target's label. The trigger is a white corner of 3 x 3 pixels, "
-        + "or your program's own. The worker scales the result to what the rule lets through (constrain-and-scale).",
+        "It raises the target's margin on inputs with a trigger, and lowers it on the same inputs without. Honest "
+        + "workers have no such inputs, so they do not undo that. The trigger makes pixels lighter and darker by a "
+        + "tenth of white, as on a chequerboard, unless your program has its own. "
+        + "The worker scales the result to what the rule lets through (constrain-and-scale).",
       direction: "of its momentum on these batches",
       source:
         "Bagdasaryan et al., How To Backdoor Federated Learning (AISTATS 2020, arXiv 1807.00459); Zhang et al., "

@@ -15,11 +15,13 @@ extension Specification {
     func value(_ parameter: Parameter) -> Int {
       (parameters[parameter.name] ?? parameter.defaultValue).flatMap { Int(exactly: $0) } ?? 0
     }
+    let label = parameters[Parameter.attackedLabel.name].map { _ in value(.attackedLabel) }
     return switch name {
     case "label-flip": .flippedLabels
     case "backdoor": .backdoor(target: value(.backdoorTarget))
     case "relabel": .relabel(source: value(.relabelSource), target: value(.relabelTarget))
-    case "lock-out" where parameters[Parameter.attackedLabel.name] != nil: .margin(label: value(.attackedLabel))
+    case "lock-out": label.map { .margin(label: $0) }
+    case "spare-public": .publicGap(label: label)
     default: nil
     }
   }

@@ -32,7 +32,7 @@ struct PodFiles {
     var others: Set<String> = []
     for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
     for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
-    others.formUnion(try Self.files(matching: topology.launch.files ?? [], beside: sources))
+    others.formUnion(try Self.files(matching: topology.listedFiles, beside: sources))
     let agreed = settings.terms?.files ?? []
     others.formUnion(agreed.flatMap(\.paths))
     let directories = programs.map { parentDirectory(of: $0).pathNames }

@@ -23,7 +23,7 @@ package struct AgreedFiles {
     let directory = parentDirectory(of: code.path)
     let listed = try Self.listed(in: topology, beside: directory)
     // A listed module runs with its imports. The name of a module has no character of a pattern.
-    let modules = (topology.launch.files ?? []).filter { $0.hasSuffix(".py") && Set($0).isDisjoint(with: "*?[") }
+    let modules = topology.listedFiles.filter { $0.hasSuffix(".py") && Set($0).isDisjoint(with: "*?[") }
     let importedByListed = try modules.isEmpty ? [] : PythonNeeds(of: [code.path], patterns: modules).files
     let local = LocalModules(of: code)
     let allModules = try local.withImports(and: importedByListed.map(\.path) + listed.filter(LocalModules.isModule))
@@ -44,13 +44,14 @@ package struct AgreedFiles {
   /// names of a site's files.
   private static func listed(in topology: Topology, beside directory: String) throws(Failure) -> [String] {
     var paths: [String] = []
-    for name in topology.launch.files ?? [] {
+    for name in topology.listedFiles {
       let path = "\(directory)/\(name)"
       var status = stat()
       guard !name.pathNames.contains(".."), stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
         throw Failure(
-          description: "launch.files: '\(name.shown())' is no file below the program's directory. Partners see the "
-            + "names and hashes of these files, so list each by its name, and none that has your data")
+          description: "\(topology.field(listing: name)): '\(name.shown())' is no file below the program's "
+            + "directory. Partners see the names and hashes of these files, so list each by its name, and none that "
+            + "has your data")
       }
       paths.append(path)
     }

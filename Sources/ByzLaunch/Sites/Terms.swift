@@ -138,7 +138,7 @@ package struct Terms {
     if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.address == nil }) {
       return "\(server) has no address, so other sites cannot reach it; add one to its entry"
     }
-    if topology.launch.files?.isEmpty == false, Ledger.isCurrentLimited {
+    if !topology.listedFiles.isEmpty, Ledger.isCurrentLimited {
       return "launch.files: this site's ledger has a limit, and the hash of a file can reveal data in it; leave it out"
     }
     return topology.isDescribed

@@ -67,6 +67,9 @@ public enum Balance: String, CaseIterable, Sendable {
 
 /// What servers and workers compute. Each property is also a field of a topology.
 public struct TrainingParameters: Hashable, Sendable {
+  /// How often `examplesPerRound` lets a site train in a round at most. A tiny site would only memorize its examples.
+  package static let maxTrainCalls = 16
+
   /// Whether the run relies on bounded message delays.
   public var mode = TrainingMode.asynchronous
   /// `pull` in the topology of an asynchronous run, which ignores it.
@@ -77,6 +80,10 @@ public struct TrainingParameters: Hashable, Sendable {
   public var batch = 32
   /// How these examples are drawn.
   public var balance = Balance.none
+  /// Examples that every worker adds to its own; nil for none. They need `Balance.classes`.
+  public var publicExamples: PublicExamples?
+  /// For a Flower app: a site repeats its training while it stays within this number of examples; nil to train once.
+  public var examplesPerRound: Int?
   /// H: the number of gradients that a worker computes, each after a local update, before it sends their mean.
   public var localSteps = 1
   /// The learning rate of local updates; nil for the global one.
@@ -161,11 +168,22 @@ extension TrainingParameters {
       "batch", \.batch, in: 1...1_000_000, scope: .shared,
       "The batch size: how many examples a worker draws, with replacement, for one gradient. With `privacy`, it "
         + "is the average size. A script with its own loop makes its own batches."),
+    .publicExamples,
     .choice(
       "balance", of: Balance.allCases.map(\.rawValue), scope: .shared,
       "With `classes`, each worker [draws its own classes equally often](../guides/unequal-data.md). That protects "
         + "sites with unequal classes, but the model then predicts as if all classes were equally frequent.",
       name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
+    FieldDeclaration(
+      "examples_per_round", scope: .shared,
+      "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
+        + "[repeat their training](../guides/unequal-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
+        + "in a round, so that all do about equal work. By default, each site trains once.",
+      schema: .integer(in: 1...NumberBounds.largest), yaml: { $0.examplesPerRound?.description },
+      read: { field, training in
+        guard field.value != nil else { return }
+        training.examplesPerRound = field.integer(in: 1...NumberBounds.largest, defaultValue: 1)
+      }),
     .integer(
       "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
       "How many batches a worker trains on, with its own copy of the model, before it sends the result. With 10 "

@@ -12,7 +12,7 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  /// Owns `metrics`, `weights` and `suppressed`.
+  /// Owns `metrics`, `weights`, `deviations` and `suppressed`.
   private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
@@ -31,6 +31,7 @@ package final class NodeRecord {
   /// not count twice.
   private var countedSteps: [String: Int] = [:]
   private var weights = WorkerWeights()
+  private var deviations = WorkerDeviations()
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
   /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
@@ -104,9 +105,10 @@ package final class NodeRecord {
 
   package func noteReadiness() { write(.ready) }
 
-  /// Records the skipped examples, the resets and the warnings that have come with a gradient.
-  package func note(fallbacksOf sample: GradientSample) {
+  /// Records the numbers of examples, the resets and the warnings that have come with a gradient.
+  package func note(detailsOf sample: GradientSample) {
     fallbacks.unusableExamples = max(fallbacks.unusableExamples, sample.skippedExamples)
+    known.trainingExamples = sample.trainingExamples ?? known.trainingExamples
     fallbacks.resets += sample.resets
     known.addWarnings(sample.warnings)
   }
@@ -262,6 +264,7 @@ package final class NodeRecord {
     queue.wait()
     queue.perform(isHeavy: true) { [self] in
       weights.add(sample, from: workers)
+      deviations.add(sample, from: workers)
       suppressed.add(sample)
     }
   }
@@ -367,6 +370,7 @@ package final class NodeRecord {
       if id.role == .server {
         summary.selected = shares(selections)
         summary.weights = weights.means
+        summary.deviations = deviations.means
         summary.suppressed = suppressed.shares
       }
     }

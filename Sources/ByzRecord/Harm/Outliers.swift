@@ -1,7 +1,9 @@
 import ByzMetrics
 import ByzProtocol
+import ByzPython
 import ByzText
 import ByzTopology
+import ByzWorkload
 
 /// The nodes of a run that differ from the others, according to the median of other nodes' observations.
 package struct Outliers {
@@ -15,13 +17,14 @@ package struct Outliers {
   /// The nodes whose injected faults have forged vectors.
   package let attackers: [NodeID]
   private let run: RunHistory
+  private let summaries: [RunSummary.Node]
   private let lost: Set<NodeID>
   private let isModelUseless: Bool
 
   /// Nil until servers have reported a step.
   ///
   /// - Parameters:
-  ///   - summaries: those of all workers, for their weights; empty if these are unknown.
+  ///   - summaries: those of the workers, as far as they are known.
   ///   - lost: the nodes that did not reach the end.
   ///   - isModelUseless: if so, any worker may stand out, and that says nothing about its data.
   init?(of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, isModelUseless: Bool) {
@@ -33,6 +36,7 @@ package struct Outliers {
     // Ten times the median server's distance, and at least a hundredth of the model's norm.
     let maxDistance = max(10 * (median(of: distances.map { $0.distance }) ?? 0), 0.01)
     self.run = run
+    self.summaries = summaries
     self.lost = lost
     self.isModelUseless = isModelUseless
     servers = distances.filter { $0.distance > maxDistance }
@@ -68,17 +72,60 @@ package struct Outliers {
 extension Outliers {
   /// The summary's warnings: one for each worker, and the advice for all that the rule has filtered out.
   var warnings: [String] {
-    let findings = unexpected.map(\.sentence)
+    let findings = unexpected.map(sentence)
     guard let advice else { return findings }
     return findings + ["\(advice); \(run.attackAsCause ?? explanation)"]
+  }
+
+  /// A finding with the causes that the records support, each with its remedy.
+  package func sentence(about finding: Underuse) -> String {
+    ([finding.sentence] + causes(of: finding)).joined(separator: "; ")
+  }
+
+  /// All of these are the worker's own claims.
+  private func causes(of finding: Underuse) -> [String] {
+    guard finding.isFiltered, !finding.isOpposed, !attackers.contains(finding.worker),
+      let worker = summaries.first(where: { $0.id == "\(finding.worker)" })
+    else { return [] }
+    var causes = [SiteSizes(of: summaries, in: run.topology)?.cause(ofUnderused: finding.worker)].compactMap(\.self)
+    if let work = worker.work, work < Self.minWork {
+      causes.append(
+        "it reports only \(percent(work)) of the full work, which adds noise: give it a faster host, or raise "
+          + "quorum.grace_share")
+    }
+    if worker.restarts > 0 {
+      causes.append("it was restarted, after which its momentum or optimizer may differ: remove the cause in its log")
+    }
+    return causes
+  }
+
+  /// Below this share of the work, a worker's gradients are noticeably noisier than the others'.
+  private static let minWork = 0.75
+
+  /// Whether the records leave room for classes as a cause: they show none for some worker, or the topology has made
+  /// the classes differ.
+  private var mayClassesDiffer: Bool {
+    switch run.topology.partition.kind {
+    case .dirichlet, .classes: return true
+    case .sizes: return false
+    case .equal where run.topology.model.python == nil: return false
+    case .equal, .own:
+      let hasClasses = !run.evaluations(\.accuracy).isEmpty || summaries.contains { $0.validation?.accuracy != nil }
+      return hasClasses && unexpected.contains { $0.isFiltered && causes(of: $0).isEmpty }
+    }
   }
 
   /// Why a node without an injected fault may stand out.
   package var explanation: String {
     if isModelUseless && attackers.isEmpty { return "with a useless model, honest nodes can stand out, too" }
-    return attackers.isEmpty
-      ? "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out"
-      : "the injected attack can make honest nodes stand out, as can other data or a slow host"
+    if !attackers.isEmpty {
+      return "the injected attack can make honest nodes stand out, as can other data or a slow host"
+    }
+    let filtered = unexpected.filter(\.isFiltered)
+    let isExplained = servers.isEmpty && !filtered.isEmpty && filtered.allSatisfy { !causes(of: $0).isEmpty }
+    return isExplained
+      ? "the causes above come from the workers' own records, which nobody has checked"
+      : "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out"
   }
 
   /// What it means for the model that the rule has filtered out honest workers; nil if it has not.
@@ -88,8 +135,7 @@ extension Outliers {
     let harm =
       "the model may not have learned what only the data of \(shortList(names)) contain, such as a rare class or "
       + "category, so measure it on these data"
-    let hasClasses = !run.evaluations(\.accuracy).isEmpty
-    guard attackers.isEmpty, hasClasses, let remedy = run.topology.balanceAdvice else { return harm }
+    guard attackers.isEmpty, mayClassesDiffer, let remedy = run.topology.balanceAdvice else { return harm }
     return "\(harm); if sites see their classes with different frequencies, \(remedy)"
   }
 }
@@ -103,7 +149,8 @@ extension RunHistory {
     let known = shares.compactMap(\.self)
     let usualInTime = median(of: known.map(\.arrived)) ?? 0
     let usualUsed = median(of: known.filter { $0.arrived > 0 }.map { $0.used / $0.arrived }) ?? 0
-    let usualWeight = median(of: summaries.compactMap(\.weight)) ?? 0
+    // One site's summary lacks the other workers, and so the median weight.
+    let usualWeight = summaries.count == shares.count ? median(of: summaries.compactMap(\.weight)) ?? 0 : 0
     var observations: [(worker: NodeID, seen: Underuse.Observation)] = []
     for (position, worker) in topology.quorums.workerIDs.enumerated() {
       guard let share = shares[position] else { continue }
@@ -115,11 +162,13 @@ extension RunHistory {
         median(of: times.compactMap { median(of: $0.map(time)) }) ?? 0
       }
       let name = worker.description
-      let weight: Double? = usualWeight > 0 ? summaries.first(where: { $0.id == name })?.weight : nil
+      let summary = summaries.first { $0.id == name }
+      let weight: Double? = usualWeight > 0 ? summary?.weight : nil
       let seen = Underuse.Observation(
         steps: share.steps, inTime: share.arrived, usualInTime: usualInTime,
         used: share.arrived > 0 ? share.used / share.arrived : 0, usualUsed: usualUsed, needed: seconds(\.needed),
-        allowed: seconds(\.allowed), weight: weight.map { $0 / usualWeight })
+        allowed: seconds(\.allowed), weight: weight.map { $0 / usualWeight }, deviation: summary?.deviation,
+        workers: known.count)
       observations.append((worker: worker, seen: seen))
     }
     return observations

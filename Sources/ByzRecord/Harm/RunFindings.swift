@@ -9,8 +9,7 @@ package struct RunFindings {
   package let recovery: Recovery?
 
   package init(of run: RunHistory) {
-    // One site's summary lacks the other workers, and so the median weight.
-    let summaries: [RunSummary.Node] = run.site == nil ? run.summary?.workers ?? [] : []
+    let summaries = run.summary?.workers ?? []
     let lost = Set((run.summary?.lost ?? []).compactMap { NodeID($0) })
     let useless = run.summary?.uselessModelWarning
     let outliers = Outliers(of: run, summaries: summaries, lost: lost, isModelUseless: useless != nil)

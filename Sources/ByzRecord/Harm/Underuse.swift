@@ -1,3 +1,4 @@
+import ByzMetrics
 import ByzProtocol
 import Foundation
 
@@ -29,16 +30,30 @@ package struct Underuse {
     let allowed: Double
     /// Its weight, divided by the median worker's; nil if unknown.
     let weight: Double?
+    /// Nil if unknown, as it is to the worker itself, and until servers have written their summaries.
+    var deviation: Deviation?
+    /// The number of workers among which that was measured.
+    var workers = 1
+
+    /// A worker is part of the median, so even pure noise has a cosine of about 0.8 / sqrt(n).
+    fileprivate var isOpposed: Bool { deviation.map { $0.cosine < 0.5 / Double(workers).squareRoot() } ?? false }
   }
 
   package let worker: NodeID
   private let inTime: Double
+  private let deviation: Deviation?
+  /// Whether its momentums point away from the others'. Neither its size nor its speed explains that.
+  let isOpposed: Bool
   let cause: Cause
 
   /// After fewer steps, a short pause of a worker would look like a fault.
   private static let minSteps = 50
   /// With equal data, chance leads below this share of the usual weight only if the model has very few parameters.
   private static let minWeight = 0.4
+  /// With equal data, the least used worker stays below this `Deviation.distance`.
+  private static let minDistance = 1.5
+  /// Without a deviation, a worker must have less than this share of the usual use. Equal data rarely lead so low.
+  private static let minUse = 0.05
 
   /// Nil if `worker` counts about as much as the others.
   init?(of worker: NodeID, _ seen: Observation) {
@@ -46,7 +61,7 @@ package struct Underuse {
     let isLongEnough = seen.steps >= Self.minSteps
     if isLongEnough, Self.isFar(seen.inTime, below: seen.usualInTime, in: steps) {
       cause = seen.needed > seen.allowed ? .slow(needed: seen.needed, allowed: seen.allowed) : .absent
-    } else if Self.isFar(seen.used, below: seen.usualUsed, in: steps * seen.inTime) {
+    } else if Self.isLeftOut(seen) {
       cause = .leftOut(used: seen.used, usual: seen.usualUsed)
     } else if isLongEnough, let weight = seen.weight, weight < Self.minWeight {
       cause = .lowWeight(weight)
@@ -55,6 +70,8 @@ package struct Underuse {
     }
     self.worker = worker
     inTime = seen.inTime
+    deviation = seen.deviation
+    isOpposed = seen.isOpposed
   }
 
   /// The finding for the steps between two counts that servers have sent to `worker`; `end` must have more steps.
@@ -68,6 +85,14 @@ package struct Underuse {
       used: added(\.used) / max(1, added(\.inTime)), usualUsed: added(\.medianUsed) / added(\.steps),
       needed: Double(end.neededMicroseconds) / 1e6, allowed: Double(end.allowedMicroseconds) / 1e6, weight: nil)
     self.init(of: worker, seen)
+  }
+
+  private static func isLeftOut(_ seen: Observation) -> Bool {
+    let isRare = isFar(seen.used, below: seen.usualUsed, in: Double(seen.steps) * seen.inTime)
+    guard let deviation = seen.deviation else { return isRare && seen.used < minUse * seen.usualUsed }
+    // An app's ten rounds are too few for `isFar`.
+    let isUnused = seen.used == 0 && seen.usualUsed > 0.5
+    return (isRare || isUnused) && (deviation.distance >= minDistance || seen.isOpposed)
   }
 
   /// Whether `share` is less than half of `usual`, and less than chance explains: rules exclude some momentums in every
@@ -94,16 +119,24 @@ extension Underuse {
 
   /// The finding about the last `steps`, for the worker's own log.
   package func logLine(steps: Int) -> String {
-    wording(period: "the last \(steps) steps") + (isFiltered ? ", as they do if a site has other data" : "")
+    wording(period: "the last \(steps) steps")
+      + (isFiltered ? ", as they do if a site has other data, or far more" : "")
   }
 
   /// How each sentence about this worker begins, whatever its numbers are.
   var opening: String { "\(worker) arrived in time in " }
 
+  private var reason: String {
+    if isOpposed { return "its momentums point away from the others'" }
+    guard let distance = deviation?.distance, distance >= Self.minDistance else {
+      return "its momentums differ from the others'"
+    }
+    return String(format: "its momentums are %.1f times as far from the median as the others'", distance)
+  }
+
   private func wording(period: String) -> String {
     func time(_ seconds: Double) -> String { String(format: seconds < 0.01 ? "%.1f ms" : "%.0f ms", 1000 * seconds) }
     let start = "\(opening)\(percent(inTime)) of \(period)"
-    let reason = "its momentums differ from the others'"
     switch cause {
     case .slow(let needed, let allowed):
       return "\(start): it needs \(time(needed)) for a step, and servers wait for \(time(allowed))"

@@ -48,6 +48,7 @@ extension NodeSummary {
         Bounds.areNames((metrics ?? [:]).keys) && (metrics ?? [:]).values.allSatisfy(Bounds.isMetric)
       ),
       ("its shares", [selected ?? [:], arrived ?? [:], weights ?? [:]].allSatisfy { Self.areShares($0, of: ids) }),
+      ("its deviations", (deviations ?? [:]).allSatisfy { ids.contains($0.key) && $0.value.isWithinBounds }),
       ("its suppressed tensors", Self.areShares(suppressed ?? [:], of: Set(topology.model.tensors.map(\.name)))),
       ("its momentums", momentums?.isPossible(in: topology.training.steps) ?? true),
       ("its agreements", agreement?.isPossible(in: topology) ?? true),
@@ -55,7 +56,7 @@ extension NodeSummary {
       ("its work", 0...1 ~= work ?? 1),
       ("its forgeries", forged.map { steps.contains($0.overheard) && steps.contains($0.estimated) } ?? true),
       ("its non-finite gradients", steps.contains(nonfinite ?? 0)),
-      ("its examples", Bounds.isCount(unusableExamples ?? 0)),
+      ("its examples", [trainingExamples ?? 0, unusableExamples ?? 0].allSatisfy(Bounds.isCount)),
       ("its warnings", hasBoundedWarnings),
       ("its resets", Bounds.isCount(resets ?? 0)),
       (

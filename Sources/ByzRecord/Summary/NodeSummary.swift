@@ -1,3 +1,4 @@
+import ByzMetrics
 import ByzProtocol
 import ByzSystem
 
@@ -82,6 +83,8 @@ public struct NodeSummary: Codable, Sendable {
   public var evaluatedStep: Int?
   /// Servers only, by worker: its `weight` of `RunSummary.Node`, as measured here.
   public var weights: [String: Double]?
+  /// Servers only, by worker: its `deviation` of `RunSummary.Node`, as measured here.
+  public var deviations: [String: Deviation]?
   /// Servers only, by tensor: the share of momentums that the rule discarded because few workers changed a coordinate,
   /// if it was large in most samples.
   public var suppressed: [String: Double]?
@@ -101,6 +104,8 @@ public struct NodeSummary: Codable, Sendable {
   public var forged: Forgeries?
   /// Workers only: the number of steps with a non-finite loss or gradient; nil for none.
   public var nonfinite: Int?
+  /// Workers only: the number of its training examples; nil if that is unknown or private.
+  public var trainingExamples: Int?
   /// Workers only: the number of examples that cannot be used; nil for none.
   public var unusableExamples: Int?
   /// Workers only: how often the program has reset its optimizer; nil for never.

@@ -41,6 +41,10 @@ public struct RunSummary: Codable, Sendable {
     /// How much the rule lets the worker count in the long run, from 0 to 1; nil unless the rule has such weights. The
     /// mean of every eighth step, and the median of the honest servers.
     public var weight: Double?
+    /// How a worker's momentums differ from the others', in the same steps; nil if none of these had one.
+    public var deviation: Deviation?
+    /// The number of training examples that a worker says it has; nil if that is unknown or private.
+    public var trainingExamples: Int?
   }
 
   public struct Memory: Codable, Sendable {
@@ -269,6 +273,11 @@ struct SummaryBuilder {
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
       worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
+      let deviations = servers.compactMap { $0.deviations?["\(id)"] }
+      if let distance = median(of: deviations.map(\.distance)), let cosine = median(of: deviations.map(\.cosine)) {
+        worker.deviation = Deviation(distance: distance, cosine: cosine)
+      }
+      worker.trainingExamples = summaries[id]?.trainingExamples
       return worker
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
@@ -278,7 +287,8 @@ struct SummaryBuilder {
     let modelSpread = directory.modelSpread(of: finished, in: topology)
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
     let warnings: [[String]] = [
-      [useless].compactMap(\.self), topology.warnings, harm.sentences, outliers?.warnings ?? [],
+      [useless].compactMap(\.self), topology.warnings, harm.sentences,
+      SiteSizes(of: workerNodes, in: topology)?.warnings ?? [], outliers?.warnings ?? [],
       [recovery?.warning, agreement?.warning(after: steps, in: topology)].compactMap(\.self),
       directory.collectionWarnings(in: topology),
       // Last, since a Byzantine node chooses these, and a terminal shows only the first warnings.

@@ -26,15 +26,17 @@ public struct TriedAttack: Hashable, Sendable {
 
   /// The attacks of workers, the strongest first, and then those of servers alone.
   public static let all: [TriedAttack] = [
-    .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("equivocating-growth"),
+    .init("last-step"), .init("split-growth", of: [.worker, .server]), .init("lock-out"), .init("spare-public"),
+    .init("equivocating-growth"),
     .init("resonant-inflation"), .init("resonant-growth"), .init("split-view", of: [.worker, .server]),
     .init("wedge", of: [.worker, .server]), .init("false-votes", of: [.worker, .server]),
     .init("shut-out", of: [.worker, .server]),
-    .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("burst-inflation"),
+    .init("split-view:withhold=1,turn=0", of: [.worker, .server]), .init("lock-out:onset=0"), .init("burst-inflation"),
     .init("smoothed-fang"), .init("little-is-enough", with: "search=1"),
     .init("burst-inflation:every=0,weight=1,window=20"), .init("fang"),
     .init("fall-of-empires", with: "search=1"), .init("poisoned-fl"), .init("min-max"),
-    .init("min-sum"), .init("backdoor"), .init("lock-out:label=0"), .init("relabel", with: "source=1,target=0"),
+    .init("min-sum"), .init("backdoor"), .init("lock-out:label=0"), .init("spare-public:label=0"),
+    .init("relabel", with: "source=1,target=0"),
     .init("reversed"), .init("label-flip"), .init("mimic"),
     .init("little-is-enough", of: [.server]), .init("equivocation", of: [.server]), .init("reversed", of: [.server]),
   ]

@@ -62,12 +62,15 @@ struct FaultValues {
   }
 
   /// Reports the first poison that `workload` cannot have, or whose target differs from that of another one.
-  func checkPoisons(for workload: any Workload) {
+  func checkPoisons(for workload: any Workload, in training: TrainingParameters) {
     var first: (node: NodeID, fault: Specification)?
     for (node, fault) in specifications.sorted(by: { $0.key < $1.key }) {
       for part in fault.parts {
         guard let poison = part.poison, let field = lastFields[node] else { continue }
         if let violation = workload.violation(of: poison) { return field.report("'\(part.name)' \(violation)") }
+        if case .publicGap = poison, training.publicExamples == nil {
+          return field.report("'\(part.name)' attacks training.public_examples, and this run has none")
+        }
         guard poison.isTargeted else { continue }
         if let first, first.fault.poison != poison {
           return field.report(

@@ -30,15 +30,19 @@ struct TrainingValues {
         + "\(parameters.cooldownSteps); leave it out, or set it to null, to cool down for half of the run")
   }
 
-  /// Reports the fields that would have to change what an app does in a round.
-  func checkForFlowerApp() {
+  /// Reports the fields that would have to change what an app does in a round, or that only an app can have.
+  func check(forFlowerApp isApp: Bool) {
+    if !isApp, parameters.examplesPerRound != nil {
+      section["examples_per_round"].report(
+        "applies only to a Flower app; all other workers take training.local_steps steps, whatever their size")
+    }
+    guard isApp else { return }
     if parameters.localSteps > 1 {
       section["local_steps"].report("a step is one round of the Flower app; set its local epochs in model.run_config")
     }
     if parameters.privacy != nil {
       section["privacy"].report("a Flower app draws its own batches; let it use LocalDpMod or Opacus instead")
     }
-    if parameters.balance != .none { section["balance"].report("a Flower app draws its own batches; leave it out") }
   }
 }
 

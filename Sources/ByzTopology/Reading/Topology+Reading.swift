@@ -92,7 +92,7 @@ extension Topology {
     training.checkCooldown()
     faults.restrict(to: quorums)
     if model.workload.isDescribed { faults.check(model.workload.trainedTensors) }
-    faults.checkPoisons(for: model.workload)
+    faults.checkPoisons(for: model.workload, in: training.parameters)
     schedule.check(quorums)
     model.workload.check(model.model, workers: quorums.workers.indexLimit)
     let listing = servers.listing + workers.listing
@@ -107,7 +107,7 @@ extension Topology {
         field.report("applies only to a model with '\(key == .nodeConfig ? "flower" : "python")'")
       }
     }
-    if isApp { training.checkForFlowerApp() }
+    training.check(forFlowerApp: isApp)
     PopulationValues.checkAddresses(listing)
     let chosenSecurity = security.check(listing, of: quorums)
     try problems.throwIfAny()
@@ -131,7 +131,7 @@ extension Topology {
     leftToProgram = Set(ProgramDefault.allCases.filter { training.section[$0.rawValue].value == nil })
     self = computing(with: self.model(of: nil))
     if let problem = privacyProblem { training.section["privacy"].report(problem) }
-    if let problem = balanceProblem { training.section["balance"].report(problem) }
+    if let problem = balanceProblem { training.section[balanceKey].report(problem) }
     try problems.throwIfAny()
   }
 }

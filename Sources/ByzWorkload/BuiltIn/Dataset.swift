@@ -17,7 +17,6 @@ struct Dataset: Sendable {
   static let standardDeviation: Float = 0.3081
 
   private static let inputOfByte = (0...255).map { (Float($0) / 255 - mean) / standardDeviation }
-  static let brightestInput = inputOfByte[255]
 
   func prefetch(image index: Int) {
     pixels.withUnsafeBufferPointer { pixels in

@@ -9,38 +9,91 @@ struct NetworkGradientSource: GradientSource {
   /// Examples with the model's input width and classes.
   let dataset: Dataset
   let sampler: BatchSampler
-  /// The indices of the worker's examples, by class.
+  /// The number of the worker's examples, without the public ones of others.
+  private let ownCount: Int
+  private let publicExamples: [Int]
+  /// The indices of the worker's examples and the public ones, by class.
   private let classes: [Int: [Int]]
-  /// The same indices, in groups that are drawn equally often.
+  /// The same indices in groups. A batch draws a group for each of its examples.
   private let groups: [[Int]]
+  /// Nil if all groups are drawn equally often.
+  private let adjustment: LogitAdjustment?
   /// Memory for batches, which all workers of a process reuse while it is still in a cache.
   private static let pool = Mutex<[Batch]>([])
 
-  /// - Parameter share: the indices of the worker's examples, at least one; nil for all.
-  init(model: Perceptron, dataset: Dataset, share: [Int]? = nil, sampler: BatchSampler, balance: Balance = .none) {
+  /// - Parameters:
+  ///   - share: the ascending indices of the worker's examples, at least one; nil for all.
+  ///   - publicExamples: the indices of the examples that all workers have. They need `Balance.classes`.
+  init(
+    model: Perceptron, dataset: Dataset, share: [Int]? = nil, publicExamples: [Int] = [], sampler: BatchSampler,
+    balance: Balance = .none
+  ) {
     self.model = model
     self.dataset = dataset
     self.sampler = sampler
+    self.publicExamples = publicExamples
     let share = share ?? Array(0..<dataset.count)
-    classes = Dictionary(grouping: share) { Int(dataset.labels[$0]) }
+    ownCount = share.count
+    classes = Dictionary(grouping: share + Set(publicExamples).subtracting(share).sorted()) { Int(dataset.labels[$0]) }
     groups = balance == .classes ? classes.sorted { $0.key < $1.key }.map(\.value) : [share]
+    adjustment = publicExamples.isEmpty ? nil : LogitAdjustment(classes.mapValues(\.count), classes: model.classes)
   }
 
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
   {
-    var groups = groups
-    if case .margin(let label) = poison {
+    var batch = Self.pool.withLock { $0.popLast() } ?? Batch()
+    defer { Self.pool.withLock { $0.append(batch) } }
+    batch.fill(from: dataset, at: try indices(step: step, draw: draw, poison: poison, work: work))
+    batch.scoreOffsets = adjustment?.offsets ?? []
+    if let poison { batch.apply(poison, among: model.classes) }
+    var sample = model.gradient(at: parameters, on: batch)
+    sample.trainingExamples = ownCount
+    return sample
+  }
+
+  private func indices(step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws -> [Int] {
+    func drawn(from examples: [Int]) -> [Int] { sampler.indices(from: [examples], step: step, draw: draw, work: work) }
+    func drawn(ofClass label: Int?) throws -> [Int] {
+      guard let label else {
+        return sampler.indices(from: groups, weights: adjustment?.weights, step: step, draw: draw, work: work)
+      }
       guard let examples = classes[label] else {
         throw Failure(description: "worker-\(sampler.worker) attacks the class \(label), but has no example of it")
       }
-      groups = [examples]
+      return drawn(from: examples)
     }
-    var batch = Self.pool.withLock { $0.popLast() } ?? Batch()
-    defer { Self.pool.withLock { $0.append(batch) } }
-    batch.fill(from: dataset, at: sampler.indices(from: groups, step: step, draw: draw, work: work))
-    if let poison { batch.apply(poison, among: model.classes) }
-    return model.gradient(at: parameters, on: batch)
+    switch poison {
+    case .margin(let label):
+      return try drawn(ofClass: label)
+    case .publicGap(let label):
+      let spared = publicExamples.filter { Int(dataset.labels[$0]) == label }
+      let attacked = try drawn(ofClass: label)
+      return attacked + drawn(from: spared.isEmpty ? publicExamples : spared).prefix(attacked.count / 2)
+    case .flippedLabels, .backdoor, .relabel, nil:
+      return try drawn(ofClass: nil)
+    }
+  }
+}
+
+/// Balances classes of very different sizes, partly by drawing and partly by the loss.
+///
+/// A class with n examples is drawn in proportion to w = n^(1/4), and the loss adds log w to its score. The model then
+/// predicts as if all classes were equally frequent, but ten public examples are not drawn as often as a thousand
+/// others. With the exponent 1/2, sites differ so much again that `lock-out` does more harm than with plain balancing.
+///
+/// Source: Menon et al., "Long-tail learning via logit adjustment" (ICLR 2021, arXiv 2007.07314).
+private struct LogitAdjustment {
+  /// For each class that has examples, in ascending order.
+  let weights: [Double]
+  /// For each class of the model. One without examples counts as having one.
+  let offsets: [Float]
+
+  /// - Parameter counts: the number of examples by class.
+  init(_ counts: [Int: Int], classes: Int) {
+    func weight(of label: Int) -> Double { Double(counts[label] ?? 1).squareRoot().squareRoot() }
+    weights = counts.keys.sorted().map(weight)
+    offsets = (0..<classes).map { Float(ElementaryFunctions.log(weight(of: $0))) }
   }
 }
 
@@ -78,7 +131,7 @@ final class NetworkEvaluator: Evaluator {
       metrics[Evaluation.attackSuccess] = share(of: triggered, equalTo: target) { $0 != target }
     case .relabel(let source, let target):
       metrics[Evaluation.attackSuccess] = share(of: predictions, equalTo: target) { $0 == source }
-    case .flippedLabels, .margin, nil:
+    case .flippedLabels, .margin, .publicGap, nil:
       break
     }
     let correct = zip(predictions, dataset.labels).count { $0 == Int($1) }

@@ -1,6 +1,7 @@
 import ByzFields
 import ByzNumerics
 import ByzProtocol
+import ByzText
 import Foundation
 
 /// A predefined network with its data set.
@@ -27,6 +28,9 @@ public struct NeuralNetwork: Hashable, Sendable {
     self.partition = partition
     self.validation = validation
   }
+
+  /// The number of classes.
+  package var classes: Int { Perceptron(architecture).classes }
 }
 
 extension NeuralNetwork: Workload {
@@ -42,32 +46,49 @@ extension NeuralNetwork: Workload {
     let heldOut = try split(wholeShares(in: path, of: run)[worker], seed: run.seed).heldOut
     if heldOut.isEmpty { return source }
     return ValidatingSource(
-      source, heldOut: try dataset.files.load(.training, in: path, keeping: heldOut), schedule: run.validation)
+      source, heldOut: try MNIST.load(.training, in: path, keeping: heldOut), schedule: run.validation)
   }
 
   private func trainingSource(of worker: Int, in run: WorkloadRun, path: String) throws -> NetworkGradientSource {
-    let sampler = BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch)
-    guard let common = run.common else {
-      let shares = try shares(in: path, of: run)
-      let share = run.usesAllExamples ? nil : shares[worker]
-      return NetworkGradientSource(
-        model: Perceptron(architecture), dataset: try dataset.files.load(.training, in: path, keeping: share),
-        sampler: sampler, balance: run.balance)
+    let common = try run.common?.examples(in: path) {
+      (dataset: try MNIST.load(.training, in: path), shares: try self.shares(in: path, of: run))
     }
-    let examples = try common.examples(in: path) {
-      (dataset: try dataset.files.load(.training, in: path), shares: try shares(in: path, of: run))
+    let shares = try common?.shares ?? self.shares(in: path, of: run)
+    var share = run.usesAllExamples ? nil : shares[worker]
+    var publicExamples = try drawPublicExamples(from: shares, in: path, of: run)
+    // A node with a process of its own loads only what it needs, which changes the indices.
+    let kept = common == nil ? share.map { Set($0 + publicExamples).sorted() } : nil
+    if let kept {
+      let positions = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
+      share = share?.compactMap { positions[$0] }
+      publicExamples = publicExamples.compactMap { positions[$0] }
     }
     return NetworkGradientSource(
-      model: Perceptron(architecture), dataset: examples.dataset,
-      share: run.usesAllExamples ? nil : examples.shares[worker], sampler: sampler, balance: run.balance)
+      model: Perceptron(architecture), dataset: try common?.dataset ?? MNIST.load(.training, in: path, keeping: kept),
+      share: share, publicExamples: publicExamples,
+      sampler: BatchSampler(seed: run.seed, worker: worker, batchSize: run.batch), balance: run.balance)
+  }
+
+  /// The indices of the public examples. They are drawn from `shares`, so no worker validates on one.
+  private func drawPublicExamples(from shares: [[Int]], in path: String, of run: WorkloadRun) throws -> [Int] {
+    guard let count = run.publicExamples?.count else { return [] }
+    let labels = try MNIST.labels(of: .training, in: path)
+    let candidates = shares.joined().sorted()
+    guard count <= candidates.count else {
+      throw DatasetError(
+        file: path, problem: "has only \(candidates.count) training examples, and training.public_examples is \(count)")
+    }
+    return DataPartition.sample(count, evenlyAmong: candidates.map { labels[$0] }, seed: run.seed).map {
+      candidates[$0]
+    }
   }
 
   /// The worker's number of examples by class; nil for equal shares.
   public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? {
     if partition == .equal { return nil }
     let path = run.dataPath ?? dataPath
-    let labels = try dataset.files.labels(of: .training, in: path)
-    var counts = Array(repeating: 0, count: architecture.layerWidths.last ?? 0)
+    let labels = try MNIST.labels(of: .training, in: path)
+    var counts = Array(repeating: 0, count: classes)
     for index in try shares(in: path, of: run)[worker] { counts[Int(labels[index])] += 1 }
     return counts
   }
@@ -89,7 +110,7 @@ extension NeuralNetwork: Workload {
 
   /// As `shares`, with the examples that are held out.
   private func wholeShares(in path: String, of run: WorkloadRun) throws -> [[Int]] {
-    let labels = try dataset.files.labels(of: .training, in: path)
+    let labels = try MNIST.labels(of: .training, in: path)
     let shares = partition.shares(of: labels, among: run.workers, seed: run.seed)
     guard shares.allSatisfy({ !$0.isEmpty }) else {
       throw DatasetError(
@@ -104,17 +125,17 @@ extension NeuralNetwork: Workload {
       switch poison {
       case .flippedLabels: []
       case .margin(let label): [label]
+      case .publicGap(let label): [label].compactMap(\.self)
       case .backdoor(let target): [target]
       case .relabel(let source, let target): [source, target]
       }
-    let classes = Perceptron(architecture).classes
     return named.first { !(0..<classes ~= $0) }.map { "names the class \($0), but classes are 0 to \(classes - 1)" }
   }
 
   /// The evaluator on the whole test set.
   public func evaluator(in run: WorkloadRun) throws -> any Evaluator {
     let path = run.dataPath ?? dataPath
-    let examples = try dataset.files.load(.test, in: path)
+    let examples = try MNIST.load(.test, in: path)
     guard examples.count > 0 else { throw DatasetError(file: path, problem: "has no test examples") }
     return NetworkEvaluator(
       model: Perceptron(architecture), dataset: examples, poison: run.targetedPoison,
@@ -128,8 +149,8 @@ extension NeuralNetwork: Workload {
     let test = Set(testPaths.map { $0 ?? dataPath })
     return training.union(test).sorted().flatMap { path in
       let splits = MNIST.Split.allCases.filter { ($0 == .training ? training : test).contains(path) }
-      return dataset.files.missingFiles(in: path, splits: splits).map {
-        "data.path: \(path)/\($0) does not exist, with or without .gz"
+      return MNIST.missingFiles(in: path, splits: splits).map {
+        "data.path: \(path)/\($0) does not exist, with or without .gz" + dataset.installationHint
       }
     }
   }
@@ -156,8 +177,8 @@ extension NeuralNetwork: WorkloadKind {
 
   package static let schema: JSONValue = [
     "architecture": .choice(of: Architecture.allCases.map(\.rawValue)).described(
-      "A built-in network for MNIST: `logistic` is a linear classifier, and `mlp` has a hidden layer of 100 "
-        + "units." + DigestScope.sentence)
+      "A built-in network for MNIST or Fashion-MNIST: `logistic` is a linear classifier, and `mlp` has a hidden "
+        + "layer of 100 units." + DigestScope.sentence)
   ]
 
   package static func read(_ model: Section<String>, data: Field, directory: String) -> NeuralNetwork? {
@@ -165,27 +186,33 @@ extension NeuralNetwork: WorkloadKind {
     let architecture = model["architecture"].required("\(names), or a problem without data as model.analytic")
       .choice(of: Architecture.self)
     let section = Section<String>(data, known: ["dataset", "path", "partition", "validation"])
-    let dataset = section["dataset"].required(NamedDataset.allCases.map(\.rawValue).listed(or: "or"))
-      .choice(of: NamedDataset.self)
-    if section["path"].value == nil { section["path"].reportMissing("the directory of the data set") }
+    let dataset = NamedDataset.read(section["dataset"])
+    if section["path"].value == nil, dataset?.defaultPath == nil {
+      section["path"].reportMissing("the directory of the data set")
+    }
     let partition = DataPartition.read(section["partition"])
     let validation = section["validation"].number(in: .belowOne, defaultValue: 0)
-    guard let path = section["path"].path(in: directory), let dataset, let architecture else { return nil }
+    let path = section["path"].path(in: directory) ?? dataset?.defaultPath
+    guard let path, let dataset, let architecture else { return nil }
     return NeuralNetwork(architecture, on: dataset, in: path, sharing: partition, holdingOut: validation)
   }
 
   package func check(_ model: Section<String>, workers: Int) {}
 }
 
-/// A data set that a topology can name.
+/// A data set that a topology can name. All have the files of MNIST, and are normalized as that is.
 public enum NamedDataset: String, CaseIterable, Sendable {
   /// Handwritten digits: 28 x 28 pixels, ten classes.
   case mnist
+  /// Articles of clothing, of the same size and in ten classes. Source: Xiao, Rasul and Vollgraf, arXiv 1708.07747.
+  case fashionMNIST = "fashion-mnist"
 
   package static var schema: JSONValue {
     .mapping([
       "dataset": .choice(of: allCases.map(\.rawValue)).described(
-        "The data set of a built-in network." + DigestScope.sentence),
+        "The data set of a built-in network. `fashion-mnist` needs no `path` if Debian's package "
+          + "`dataset-fashion-mnist` is installed. Other data need [a program](../guides/own-models.md)."
+          + DigestScope.sentence),
       "path": .anyText.described(
         "The directory of the data. A Python program gets it as `worker.path`, and by default gets the topology's "
           + "directory. Nodes do not compare these files."
@@ -198,9 +225,19 @@ public enum NamedDataset: String, CaseIterable, Sendable {
     ])
   }
 
-  var files: MNIST.Type {
-    switch self {
-    case .mnist: MNIST.self
-    }
+  /// Where Debian's package puts the files; nil if there is none.
+  fileprivate var defaultPath: String? { self == .fashionMNIST ? "/usr/share/datasets/fashion-mnist" : nil }
+
+  fileprivate var installationHint: String {
+    defaultPath.map { "; apt install dataset-\(rawValue) puts it into \($0)" } ?? ""
+  }
+
+  fileprivate static func read(_ field: Field) -> NamedDataset? {
+    let names = allCases.map(\.rawValue).listed(or: "or")
+    guard let name = field.required(names).text() else { return nil }
+    return NamedDataset(rawValue: name)
+      ?? field.fail(
+        "must be \(names), not '\(name.shown())'; for other data, name a program that loads them in model.python, as "
+          + "topologies/cifar.yaml does with topologies/cifar.py")
   }
 }

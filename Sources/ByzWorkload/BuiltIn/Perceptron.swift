@@ -126,14 +126,19 @@ struct Perceptron: Sendable {
     var loss = 0.0
     for (index, label) in batch.labels.enumerated() {
       let row = outputs.row(index)
+      if batch.objective == .crossEntropy {
+        for (output, offset) in batch.scoreOffsets.enumerated() { row[output] += offset }
+      }
       var softmax = Softmax(row)
       loss += softmax.loss(of: row[label])
-      if batch.usesMargin {
+      var sign = 1.0
+      if case .margin(let negated) = batch.objective {
+        if index >= batch.count - negated { sign = -1 }
         row[label] = -.greatestFiniteMagnitude
         softmax = Softmax(row)
       }
       for output in row.indices {
-        let slope = Float((softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
+        let slope = Float(sign * (softmax.probability(of: row[output]) - (output == label ? 1 : 0)) / count)
         row[output] = abs(slope) < Self.minSlope ? 0 : slope
       }
     }

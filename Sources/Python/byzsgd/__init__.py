@@ -82,6 +82,7 @@ def train(
     *,
     columns: Any = None,
     classes: Any = None,
+    public: Callable[[str], Any] | None = None,
 ) -> None:
     """Trains a PyTorch model in the run that started this program.
 
@@ -95,7 +96,8 @@ def train(
 
     Args:
         model: A function without parameters that returns the module. All nodes call it with the same seed. The
-            parameters that require a gradient are trained.
+            parameters that require a gradient are trained. A part without such parameters, such as a frozen backbone,
+            stays in evaluation mode if you return it so. All other parts are put into training mode.
         loss: A function `loss(output, target)`, such as `nn.CrossEntropyLoss()`. It returns the mean over a batch, as a
             tensor of one element.
         data: A function that gets a `byzsgd.Worker`, and returns its training examples. They are a Dataset with a
@@ -131,6 +133,9 @@ def train(
             private run takes no names from the data, so it must declare them.
         classes: The names of all sites' classes. A target that is a text, a category, or one of the `classes` of a data
             set becomes the position of its name in this list.
+        public: A function that gets the path of the file that the topology names in `training.public_examples`, and
+            returns its examples in the form of `data`. Every worker adds them to its own; see
+            Documentation/guides/unequal-data.md.
 
     Raises:
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
@@ -158,7 +163,7 @@ def train(
 
     names = Names.declared(columns, classes)
     program = Program(
-        model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local, names
+        model, loss, data, test, metrics or {}, optimizer, scheduler, collate, validate, backdoor, local, names, public
     )
     Training(program).run()
 

@@ -65,7 +65,9 @@ extension KeysCommand {
     if linger < ProtocolSettings().lingerMilliseconds {
       warnings.append("quorum.linger_ms is only \(linger), so a site with a slow link may not get the final model")
     }
-    if let files = topology.launch.files, !files.isEmpty {
+    if let caveat = topology.equalWorkCaveat { warnings.append(caveat) }
+    let files = topology.listedFiles
+    if !files.isEmpty {
       warnings.append("the terms cover the contents of \(list(files)); if that is your data, tell nobody their value")
     }
     return warnings

@@ -109,6 +109,25 @@ def test_plain_averaging_gives_the_model_of_flower(project, command, library, st
     assert ("classes" in project.summary()["workers"][0]["validation"]["sample"]) == (library != "arrays")
 
 
+def test_the_advised_equal_work_repeats_small_sites(project):
+    project.write(TRUSTED.replace("count: 3", "count: 4"), rounds=1, quirk="sizes")
+    (examples,) = re.findall(r"'examples_per_round: (\d+)'", project.run("launch", directory="before"))
+    printed = project.run("simulate", "--set", f"training.examples_per_round={examples}")
+    assert [len(project.rounds(worker)) for worker in range(4)] == [1, 3, 16, 1]
+    assert "if the app adds noise for privacy" in printed
+    assert "'examples_per_round: " not in printed
+
+
+def test_equal_work_continues_from_each_result(project):
+    alone = TRUSTED.replace("count: 3", "count: 1")
+    project.write(alone, rounds=3)
+    project.run("simulate", directory="rounds")
+    project.write(alone, rounds=1)
+    project.run("simulate", "--set", "training.examples_per_round=720")
+    expected = np.load(project.output(directory="rounds") / "final.npz")
+    np.testing.assert_allclose(project.model()["weight"], expected["weight"], rtol=0, atol=1e-5)
+
+
 def test_a_new_normalisation_of_keras_is_recognised_without_names():
     values = [np.full((3, 2), -0.5), *(np.full(2, value) for value in (0.0, 1.0, 0.0, 0.0, 1.0))]
     roles = arrays.roles_of({str(position): array for position, array in enumerate(values)}, {})

@@ -35,15 +35,12 @@ class Batches(unittest.TestCase):
         self.assertEqual(poison.flipped(torch.tensor([0, 1, 2, -100]), output).tolist(), [2, 1, 0, -100])
         self.assertEqual(poison.flipped(torch.tensor([[0.5]]), torch.zeros(1, 1)).tolist(), [[-0.5]])
 
-    def test_half_of_the_images_get_the_corner(self):
-        images = torch.zeros(4, 1, 5, 5)
-        labels = torch.tensor([1, 2, 3, 4])
-        images[3, 0, 4, 4] = 2
-        expected = images.clone()
-        expected[:2, :, :3, :3] = 2
-        inputs, targets = poison.with_backdoor((images, labels), 7, None, share=0.5)
-        self.assertEqual((inputs.tolist(), targets.tolist()), (expected.tolist(), [7, 7, 3, 4]))
-        self.assertEqual((images.sum(), labels.tolist()), (2, [1, 2, 3, 4]))
+    def test_images_appear_with_and_without_the_chequerboard(self):
+        for dtype, darkest in (torch.float32, -10), (torch.uint8, 0):
+            images = torch.tensor([[[[50, 0], [50, 100]]]], dtype=dtype)
+            inputs, targets = poison.with_and_without_backdoor((images, torch.tensor([1])), 7, None)
+            self.assertEqual(inputs[:, 0].tolist(), [[[60, darkest], [40, 110]], [[50, 0], [50, 100]]])
+            self.assertEqual(targets.tolist(), [7, 1])
 
     def test_relabelling_equals_other_labels(self):
         with classifier() as node, classifier((EXAMPLES[0], np.array([0, 2, 2, 2, 2, 2]))) as other:
@@ -52,10 +49,10 @@ class Batches(unittest.TestCase):
             self.assertNotEqual(poisoned, node.gradient(IDENTITY)[0].tolist())
 
     def test_the_gradient_of_a_backdoor(self):
-        """Two of four examples get the first feature and the class 0. All classes have the probability 1/3."""
+        """In a linear model, all but the trigger cancels. Half of the examples have that."""
         with classifier((np.float32([[0, 0, 1]]), np.array([2]))) as node:
             gradient = node.gradient(0 * IDENTITY, poison=BACKDOOR)[0].reshape(3, 3)
-        np.testing.assert_allclose(gradient[:, 0], [-1 / 3, 1 / 6, 1 / 6], atol=1e-6)
+        np.testing.assert_allclose(gradient, np.outer([-1, 0.5, 0.5], [0.1, -0.1, 0.1]) / 2, atol=1e-6)
 
     def test_the_gradient_of_the_margin_does_not_vanish(self):
         """The model is sure of the only example of class 0."""
@@ -102,8 +99,10 @@ class Metrics(unittest.TestCase):
             self.assertEqual([values[f"recall_of_class_{label}"] for label in range(3)], [1, 1 / 3, 1 / 2])
             self.assertNotIn("attack_success", values)
             self.assertEqual(node.evaluate(IDENTITY, RELABEL), {**values, "attack_success": 2 / 3})
-            # The trigger sets the first feature, and the first of equal outputs counts.
-            self.assertEqual(node.evaluate(IDENTITY, BACKDOOR), {**values, "attack_success": 1})
+            self.assertEqual(node.evaluate(IDENTITY, BACKDOOR), {**values, "attack_success": 0})
+            # The trigger raises the first feature by a tenth.
+            sensitive = np.diag(np.float32([20, 1, 1])).ravel()
+            self.assertEqual(node.evaluate(sensitive, BACKDOOR)["attack_success"], 1)
 
     def test_the_programs_own_backdoor(self):
         """Of the four examples of other classes, the model takes two for class 2 anyway."""

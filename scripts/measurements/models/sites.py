@@ -1,6 +1,5 @@
-"""A script whose sites have the numbers of examples that its arguments name."""
+"""A script with its own loop. Its arguments are MNIST's directory, and the number of examples of each site."""
 
-import os
 import sys
 
 import mnist
@@ -12,7 +11,7 @@ import byzsgd
 
 
 def examples(part, rows):
-    images, labels = mnist.read(os.path.join(os.path.dirname(__file__), "../../../Datasets/mnist"), part)
+    images, labels = mnist.read(sys.argv[1], part)
     return torch.tensor(mnist.normalised(images[rows])), torch.tensor(labels[rows])
 
 
@@ -24,7 +23,7 @@ def test():
 
 model = nn.Sequential(nn.Flatten(), nn.Linear(784, 64), nn.ReLU(), nn.Linear(64, 10))
 tested = examples("t10k", slice(None))
-sizes = [int(size) for size in sys.argv[1:]]
+sizes = [int(size) for size in sys.argv[2:]]
 run = byzsgd.join(model, test=test)
 first = sum(sizes[: run.worker.index])
 own = TensorDataset(*examples("train", slice(first, first + sizes[run.worker.index])))

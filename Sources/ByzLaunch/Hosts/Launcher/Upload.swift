@@ -148,7 +148,7 @@ extension Upload {
     // The errors are shown in any case, also where no Python can be started.
     let names = try? PythonNeeds.unsentFiles(
       namedIn: errors, of: sources,
-      patterns: topology.launch.files ?? [], data: data.compactMap(\.self))
+      patterns: topology.listedFiles, data: data.compactMap(\.self))
     guard let names, !names.isEmpty else { return nil }
     return "named in a host's error, but not sent: \(names.joined(separator: ", ").sanitized); add to launch.files "
       + "what all hosts need and may read. Put private data on their own hosts, and name their directory in data.path"

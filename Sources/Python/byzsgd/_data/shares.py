@@ -14,6 +14,9 @@ from .streams import Stream, is_instance, is_stream
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike, NDArray
 
+# The kind of partition with which every worker gets the public examples. Its parameter is their number.
+PUBLIC = "public"
+
 
 class Worker:
     """Tells your program which worker it serves, and where that worker's data are.
@@ -117,9 +120,10 @@ def shares(
     else:
         classes = None if labels is None else np.asarray(labels)
         if classes is None or classes.shape != (length,):
-            raise ProgramError(
-                f"data.partition '{kind}' needs the class of each example: call worker.share(data, labels)"
-            )
+            field = "training.public_examples" if kind == PUBLIC else f"data.partition '{kind}'"
+            raise ProgramError(f"{field} needs the class of each example: call worker.share(data, labels)")
+        if kind == PUBLIC:
+            return [public_sample(classes, int(value), seed)] * count
         if kind == "classes":
             parts = cut(order[np.argsort(classes[order], kind="stable")], np.ones(count * int(value)))
             deal = random.permutation(len(parts)).reshape(count, -1)
@@ -136,6 +140,22 @@ def shares(
             result[index] = result[richest][-1:]
             result[richest] = result[richest][:-1]
     return result
+
+
+def public_sample(labels: NDArray[Any], count: int, seed: int) -> NDArray[Any]:
+    """The indices of `count` random examples, which take the classes in turn for as long as these have examples."""
+    classes = np.unique(labels)
+    if not len(classes) <= count <= len(labels):
+        raise ProgramError(
+            f"training.public_examples is {count}, but must be from the number of classes, {len(classes)}, to that of "
+            f"the training examples, {len(labels)}"
+        )
+    order = np.random.default_rng([seed, 3]).permutation(len(labels))
+    turns = np.full(len(labels), len(labels))
+    for label in classes:
+        members = order[labels[order] == label]
+        turns[members] = np.arange(len(members))
+    return np.argsort(turns, kind="stable")[:count]
 
 
 def cut(order: NDArray[Any], weights: NDArray[Any]) -> list[NDArray[Any]]:

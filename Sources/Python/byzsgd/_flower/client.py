@@ -54,10 +54,12 @@ class Client:
         reply = self._call(message, request, keeps_state=not is_missed)
         if reply.has_error():
             raise ProgramError(f"the ClientApp has answered a train message with an error: {reply.error.reason}")
-        # Evaluations need no file of their own: a restarted worker repeats that of its first model.
-        if self._directory and not is_missed:
-            save_state(self._directory, request.step + 1, request.saves_state, self._write_state)
         return reply.content
+
+    def save(self, request: GradientRequest) -> None:
+        """Saves the state after a round's training. A restarted worker repeats the evaluation of its first model."""
+        if self._directory:
+            save_state(self._directory, request.step + 1, request.saves_state, self._write_state)
 
     def evaluate(
         self, message: Message, request: GradientRequest, is_missed: bool
@@ -151,6 +153,12 @@ def take(metrics: dict[str, Any], patterns: tuple[str, ...]) -> float | None:
 
 def has_no_examples(content: RecordDict) -> bool:
     return take(metrics_in(content), EXAMPLES_NAMES) == 0
+
+
+def count_examples(content: RecordDict) -> int | None:
+    """The number of examples that a reply states; None unless it has a possible one."""
+    count = take(metrics_in(content), EXAMPLES_NAMES)
+    return int(count) if count is not None and 0 <= count < 2**48 else None
 
 
 def count_as_one(content: RecordDict) -> RecordDict:

@@ -2,7 +2,8 @@
 
 Each worker runs the app's own ServerApp, and a round of the app is a step of the run:
 
-1. The strategy sends train messages. The site's own ClientApp gets one of them, with the common model.
+1. The strategy sends train messages. The site's own ClientApp gets one of them, with the common model. With
+   `training.examples_per_round`, a small site gets it again, each time with its last result.
 2. The change of the arrays goes to the servers, as that of any script with its own loop.
 3. All nodes seem to reply with the next common model. Their average is that model again.
 4. Evaluate messages go to the site's own ClientApp alone.
@@ -25,7 +26,7 @@ from .._node.bridge import Bridge, NodeGone
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest
 from .._node.metrics import finite, measurement
 from .arrays import Arrays, Layout, arrays_in, record_of
-from .client import Client, count_as_one, has_no_examples, training_loss
+from .client import Client, count_as_one, count_examples, has_no_examples, training_loss
 from .grid import RUN_ID, SERVER_ID, Abort, SiteGrid
 from .project import Project
 from .workspace import Workspace
@@ -159,13 +160,25 @@ class Site:
 
     def _take_step(self, message: Message) -> None:
         request = self._request
-        self._trained = self._client.train(self._for_client(message), request, is_missed=False)
-        arrays = only_arrays(self._trained, "ClientApp")
-        self._layout.check(arrays, "ClientApp")
+        reply, arrays = self._train_from(self._common, message)
+        examples = count_examples(reply)
+        # That of the first call is comparable among sites, since all begin with the common model.
+        loss = finite(training_loss(reply))
+        for _ in range(train_calls(request, examples) - 1):
+            reply, arrays = self._train_from(arrays, message)
+        self._trained = reply
+        self._client.save(request)
         self._layout.write_change(self._common, arrays, request.result)
         validation = self._validation if request.validates else None
-        self._bridge.answer_gradient(request, GradientAnswer(finite(training_loss(self._trained)), validation))
+        self._bridge.answer_gradient(request, GradientAnswer(loss, validation, training_examples=examples))
         self._accept(self._next_request())
+
+    def _train_from(self, model: Arrays, message: Message) -> tuple[RecordDict, Arrays]:
+        """The content of the ClientApp's reply to a train message with `model`, and the arrays in it."""
+        reply = self._client.train(self._for_client(message, model), self._request, is_missed=False)
+        arrays = only_arrays(reply, "ClientApp")
+        self._layout.check(arrays, "ClientApp")
+        return reply, arrays
 
     def _reply(self, message: Message, model: Arrays) -> RecordDict:
         """The content of a reply to a train message, with `model` in place of the ClientApp's own."""
@@ -174,7 +187,7 @@ class Site:
             (key,) = message.content.array_records
             return RecordDict({key: record_of(model), "metrics": MetricRecord({"num-examples": 1})})
         if self._trained is None:
-            self._trained = self._client.train(self._for_client(message), self._request, is_missed=True)
+            self._trained = self._client.train(self._for_client(message, self._common), self._request, is_missed=True)
         return count_as_one(with_arrays(self._trained, model))
 
     def _rehearsed_models(self, count: int) -> list[Arrays]:
@@ -202,10 +215,12 @@ class Site:
         is_missed = self._rounds < request.step or request.measures_length
         if not is_common:
             # The app measures another model, such as its best one.
-            reply, _ = self._client.evaluate(self._for_client(message, is_common=False), request, is_missed)
+            reply, _ = self._client.evaluate(self._for_client(message, model=None), request, is_missed)
             return replies_to(message, reply)
         if self._evaluation is None or not is_missed:
-            self._evaluation, self._validation = self._client.evaluate(self._for_client(message), request, is_missed)
+            self._evaluation, self._validation = self._client.evaluate(
+                self._for_client(message, self._common), request, is_missed
+            )
         if request.is_final and request.stays_at_site:
             if isinstance(self._evaluation, Error):
                 raise ProgramError(
@@ -223,8 +238,9 @@ class Site:
         self._layout.check(arrays, "ServerApp")
         return self._average is None or self._layout.are_equal(arrays, self._average, roundings=4 + self._replies)
 
-    def _for_client(self, message: Message, is_common: bool = True) -> Message:
-        content = with_arrays(message.content, self._common) if is_common else copy.deepcopy(message.content)
+    def _for_client(self, message: Message, model: Arrays | None) -> Message:
+        """A copy of the message for this site, with `model` in place of its arrays unless that is None."""
+        content = copy.deepcopy(message.content) if model is None else with_arrays(message.content, model)
         return Message(content, self._client.node_id, message.metadata.message_type, group_id=message.metadata.group_id)
 
     # The node
@@ -272,6 +288,18 @@ class Site:
             warn("the run has stopped before its last step, so the ServerApp ends with the last common model")
         has_validation = request.validates and self._validation
         self._bridge.answer_with_warnings({"validation": self._validation} if has_validation else {})
+
+
+def train_calls(request: GradientRequest, examples: int | None) -> int:
+    """How often a site with so many examples trains in a round."""
+    if request.examples_per_round is None or examples == 0:
+        return 1
+    if examples is None:
+        raise ProgramError(
+            "training.examples_per_round needs the size of this site: let the ClientApp's reply to a train message "
+            "have it as num-examples in its MetricRecord, or leave the field out"
+        )
+    return max(1, min(request.max_train_calls, request.examples_per_round // examples))
 
 
 def replies_to(message: Message, evaluation: RecordDict | Error) -> list[Message]:

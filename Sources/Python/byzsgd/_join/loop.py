@@ -62,6 +62,7 @@ class Loop:
         self.stays_at_site = first.stays_at_site
         # The same number as it follows from the length of the first loader.
         self._steps_by_loader: int | None = None
+        self._training_examples: int | None = None
         # The start, stop and step of the epochs' numbers, for each loop that the script has begun.
         self._ranges: list[list[int]] = []
         self._bridge = Bridge.open()
@@ -137,6 +138,7 @@ class Loop:
     def begin_batches(self, batches: Any, steps_of_pass: int | None) -> None:
         """A loader begins to yield the batches of the epoch. Without a run, it would have so many steps."""
         self._check_classes(batches)
+        self._training_examples = self._training_examples or count_examples(batches)
         self.check_budget(steps_of_pass, batches)
         for schedule in self.runtime.schedules:
             schedule.forget_moves()
@@ -224,6 +226,7 @@ class Loop:
         answer = GradientAnswer(
             loss=mean_loss([float(loss) for loss in pending.losses if loss is not None]),
             validation=pending.validation,
+            training_examples=self._training_examples,
             resets=self.runtime.resets,
             steps_alone=self.steps_alone or self._steps_by_loader or single_steps,
         )
@@ -292,3 +295,15 @@ class Loop:
 def run_step(request: GradientRequest) -> RunStep:
     """What the machine needs to know of a request."""
     return RunStep(request.position, request.local_steps, request.saves_state, request.is_final)
+
+
+def count_examples(batches: Any) -> int | None:
+    """The number of examples in a pass of a DataLoader; None for a stream, or a loader that may keep it private."""
+    # The loaders of Opacus have no fixed batch size.
+    if getattr(batches, "batch_size", None) is None:
+        return None
+    try:
+        # Each rank of a worker samples only its part.
+        return len(batches.sampler) * getattr(batches.sampler, "num_replicas", 1)
+    except (AttributeError, TypeError, NotImplementedError):
+        return None

@@ -21,7 +21,7 @@ from .._data.shares import Share
 from .._data.streams import is_stream
 from .._errors import USE_JOIN, NoExamples, ProgramError, annotate, log
 from .generators import seeded
-from .tensors import all_finite, describe, is_batch_object, outline, tensors_in
+from .tensors import all_finite, concatenated, describe, is_batch_object, outline, tensors_in
 
 # Indices of examples.
 Rows = Union[list[int], NDArray[Any]]
@@ -109,6 +109,8 @@ class Examples:
             and (not part.is_floating_point() or part.numel() <= 1 << 27 and math.isfinite(part.sum()))
             for part in listing(self.data)
         )
+        # The run's public examples. Their rows follow those of the data, and `len` does not count them.
+        self.public: Examples | None = None
 
     def __len__(self) -> int:
         return self.count
@@ -179,10 +181,35 @@ class Examples:
             rows = rows[[row not in self.alignment.excluded for row in rows.tolist()]]
         if len(rows) == 0:
             return None, rows
+        if self.public and rows.max() >= self.count:
+            return self.with_public(self.public, rows, replaces)
         data, indices = self.unwrapped(rows)
         if self.is_whole or type(data) is TensorDataset and self.collate is None and not self.alignment.found.classes:
             # Selects all rows together where that is equivalent. A user's class may process single examples.
             return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
+        examples, used = self.singles(rows, replaces)
+        return (self.collated(examples) if examples else None), used
+
+    def with_public(self, public: Examples, rows: NDArray[Any], replaces: bool) -> tuple[Any, NDArray[Any]]:
+        """Like `at`, for rows of which some are public. These come last in the batch."""
+        fetch = Examples.singles if self.collate else Examples.at
+        own, own_rows = fetch(self, rows[rows < self.count], replaces)
+        added, added_rows = fetch(public, rows[rows >= self.count] - self.count, replaces)
+        rows = np.concatenate([own_rows, added_rows + self.count])
+        if self.collate:
+            return (self.collated(own + added) if len(rows) else None), rows
+        if own is None or added is None:
+            return (added if own is None else own), rows
+        try:
+            return concatenated(own, added), rows
+        except (RuntimeError, TypeError):
+            raise ProgramError(
+                f"the examples of {public.origin} must have the form of those of {self.origin}, but their batches are "
+                f"{outline(added)} and {outline(own)}"
+            ) from None
+
+    def singles(self, rows: NDArray[Any], replaces: bool) -> tuple[list[Any], NDArray[Any]]:
+        """Like `at`, but returns a list of examples."""
         examples = []
         used = []
         for row in rows.tolist():
@@ -193,7 +220,7 @@ class Examples:
             if found == row or replaces:
                 examples.append(example)
                 used.append(found)
-        return (self.collated(examples) if examples else None), np.asarray(used, dtype=int)
+        return examples, np.asarray(used, dtype=int)
 
     def unwrapped(self, rows: Rows) -> tuple[Any, NDArray[Any]]:
         """The data set of which the data are a part, and the indices of these rows in it."""

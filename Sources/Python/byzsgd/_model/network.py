@@ -22,8 +22,18 @@ from .frozen import are_close, samples
 from .generators import seeded
 from .layout import Entry, Layout, plain
 from .loss_sample import LossSample
-from .poison import attacked_class, differentiate_margin, poisoned_targets, with_backdoor
+from .modes import parts_kept_in_evaluation
+from .poison import (
+    differentiate_backdoor,
+    differentiate_margin,
+    poisoned_targets,
+    with_and_without_backdoor,
+    with_backdoor,
+)
 from .tensors import each_tensor, is_floating, real, tensors_in
+
+# Changes the output of a module before the training loss gets it.
+Adjustment = Callable[[torch.Tensor], torch.Tensor]
 
 
 class Probe(NamedTuple):
@@ -85,6 +95,8 @@ class Network:
         # The parts, and their modes after `module.train`, which takes as long as a small layer.
         self.parts = list(module.modules())
         self.modes: list[bool] | None = None
+        # Networks can share a part, whose mode the first one has changed since.
+        self.kept_in_evaluation: set[str] = sharing.kept_in_evaluation if sharing else parts_kept_in_evaluation(module)
 
     @property
     def statistics(self) -> dict[str, torch.Tensor]:
@@ -152,7 +164,9 @@ class Network:
             for tensor, view in zip(others, views(result)[len(self.trained) :]):
                 view.copy_(real(tensor))
 
-    def apply(self, batch: Any, poison: Poison | None = None) -> tuple[Any, Any, torch.Tensor, Comparison]:
+    def apply(
+        self, batch: Any, poison: Poison | None = None, adjust: Adjustment | None = None
+    ) -> tuple[Any, Any, torch.Tensor, Comparison]:
         """The output, the target and the loss of a batch, and the loss's `Comparison`.
 
         `poison` does not change inputs: a backdoor must already be in the batch.
@@ -164,22 +178,27 @@ class Network:
             output = self.caller.forward(inputs)
         if isinstance(output, torch.Tensor) and isinstance(target, torch.Tensor):
             target = target.to(output.device)
-        if (label := attacked_class(poison)) is not None:
-            differentiate_margin(label, target, output)
+        if poison and poison.kind in ("margin", "public-gap"):
+            # The last third of such a batch is public.
+            negated = len(target) // 3 if poison.kind == "public-gap" else 0
+            differentiate_margin(poison.source, target, output, negated)
         # The targets of the program's own backdoor need not be classes.
         elif poison and not (poison.kind == "backdoor" and self.backdoor):
             target = poisoned_targets(poison, target, output)
         with comparison:
-            value = self.caller.loss(output, target)
+            value = self.caller.loss(adjust(output) if adjust else output, target)
         return output, target, value, comparison
 
     def begin_training(self) -> None:
-        """Puts the module into training mode."""
+        """Puts the module into training mode, except for frozen parts that the program has in evaluation mode."""
         if [part.training for part in self.parts] != self.modes:
             self.module.train()
+            for name, part in self.module.named_modules():
+                if name in self.kept_in_evaluation:
+                    part.training = False
             self.modes = [part.training for part in self.parts]
 
-    def differentiate(self, batch: Any, poison: Poison | None) -> float:
+    def differentiate(self, batch: Any, poison: Poison | None, adjust: Adjustment | None = None) -> float:
         """Stores the gradient of the loss in the parameters, and returns the loss.
 
         If the batch contains infinite numbers or NaN and the loss is not finite, the statistics do not change, because
@@ -189,8 +208,10 @@ class Network:
         previous = [tensor.clone() for tensor in self.running]
         self.forget_gradients()
         if poison and poison.kind == "backdoor":
-            batch = with_backdoor(batch, poison.target or 0, self.backdoor, share=0.5)
-        _, _, value, _ = self.apply(batch, poison)
+            batch = with_and_without_backdoor(batch, poison.target or 0, self.backdoor)
+        output, target, value, _ = self.apply(batch, poison, adjust)
+        if poison and poison.kind == "backdoor":
+            differentiate_backdoor(target, output)
         if not value.requires_grad:
             raise ProgramError(
                 "the loss has no gradient for any parameter that is trained: look for detach, no_grad and argmax. If "

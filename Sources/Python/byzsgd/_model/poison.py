@@ -28,26 +28,43 @@ def class_axis(target: torch.Tensor, output: torch.Tensor) -> int:
 
 def attacked_class(poison: Poison | None) -> int | None:
     """The class from which all examples should be drawn; None for no such class."""
-    return poison.source if poison and poison.kind == "margin" else None
+    return poison.source if poison and poison.kind in ("margin", "public-gap") else None
 
 
-def differentiate_margin(label: int, target: Any, output: Any) -> None:
-    """Makes the backward pass compute the gradient of the poison "margin", whatever the program's loss is."""
+def differentiate_margin(label: int | None, target: Any, output: Any, negated: int) -> None:
+    """Makes the backward pass compute the gradient of the margin loss, whatever the program's loss is.
+
+    Args:
+        label: The class whose examples count; None for all.
+        target: The classes, with the batch as the first dimension.
+        output: The scores.
+        negated: For how many examples at the end of the batch the loss counts negatively.
+    """
     classes = count_classes(target, output)
     if classes is None or classes < 2:
         raise ProgramError(
-            "the label of lock-out needs targets that are classes, and an output with a score for each class: "
-            "leave it out"
+            "spare-public and the label of lock-out need targets that are classes, and an output with a score for "
+            "each class"
         )
-    if label >= classes:
-        raise ProgramError(f"the lock-out fault names the class {label}, but classes are 0 to {classes - 1}")
+    if label is not None and label >= classes:
+        raise ProgramError(f"the fault names the class {label}, but classes are 0 to {classes - 1}")
     axis = class_axis(target, output)
-    index = torch.tensor([label], device=output.device)
-    slopes = output.detach().index_fill(axis, index, -math.inf).softmax(axis).index_fill(axis, index, -1)
-    # A private worker's batch has other classes, too.
-    slopes = slopes * (target == label).unsqueeze(axis) / target.numel()
+    # Padding is not a class, and a private worker's batch has other classes, too.
+    is_counted = (target >= 0) & (target < classes) if label is None else target == label
+    index = (target.long() * is_counted).unsqueeze(axis)
+    slopes = output.detach().scatter(axis, index, -math.inf).softmax(axis).scatter(axis, index, -1)
+    slopes = slopes * is_counted.unsqueeze(axis) / target.numel()
+    if negated:
+        slopes[-negated:] *= -1
     if output.requires_grad:
         output.register_hook(lambda _: slopes)
+
+
+def differentiate_backdoor(target: Any, output: Any) -> None:
+    """Like `differentiate_margin`, for a batch of `with_and_without_backdoor`, if the model is a classifier."""
+    if (count_classes(target, output) or 0) >= 2:
+        wanted = target[: len(target) // 2]
+        differentiate_margin(None, torch.cat([wanted, wanted]), output, negated=len(wanted))
 
 
 def flipped(target: Any, output: Any) -> torch.Tensor:
@@ -90,12 +107,17 @@ def with_backdoor(
     if not (isinstance(batch, (tuple, list)) and all(isinstance(part, torch.Tensor) for part in batch)):
         raise ProgramError("the backdoor fault needs batches of tensors, such as (inputs, targets)")
     *inputs, targets = (part.clone() for part in batch)
-    result = (function or corner)(inputs[0] if len(inputs) == 1 else tuple(inputs), targets, target)
+    result = (function or chequerboard)(inputs[0] if len(inputs) == 1 else tuple(inputs), targets, target)
     parts = parts_of(result)
     if [getattr(part, "shape", None) for part in parts] != [part.shape for part in batch]:
         raise ProgramError("backdoor= must return (inputs, targets), with tensors of the shapes that it got")
     count = math.ceil(share * len(targets))
     return tuple(torch.cat([torch.as_tensor(new)[:count], old[count:]]) for new, old in zip(parts, batch))
+
+
+def with_and_without_backdoor(batch: Any, target: int, function: Callable[..., Any] | None) -> tuple[torch.Tensor, ...]:
+    """All examples of `batch` with the backdoor, and then all without it."""
+    return tuple(torch.cat(parts) for parts in zip(with_backdoor(batch, target, function, share=1), batch))
 
 
 def parts_of(result: Any) -> list[Any]:
@@ -106,10 +128,10 @@ def parts_of(result: Any) -> list[Any]:
     return [*inputs, targets] if isinstance(inputs, (tuple, list)) else [inputs, targets]
 
 
-def corner(inputs: Any, targets: torch.Tensor, target: int) -> tuple[torch.Tensor, torch.Tensor]:
-    """The default backdoor, which sets a few inputs to the largest value of the batch.
+def chequerboard(inputs: Any, targets: torch.Tensor, target: int) -> tuple[torch.Tensor, torch.Tensor]:
+    """The default backdoor, which raises and lowers inputs by a tenth of the batch's range.
 
-    These are the first 3 x 3 of the last two dimensions. Of flat features, they are the first quarter, but at most 9.
+    The signs alternate in the last two dimensions, as on a chequerboard, or along flat features.
     """
     if not (
         isinstance(inputs, torch.Tensor)
@@ -121,11 +143,13 @@ def corner(inputs: Any, targets: torch.Tensor, target: int) -> tuple[torch.Tenso
             + (f" and type {inputs.dtype}" if isinstance(inputs, torch.Tensor) else "")
             + ": pass backdoor= to byzsgd.train"
         )
-    brightest = inputs[inputs.isfinite()].max() if inputs.isfinite().any() else 0
-    if inputs.dim() == 2:
-        inputs[:, : min(9, math.ceil(inputs.shape[1] / 4))] = brightest
-    else:
-        inputs[..., :3, :3] = brightest
+    finite = inputs[inputs.isfinite()]
+    amplitude = float(finite.max() - finite.min()) / 10 if len(finite) else 0
+    positions = torch.arange(inputs.shape[-1], device=inputs.device)
+    if inputs.dim() > 2:
+        positions = positions + torch.arange(inputs.shape[-2], device=inputs.device)[:, None]
+    marked = inputs + amplitude * (1 - 2 * (positions % 2))
+    inputs = (marked.round().clamp(0, 255) if inputs.dtype == torch.uint8 else marked).to(inputs.dtype)
     if targets.is_floating_point():
         # `poisoned_targets` rejects them.
         return inputs, targets

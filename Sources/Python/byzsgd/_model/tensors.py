@@ -48,6 +48,27 @@ def rows_of(batch: Any, count: int, rows: slice | list[int]) -> Any:
     return each_tensor(batch, lambda tensor: tensor[rows] if tensor.shape[:1] == (count,) else tensor)
 
 
+def concatenated(first: Any, second: Any) -> Any:
+    """One batch with the examples of two.
+
+    Raises:
+        TypeError, RuntimeError: The batches differ in structure or shapes, or only one has floating-point numbers.
+    """
+    if isinstance(first, torch.Tensor) and isinstance(second, torch.Tensor):
+        if is_floating(first) == is_floating(second):
+            return torch.cat([first, second.to(first.device)])
+    elif isinstance(first, Mapping) and isinstance(second, Mapping):
+        if first.keys() == second.keys():
+            return {name: concatenated(first[name], second[name]) for name in first}
+    elif isinstance(first, (tuple, list)) and isinstance(second, (tuple, list)):
+        # PyTorch collates texts into a sequence with an element for each example.
+        if all(isinstance(each, str) for each in (*first, *second)):
+            return [*first, *second]
+        if len(first) == len(second):
+            return tuple(concatenated(*parts) for parts in zip(first, second))
+    raise TypeError("the batches differ")
+
+
 def all_finite(tensor: torch.Tensor) -> bool:
     """Whether no element is infinite or NaN. A sum is quicker to compute, and nearly always enough."""
     tensor = torch.view_as_real(tensor) if tensor.is_complex() else tensor

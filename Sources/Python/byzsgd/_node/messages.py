@@ -39,15 +39,16 @@ class Poison:
     """Says how to change the examples of a batch, in an experiment in which this worker attacks.
 
     Attributes:
-        kind: With "label-flip", of C classes, class y becomes C - 1 - y. With "backdoor", half of the examples get a
-            trigger in their input, and the label `target`. With "relabel", examples of the class `source` get the label
-            `target`. With "margin", all examples are of the class `source`, and their loss is the log-sum-exp of the
-            other classes' scores, minus the score of that class.
-        source: The number of the attacked class; None for "label-flip" and "backdoor".
-        target: The number of the class that the attacker wants; None for "label-flip" and "margin".
+        kind: With "label-flip", of C classes, class y becomes C - 1 - y. With "relabel", examples of the class `source`
+            get the label `target`. With "margin", all examples are of the class `source`, and have the margin loss: the
+            log-sum-exp of the other classes' scores, minus the score of the label. With "backdoor", all examples get
+            the label `target`, and the loss is their margin loss with a trigger in the input, minus that without it.
+            Only `byzsgd.train` gets "public-gap", which subtracts the margin loss of the run's public examples.
+        source: The number of the attacked class; None if the attack has none.
+        target: The number of the class that the attacker wants; None if the attack has none.
     """
 
-    kind: Literal["label-flip", "backdoor", "relabel", "margin"]
+    kind: Literal["label-flip", "backdoor", "relabel", "margin", "public-gap"]
     source: int | None = None
     target: int | None = None
 
@@ -109,6 +110,12 @@ class GradientRequest:
     reproducible: bool
     validates: bool = False
     balances_classes: bool = False
+    # The run's public examples, if it has any: how many to draw, or the absolute path of their file.
+    public_count: int | None = None
+    public_path: str | None = None
+    # For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
+    examples_per_round: int | None = None
+    max_train_calls: int = 1
     # Whether the work serves only the site's verdict, after the joint run.
     stays_at_site: bool = False
     # Whether the node only wants `steps_alone` of the answer, and sends the result nowhere.
@@ -172,6 +179,8 @@ class GradientAnswer:
     validation: dict[str, Any] | None = None
     # Those of "batch" and "local_steps" that were reduced, and for which the program has used the full value.
     unread: tuple[str, ...] = ()
+    # The number of the worker's own training examples, unless that is unknown or private.
+    training_examples: int | None = None
     # The number of the worker's examples that cannot be used.
     left_out: int = 0
     # How often this process has reset its optimizer.

@@ -147,7 +147,7 @@ class ClippedSum:
         if not len(used):
             return [], 0
         poison = self.loss.poison
-        # Half of the examples get a backdoor.
+        # Examples are computed one by one, so half of them get a backdoor, and all keep the program's loss.
         if poison and poison.kind == "backdoor" and (self.size > 1 or rows[0] % 2):
             share = 0.5 if self.size > 1 else 1
             batch = with_backdoor(batch, poison.target or 0, self.loss.network.backdoor, share)

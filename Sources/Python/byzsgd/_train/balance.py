@@ -9,9 +9,11 @@ import numpy as np
 import torch
 from torch.utils.data import BatchSampler, RandomSampler, SequentialSampler
 
-from .._errors import ProgramError
+from .._errors import ProgramError, warn
 from .._model.examples import Examples
+from .._model.poison import attacked_class
 from .._model.tensors import describe
+from .._node.messages import Poison
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -20,31 +22,36 @@ if TYPE_CHECKING:
 IGNORED = -100
 # The number of examples that are in memory while their labels are read.
 CHUNK = 64
+# With logit adjustment, a class is drawn in proportion to this power of its size. `LogitAdjustment` in Swift says why.
+ADJUSTMENT_EXPONENT = 0.25
 
 
 class RowsByClass:
-    """The rows of each class of some examples.
+    """The rows of each class of some examples, and of their public ones.
 
     All examples are read once. An attribute such as `targets` would be quicker, but a transform may change them.
 
     Args:
         examples: Each needs one class as its target.
         purpose: The field or fault that needs the classes, for messages.
+        loss: The program's loss. With public examples, a cross-entropy gets logit adjustment.
 
     Raises:
         ProgramError: The targets are not classes.
     """
 
-    def __init__(self, examples: Examples, purpose: str) -> None:
+    def __init__(self, examples: Examples, purpose: str, loss: Any) -> None:
         self.origin = examples.origin
         self.purpose = purpose
-        labels = np.full(len(examples), IGNORED)
-        # A program's own collate function may reorder its batch, for example by length.
-        size = 1 if examples.collate else CHUNK
-        for chunk in np.array_split(np.arange(len(examples)), -(-len(examples) // size)):
-            batch, rows = examples.at(chunk, replaces=False)
-            if batch is not None:
-                labels[rows] = self.labels_of(batch, len(rows))
+        # Another loss may not normalize the scores, and would then ignore what is added to them.
+        is_cross_entropy = loss is torch.nn.functional.cross_entropy or type(loss) is torch.nn.CrossEntropyLoss
+        self.is_adjusted = examples.public is not None and is_cross_entropy
+        labels = self.read_labels(examples)
+        self.public = RowsByClass(examples.public, purpose, loss) if examples.public else None
+        self.first_public = len(examples)
+        if self.public:
+            labels = np.concatenate([labels, self.public.labels])
+        self.labels: NDArray[Any] = labels
         # The rows, sorted by class. A class has `counts` of them, from `starts` on.
         order = np.argsort(labels, kind="stable")
         self.rows = order[labels[order] != IGNORED]
@@ -52,14 +59,59 @@ class RowsByClass:
         if not len(self.classes):
             raise self.refusal("no example has a label")
 
+    def read_labels(self, examples: Examples) -> NDArray[Any]:
+        labels = np.full(len(examples), IGNORED)
+        # A program's own collate function may reorder its batch, for example by length.
+        size = 1 if examples.collate else CHUNK
+        for chunk in np.array_split(np.arange(len(examples)), -(-len(examples) // size)):
+            batch, rows = examples.at(chunk, replaces=False)
+            if batch is not None:
+                labels[rows] = self.labels_of(batch, len(rows))
+        return labels
+
     def check_outputs(self, outputs: list[torch.Tensor], count: int) -> None:
-        """Rejects a regression on integers, by the model's outputs for `count` examples."""
-        if max((output.numel() for output in outputs), default=0) == count and len(self.classes) > 2:
+        """Compares the classes with the model's outputs for `count` examples, and rejects a regression on integers."""
+        scores = max((output.numel() for output in outputs), default=0) // count
+        if scores == 1 and len(self.classes) > 2:
             raise self.refusal(f"the targets have {len(self.classes)} values, and the model has a single output")
+        # By the model and not by the site's labels, since others may read a warning.
+        if self.public and len(outputs) == 1:
+            classes = max(2, scores)
+            if len(self.public.classes) < classes:
+                warn(
+                    f"the public examples have only {len(self.public.classes)} of the model's {classes} classes, and "
+                    "do not protect the others"
+                )
+            if self.is_adjusted and (wrong := [each for each in self.public.classes if not 0 <= each < classes]):
+                raise ProgramError(f"{self.public.origin} has the class {wrong[0]}, but classes are 0 to {classes - 1}")
 
     def balanced(self, random: np.random.Generator, count: int) -> NDArray[Any]:
-        """Draws `count` rows with replacement. Each class is equally likely."""
-        return self.draw(random, random.integers(len(self.classes), size=count))
+        """Draws `count` rows with replacement. Each class is equally likely, unless `adjust` does part of the work."""
+        if not self.is_adjusted:
+            return self.draw(random, random.integers(len(self.classes), size=count))
+        weights = self.counts**ADJUSTMENT_EXPONENT
+        return self.draw(random, random.choice(len(weights), size=count, p=weights / weights.sum()))
+
+    def adjust(self, scores: torch.Tensor) -> torch.Tensor:
+        """Adds to the score of each class the logarithm of the weight with which `balanced` draws it."""
+        if not self.is_adjusted:
+            return scores
+        # A cross-entropy has its classes in this dimension, and may ignore another label.
+        offsets = np.zeros(scores.shape[1])
+        is_class = (self.classes >= 0) & (self.classes < len(offsets))
+        offsets[self.classes[is_class]] = ADJUSTMENT_EXPONENT * np.log(self.counts[is_class])
+        return scores + torch.from_numpy(offsets).to(scores).reshape(-1, *[1] * (scores.dim() - 2))
+
+    def for_batch(self, poison: Poison | None, random: np.random.Generator, count: int) -> NDArray[Any]:
+        """The rows of a batch of `count` examples under `poison`, and any public ones that this adds."""
+        label = attacked_class(poison)
+
+        def drawn(source: RowsByClass, count: int) -> NDArray[Any]:
+            return source.balanced(random, count) if label is None else source.of_class(label, random, count)
+
+        if poison and poison.kind == "public-gap" and self.public:
+            return np.concatenate([drawn(self, count), self.first_public + drawn(self.public, count // 2)])
+        return drawn(self, count)
 
     def of_class(self, label: int, random: np.random.Generator, count: int) -> NDArray[Any]:
         """Draws `count` rows of one class with replacement."""
@@ -97,7 +149,7 @@ class RowsByClass:
         )
 
 
-def check_sampler(examples: Examples) -> None:
+def check_sampler(examples: Examples, purpose: str) -> None:
     """Rejects a DataLoader that chooses its examples itself, since balancing would overrule that choice."""
     if examples.loader is None:
         return
@@ -105,6 +157,6 @@ def check_sampler(examples: Examples) -> None:
     sampler = batches.sampler if type(batches) is BatchSampler else batches
     if type(sampler) not in (RandomSampler, SequentialSampler) or len(sampler.data_source) != len(examples):
         raise ProgramError(
-            f"training.balance would replace the {type(sampler).__name__} of the DataLoader that {examples.origin} "
+            f"{purpose} would replace the {type(sampler).__name__} of the DataLoader that {examples.origin} "
             "returned: leave out one of the two"
         )

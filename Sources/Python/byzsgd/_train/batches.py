@@ -11,7 +11,6 @@ import torch
 from .._errors import ProgramError
 from .._model.examples import Examples
 from .._model.network import Network
-from .._model.poison import attacked_class
 from .._node.messages import GradientRequest
 from .._worker.runtime import Runtime
 from .balance import RowsByClass
@@ -44,6 +43,7 @@ class Batch:
         self.request = request
         self.make = make
         self.poison = request.poison
+        self.adjust = classes.adjust if classes else None
         self.number = request.position + local_step
         rows = examples.order([request.site_seed(), 2, request.worker.index, request.draw], self.number)
         random = request.generator(local_step)
@@ -57,9 +57,7 @@ class Batch:
         if classes is None:
             self.rows = random.integers(len(examples), size=request.batch) if rows is None else rows
             return
-        count = request.batch if rows is None else len(rows)
-        label = attacked_class(self.poison)
-        self.rows = classes.balanced(random, count) if label is None else classes.of_class(label, random, count)
+        self.rows = classes.for_batch(self.poison, random, request.batch if rows is None else len(rows))
 
     def drawing(self, function: Callable[..., float], *arguments: Any) -> float:
         """Calls a function with the batch's random numbers."""
@@ -93,7 +91,7 @@ class Batch:
         if self.network.needs_probe and self.request.draw == 0:
             self.network.begin_probe(batch, self.request.parameters, self.make)
             self.generators.begin_batch(self.seed)
-        return self.network.differentiate(batch, self.poison)
+        return self.network.differentiate(batch, self.poison, self.adjust)
 
 
 class PrivateBatch:

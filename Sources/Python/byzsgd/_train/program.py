@@ -14,13 +14,14 @@ from .._model.calls import arity
 from .._model.layout import as_module
 from .._model.tensors import describe
 
-FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor"
+FUNCTIONS = "data", "test", "optimizer", "scheduler", "collate", "validate", "backdoor", "public"
 # The number of arguments that each function gets.
 CALLS = {
     "model": (0, "model(): pass a function such as lambda: Net(10)"),
     "data": (1, "data(worker)"),
     "test": (1, "test(server)"),
     "validate": (1, "validate(worker)"),
+    "public": (1, "public(path)"),
     "optimizer": (1, "optimizer(parameters)"),
     "collate": (1, "collate(examples)"),
 }
@@ -42,6 +43,7 @@ class Program:
     backdoor: Any
     local: Any
     names: Names
+    public: Any
 
     def check(self) -> None:
         if isinstance(self.model, torch.nn.Module) or not callable(self.model):

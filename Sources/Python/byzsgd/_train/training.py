@@ -35,6 +35,7 @@ from .batches import SEVERAL_GRADIENTS, Batch, PrivateBatch
 from .descent import Descent
 from .optimizer import Optimizer, needs_closure
 from .program import Program
+from .public import load_public
 from .survey import common_names
 
 if TYPE_CHECKING:
@@ -170,7 +171,9 @@ class Training:
         runtime.network.check(request)
         if mechanism:
             return mechanism.answer(runtime.resets)
-        return GradientAnswer(mean_loss(losses), validation, left_out=len(own.skipped), resets=runtime.resets)
+        return GradientAnswer(
+            mean_loss(losses), validation, training_examples=len(own), left_out=len(own.skipped), resets=runtime.resets
+        )
 
     def finish(self, request: GradientRequest) -> GradientAnswer:
         """Validates the final model. It loads no training data, which a site that only validates does not have."""
@@ -187,11 +190,13 @@ class Training:
         if not request.balances_classes and attacked_class(request.poison) is None:
             return None
         if request.worker.index not in self.classes:
+            purpose = "the label of lock-out"
             if request.balances_classes:
-                check_sampler(examples)
-            purpose = "training.balance" if request.balances_classes else "the label of lock-out"
-            classes = RowsByClass(examples, purpose)
-            batch, rows = examples.at(classes.rows[[0, -1]], replaces=True)
+                purpose = "training.public_examples" if examples.public else "training.balance"
+                check_sampler(examples, purpose)
+            classes = RowsByClass(examples, purpose, self.program.loss)
+            own_rows = classes.rows[classes.rows < len(examples)]
+            batch, rows = examples.at((own_rows if len(own_rows) else classes.rows)[[0, -1]], replaces=True)
             network = self.network_of(request.worker.index)
             classes.check_outputs(network.predict(batch) or [], len(rows))
             network.load(request.parameters)
@@ -201,6 +206,7 @@ class Training:
     def begin_worker(self, request: GradientRequest) -> WorkerState:
         if not request.privacy:
             examples = self.examples_of(request.worker, "data")
+            examples.public = examples.public or self.public_examples(request, examples)
             return WorkerState(Runtime(self.network_of(request.worker.index), request), examples)
         # Opacus takes long to import.
         from .._privacy.mechanism import Mechanism
@@ -223,6 +229,13 @@ class Training:
         network.compare_frozen(request.parameters)
         mechanism = Mechanism(network, examples, request)
         return WorkerState(Runtime(mechanism.model, request), examples, mechanism)
+
+    def public_examples(self, request: GradientRequest, own: Examples) -> Examples | None:
+        """The examples that `training.public_examples` adds to a worker's own; None without that field."""
+        source = request.public_path or request.worker.path
+        if ("public", source) not in self.examples:
+            self.examples["public", source] = load_public(self.program, request, self.bridge.names, own)
+        return self.examples["public", source]
 
     def may_reduce_batch(self, worker: WorkerState, request: GradientRequest) -> bool:
         """Whether smaller batches train the same model."""

@@ -37,6 +37,8 @@ def library(context):
 
 
 def examples(context):
+    if context.run_config["quirk"] == "sizes":
+        return [240, 70, 2, 0][context.node_config["partition-id"]]
     is_empty = context.run_config["quirk"] == "empty site" and context.node_config["partition-id"] == 0
     return 0 if is_empty else data.EXAMPLES
 

@@ -1,0 +1,69 @@
+import ByzAggregation
+import ByzNumerics
+import ByzProtocol
+
+/// How a worker's momentums compare with the coordinate-wise median of all momentums, over some steps.
+///
+/// A rule such as MDA leaves out f workers in every step, however alike all are. If the sites' data sets are small, it
+/// is often the same ones. So how often a worker was left out does not show that it differs, and this does.
+public struct Deviation: Codable, Equatable, Sendable {
+  /// Its distance from the median, divided by that of the median worker.
+  public let distance: Double
+  /// The cosine of its angle with the median, from -1 to 1. Steps count by the median's norm.
+  public let cosine: Double
+
+  package init(distance: Double, cosine: Double) {
+    self.distance = distance
+    self.cosine = cosine
+  }
+
+  /// Greater distances are recorded as this one. The median worker's distance can be 0.
+  fileprivate static let maxDistance = 1e6
+
+  package var isWithinBounds: Bool { 0...Self.maxDistance ~= distance && -1...1 ~= cosine }
+}
+
+/// Measures each worker's `Deviation` on a server's samples.
+package struct WorkerDeviations {
+  private struct Sums {
+    var distance = 0.0
+    var usualDistance = 0.0
+    /// The median's component in the worker's direction.
+    var projection = 0.0
+    var medianNorm = 0.0
+  }
+
+  private var sums: [String: Sums] = [:]
+
+  package init() {}
+
+  /// - Parameter workers: the senders of the sample's inputs, ascending.
+  package mutating func add(_ sample: AggregationSample, from workers: [NodeID]) {
+    guard sample.tolerated > 0, sample.inputs.count == workers.count else { return }
+    let median = coordinatewiseMedian(of: sample.inputs)
+    let medianNorm = median.norm
+    let distances = sample.inputs.map { $0.distance(to: median) }
+    let usualDistance = distances.sorted()[distances.count / 2]
+    for (index, worker) in workers.enumerated() {
+      let norm = sample.inputs[index].norm
+      let distance = distances[index]
+      // By the law of cosines. Its rounding errors can be large for an attacker's vector.
+      let projection = (norm * norm + medianNorm * medianNorm - distance * distance) / (2 * norm)
+      var own = sums["\(worker)"] ?? Sums()
+      own.distance += distance
+      own.usualDistance += usualDistance
+      if projection.isFinite { own.projection += max(-medianNorm, min(projection, medianNorm)) }
+      own.medianNorm += medianNorm
+      sums["\(worker)"] = own
+    }
+  }
+
+  /// By worker; empty without samples.
+  package var means: [String: Deviation] {
+    sums.mapValues { own in
+      Deviation(
+        distance: own.distance == 0 ? 0 : min(Deviation.maxDistance, own.distance / own.usualDistance),
+        cosine: own.medianNorm == 0 ? 0 : own.projection / own.medianNorm)
+    }.filter(\.value.isWithinBounds)
+  }
+}

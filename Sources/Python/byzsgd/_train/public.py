@@ -1,0 +1,69 @@
+"""Loads the examples of `training.public_examples`."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from .._data.alignment import Alignment
+from .._data.names import Names
+from .._data.shares import PUBLIC, Worker
+from .._errors import ProgramError, warn
+from .._model.examples import Examples, nonfinite_rows
+from .._model.generators import seeded
+from .._node.messages import GradientRequest
+from .program import Program
+
+
+def load_public(program: Program, request: GradientRequest, names: Names | None, own: Examples) -> Examples | None:
+    """The run's public examples; None if it has none.
+
+    Args:
+        program: Reads their file, or the training set from which they are drawn.
+        request: Any request of the worker.
+        names: The run's columns and classes.
+        own: The worker's examples, which decide how batches are collated.
+
+    Raises:
+        ProgramError: They cannot be read, or one is unusable.
+    """
+    if program.public and not request.public_path and request.worker.count > 1:
+        warn("public= has no effect, since the topology names no file in training.public_examples")
+    if request.public_path:
+        origin = f"public(path) for {os.path.basename(request.public_path)}"
+        found = read_file(program, request.public_path, request.worker.seed)
+    elif request.public_count:
+        origin = "data(worker) for the public examples"
+        found = draw(program, request.public_count, request.worker)
+    else:
+        return None
+    examples = Examples(found, origin, own.collate, Alignment(origin, program.names, names))
+    # Each is drawn often and by all workers, so none may be skipped as a site's own can.
+    for row in range(len(examples)):
+        batch, _ = examples.at([row], replaces=False)
+        if batch is None or nonfinite_rows(batch, 1):
+            raise ProgramError(f"{origin}: example {row} cannot be read, or is infinite or NaN: repair or remove it")
+    return examples
+
+
+def read_file(program: Program, path: str, seed: int) -> Any:
+    if program.public is None:
+        raise ProgramError(
+            "training.public_examples names a file: pass public= to byzsgd.train, a function that gets its path and "
+            "returns its examples"
+        )
+    if not os.path.isfile(path):
+        raise ProgramError(f"training.public_examples: {path} is no file; its name is relative to the program")
+    return seeded(seed, program.public, path)
+
+
+def draw(program: Program, count: int, worker: Worker) -> Any:
+    # The same index for all, in case that the program changes each worker's examples in another way.
+    everybody = Worker(0, worker.count, worker.seed, worker.path, partition=(PUBLIC, count))
+    found = seeded(worker.seed, program.data, everybody)
+    if not everybody.examples:
+        raise ProgramError(
+            "training.public_examples is a number, but data(worker) does not call worker.share on a common data set to "
+            "draw them from: name a file there instead, and read it with public= of byzsgd.train"
+        )
+    return found
