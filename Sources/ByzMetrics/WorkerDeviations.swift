@@ -7,7 +7,7 @@ import ByzProtocol
 /// A rule such as MDA leaves out f workers in every step, however alike all are. If the sites' data sets are small, it
 /// is often the same ones. So how often a worker was left out does not show that it differs, and this does.
 public struct Deviation: Codable, Equatable, Sendable {
-  /// Its distance from the median, divided by that of the median worker.
+  /// Its distance from the median, divided by the usual one: the median worker's, but at most the (n - 2f)-th smallest.
   public let distance: Double
   /// The cosine of its angle with the median, from -1 to 1. Steps count by the median's norm.
   public let cosine: Double
@@ -17,7 +17,7 @@ public struct Deviation: Codable, Equatable, Sendable {
     self.cosine = cosine
   }
 
-  /// Greater distances are recorded as this one. The median worker's distance can be 0.
+  /// Greater distances are recorded as this one. The usual distance can be 0.
   fileprivate static let maxDistance = 1e6
 
   package var isWithinBounds: Bool { 0...Self.maxDistance ~= distance && -1...1 ~= cosine }
@@ -43,7 +43,9 @@ package struct WorkerDeviations {
     let median = coordinatewiseMedian(of: sample.inputs)
     let medianNorm = median.norm
     let distances = sample.inputs.map { $0.distance(to: median) }
-    let usualDistance = distances.sorted()[distances.count / 2]
+    // The median distance may be that of f attackers, or of f honest workers whom these push out.
+    let usualRank = max(0, min(distances.count / 2, distances.count - 2 * sample.tolerated - 1))
+    let usualDistance = distances.sorted()[usualRank]
     for (index, worker) in workers.enumerated() {
       let norm = sample.inputs[index].norm
       let distance = distances[index]

@@ -15,8 +15,12 @@ package struct TrainingAlone {
 
   /// - Parameter workers: at least one worker of `topology`.
   package init(_ topology: Topology, workers: [NodeID]) {
-    // Only the final model is of interest.
-    joint = topology.with { $0.training.evaluateEvery = topology.training.steps }
+    joint = topology.with {
+      // Only the final model is of interest.
+      $0.training.evaluateEvery = topology.training.steps
+      // Their proposer could otherwise spoil the model with which the joint one is compared.
+      $0.training.publicExamples = nil
+    }
     self.workers = workers
   }
 

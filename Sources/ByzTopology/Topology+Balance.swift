@@ -55,6 +55,7 @@ extension Topology {
     }
     guard drawsOwnBatches else { return nil }
     return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
+      + (training.publicExamples == nil ? "" : "let it add them to its data, and ")
       + "give its DataLoader a WeightedRandomSampler, as \(Self.unequalDataGuide) shows"
   }
 

@@ -131,7 +131,8 @@ import Testing
 
   @Test func theTermsCoverThePublicExamples() throws {
     try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\ntraining: {public_examples: public.csv}")
+    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
+    try edit("beta", "steps: 5", "steps: 5, public_examples: public.csv")
     try root.write("", to: "beta/model.py")
     #expect(refusal { try value("beta") }.contains("training.public_examples: 'public.csv' is no file"))
     try root.write("39.5,ill", to: "beta/public.csv")

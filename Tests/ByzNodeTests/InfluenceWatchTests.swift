@@ -40,9 +40,9 @@ import Testing
   }
 
   @Test mutating func oneWhoseDataDifferIsToldToo() {
-    let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: $0 / 100, usual: $0 / 2) }
+    let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: 0, usual: $0 / 2) }
     let expected =
-      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 1 % of these, but the median "
+      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 0 % of these, but the median "
       + "worker in 50 %: its momentums differ from the others', as they do if a site has other data, or far more"
     #expect(found.map(\.text) == [expected])
   }

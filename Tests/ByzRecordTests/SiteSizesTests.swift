@@ -36,7 +36,7 @@ import Testing
     let text = try warnings([40, 900, 50, 10])
     #expect(text.contains("worker-1 reports 90 % of all examples"))
     #expect(text.contains("worker-3 repeats its 10 examples about 320 times"))
-    #expect(text.contains("do without its weight, as this run did, or trust it"))
+    #expect(text.contains("do without more weight for it. Otherwise they must trust it"))
   }
 
   @Test func noShareIsStatedWhileASizeIsUnknown() throws {
@@ -57,6 +57,11 @@ import Testing
   @Test func aReversedMomentumIsFarAndOpposed() throws {
     let found = try deviation(of: [-4, 0], from: [[4, 1], [4, -1], [4, 0], [5, 0]])
     #expect(found == Deviation(distance: 8, cosine: -1))
+  }
+
+  /// The median is 0.
+  @Test func anAttackerAndItsVictimDoNotSetTheUsualDistance() throws {
+    #expect(try deviation(of: [9], from: [[-9], [-1], [1]]).distance == 9)
   }
 
   @Test(arguments: [0, Float.greatestFiniteMagnitude]) func noVectorEscapesTheMeasurement(element: Float) throws {

@@ -11,10 +11,12 @@ import Testing
 
 /// Warnings about workers whose data hardly counted, in the summary, its text and the page.
 @Suite struct UnderusedWorkersTests {
-  /// The directory of a run in which worker-3 arrives in time in one step of 100, and worker-5 is used in one of 25.
+  /// The directory of a run in which worker-3 is on time in one step of 100, and worker-5 is `used` only so often.
   ///
   /// - Parameter needed: the seconds that worker-3 needs for a step; servers wait for 0.13 s.
-  private func fixture(steps: Int = 400, needed: Double = 0.24, faults: String = "") throws -> TemporaryRunDirectory {
+  private func fixture(steps: Int = 400, needed: Double = 0.24, used: Int = 2, faults: String = "") throws
+    -> TemporaryRunDirectory
+  {
     let fixture = try TemporaryRunDirectory(
       Topology(yaml: TemporaryRunDirectory.text(steps: steps) + faults, file: "drawn.yaml"))
     let workers = fixture.topology.quorums.workerIDs
@@ -22,7 +24,7 @@ import Testing
       var events = [MetricsEvent.started(at: 100)]
       for step in 1...steps {
         let present = workers.filter { $0.index != 3 || step % 100 == 1 }
-        let selected = present.filter { $0.index != 5 || step % 25 == 1 }
+        let selected = present.filter { $0.index != 5 || step <= used }
         events.append(.updated(step: step, workers: server.index == 4 ? [] : present, selected: selected))
         guard step % 10 == 0 else { continue }
         let counts = workers.map { worker in
@@ -59,8 +61,8 @@ import Testing
   private let slow =
     "worker-3 arrived in time in 1 % of the steps: it needs 240 ms for a step, and servers wait for 130 ms"
   private let other =
-    "worker-5 arrived in time in 100 % of the steps, and the rule used it in 4 % of these, but the median worker in "
-    + "100 %: its momentums differ from the others'"
+    "worker-5 arrived in time in 100 % of the steps, and the rule used it in 0.5 % of these, but the median worker "
+    + "in 100 %: its momentums differ from the others'"
   private let advice =
     "the model may not have learned what only the data of worker-5 contain, such as a rare class or category, so "
     + "measure it on these data; an attacker, other data and a broken host look the same, and attackers can make "
@@ -91,7 +93,7 @@ import Testing
     let fixture = try fixture()
     let written = try JSON.text(of: summary(in: fixture))
     let older = String(decoding: written, as: UTF8.self)
-      .replacing(#""honest""#, with: #""deviation": 2, "same_as": "worker-0", "honest""#)
+      .replacing(#""honest""#, with: #""same_as": "worker-0", "honest""#)
       .replacing("and servers wait for 130 ms", with: "the others 100 to 106")
     try older.write(toFile: fixture.directory.summary, atomically: true, encoding: .utf8)
     let history = try fixture.history()
@@ -132,24 +134,32 @@ import Testing
   }
 
   /// The warnings about worker-5, if `change` has set what the summaries say about it. The others have 1,000 examples.
-  private func warnings(after change: (inout RunSummary.Node) -> Void) throws -> String {
-    let fixture = try fixture()
+  private func warnings(usualCosine: Double = 0.4, after change: (inout RunSummary.Node) -> Void) throws -> String {
+    let fixture = try fixture(used: 16)
     var workers = try summary(in: fixture).workers
-    for index in workers.indices { workers[index].trainingExamples = 1000 }
+    for index in workers.indices {
+      workers[index].trainingExamples = 1000
+      workers[index].deviation = Deviation(distance: 1, cosine: usualCosine)
+    }
     workers[5].deviation = Deviation(distance: 3, cosine: 0.5)
     change(&workers[5])
     let outliers = Outliers(of: try fixture.history(), summaries: workers, lost: [], isModelUseless: false)
     return (outliers?.warnings ?? []).filter { $0.contains("worker-5") }.joined(separator: "\n")
   }
 
-  @Test func aWorkerThatIsLikeTheOthersIsNotNamedHoweverRarelyItIsUsed() throws {
+  @Test func aWorkerThatIsLikeTheOthersIsNotNamedForRareUse() throws {
     #expect(try warnings { $0.deviation = Deviation(distance: 1.2, cosine: 0.4) } == "")
     #expect(try warnings { $0.deviation = Deviation(distance: 1.2, cosine: 0) }.contains("point away from the others'"))
     #expect(try warnings { _ in }.contains("3.0 times as far from the median"))
   }
 
+  @Test func whereAllHaveTheirOwnDirectionNoneIsOpposed() throws {
+    let text = try warnings(usualCosine: 0.1) { $0.deviation = Deviation(distance: 1.2, cosine: 0.1) }
+    #expect(text.contains("differ from the others'"))
+  }
+
   @Test func eachCauseInTheRecordsComesWithItsRemedy() throws {
-    #expect(try warnings { $0.trainingExamples = 2000 }.contains("must run several workers"))
+    #expect(try warnings { $0.trainingExamples = 2000 }.contains("trust it with more workers"))
     #expect(try warnings { $0.trainingExamples = 30 }.contains("give it more data"))
     #expect(try warnings { $0.work = 0.2 }.contains("only 20 % of the full work"))
     #expect(try warnings { $0.restarts = 1 }.contains("it was restarted"))

@@ -48,17 +48,18 @@ import Testing
     if case .list(let types)? = schema["type"], types.contains(.text("boolean")) { return "true" }
     if case .integer(let defaultValue)? = schema["default"] { return "\(defaultValue + 1)" }
     try #require(schema["minimum"] != nil || schema["exclusiveMinimum"] != nil, "\(schema)")
-    return "\(schema["type"] ?? .null)".contains("integer") ? "3" : "0.375"
+    return "\(schema["type"] ?? .null)".contains("integer") ? "30" : "0.375"
   }
 
   /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`. An
   /// agreement on inputs needs an asynchronous run: see `DigestTests`.
   @Test(arguments: all.filter { !["training.privacy", "quorum.agreement"].contains($0.path) })
   func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
-    let synchronous = ["training.mode=synchronous"]
+    let app = field.path == "training.examples_per_round" ? ["model={flower: app}", "data=null"] : []
+    let common = ["training.mode=synchronous"] + app
     let assignment = "\(field.path)=\(try otherValue(field.schema))"
-    let previous = try Examples.read(Examples.documented, set: synchronous)
-    let other = try Examples.read(Examples.documented, set: synchronous + [assignment])
+    let previous = try Examples.read(Examples.documented, set: common)
+    let other = try Examples.read(Examples.documented, set: common + [assignment])
     #expect(previous != other, "\(assignment) changes nothing")
     #expect((previous.digest != other.digest) == field.isShared, "\(assignment)")
     #expect(try Examples.read(other.yaml) == other)

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzReport
+import ByzWorkload
 import TestSupport
 import Testing
 
@@ -106,5 +107,13 @@ import Testing
     let elsewhere = try read(Self.network + ["data.path=/nowhere"]).model
     let missing = elsewhere.missingFiles(trainingPaths: [nil], testPaths: []).joined()
     #expect(missing.contains("apt install dataset-fashion-mnist"))
+  }
+
+  @Test func digitsDoNotPassAsFashion() throws {
+    let topology = try read(Self.network + ["data.path=\(Repository.root)/Datasets/mnist"])
+    let error = #expect(throws: DatasetError.self) {
+      try topology.model.gradientSource(of: 0, in: WorkloadRun(of: .worker(0), in: topology))
+    }
+    #expect(error?.problem.contains("has MNIST's digits") == true)
   }
 }

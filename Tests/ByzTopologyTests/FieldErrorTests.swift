@@ -69,11 +69,14 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       3, "model: {architecture: mlp, analytic: quadratic}",
       "model.analytic: give either architecture or analytic, not both"),
-    Mistake(4, "data: {dataset: cifar, path: x}", "data.dataset: only 'mnist' is available, not 'cifar'"),
+    Mistake(
+      4, "data: {dataset: cifar, path: x}",
+      "data.dataset: must be mnist or fashion-mnist, not 'cifar'; for other data, name a program that loads them in "
+        + "model.python, as topologies/cifar.yaml does with topologies/cifar.py"),
     Mistake(4, "data: {dataset: mnist}", "data.path: missing; give the directory of the data set"),
     Mistake(4, "data: {dataset: mnist, path: ''}", "data.path: must be a path, not ''"),
     Mistake(4, #"data: {dataset: mnist, path: "a\0b"}"#, "data.path: must be a path, not 'a\u{FFFD}b'"),
-    Mistake(4, "data: {path: x}", "data.dataset: missing; give mnist"),
+    Mistake(4, "data: {path: x}", "data.dataset: missing; give mnist or fashion-mnist"),
     Mistake(
       4, "data: {dataset: mnist, path: x, partition: fair}",
       """
@@ -249,7 +252,7 @@ struct Mistake: CustomTestStringConvertible {
     #expect(
       Examples.problems("name: x") == [
         "mnist.yaml:1: model.architecture: missing; give logistic or mlp, or a problem without data as model.analytic",
-        "mnist.yaml:1: data.dataset: missing; give mnist",
+        "mnist.yaml:1: data.dataset: missing; give mnist or fashion-mnist",
         "mnist.yaml:1: data.path: missing; give the directory of the data set",
         "mnist.yaml:1: servers.count: missing; give the number of servers, or list them under nodes",
         "mnist.yaml:1: workers.count: missing; give the number of workers, or list them under nodes",

@@ -32,7 +32,7 @@ struct PodFiles {
     var others: Set<String> = []
     for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
     for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
-    others.formUnion(try Self.files(matching: topology.listedFiles, beside: sources))
+    others.formUnion(try Self.listedFiles(of: topology, beside: sources))
     let agreed = settings.terms?.files ?? []
     others.formUnion(agreed.flatMap(\.paths))
     let directories = programs.map { parentDirectory(of: $0).pathNames }
@@ -114,14 +114,15 @@ struct PodFiles {
       .first(where: isLink)
   }
 
-  /// The files that `launch --over ssh` would send; none without `patterns`.
-  private static func files(matching patterns: [String], beside sources: [String]) throws(Failure) -> [String] {
+  /// The files that `launch --over ssh` would send; none unless the topology lists some.
+  private static func listedFiles(of topology: Topology, beside sources: [String]) throws(Failure) -> [String] {
+    let patterns = topology.listedFiles
     if patterns.isEmpty || sources.isEmpty { return [] }
     let needs: PythonNeeds
     do { needs = try PythonNeeds(of: sources, patterns: patterns) } catch {
       throw Failure(description: "cannot find the files of launch.files: \(error)")
     }
-    try Upload.checkSending(needs)
+    try Upload.checkSending(needs, of: topology)
     return needs.files.map(\.path)
   }
 

@@ -201,8 +201,9 @@ public enum Report: Sendable {
   case inputs(step: Int, InputReport)
 
   /// Whether servers measure the noise of the momentums that lead to `step`. That takes several passes over the
-  /// vectors. The interval is a power of two, like those between the steps that long runs record.
-  package static func includesNoise(of step: Int) -> Bool { step.isMultiple(of: 8) }
+  /// vectors. The interval is a power of two, like those between the steps that long runs record. A run with fewer
+  /// `steps` than that measures its last one.
+  package static func includesNoise(of step: Int, in steps: Int) -> Bool { step.isMultiple(of: min(8, steps)) }
 }
 
 /// Why a message was dropped.

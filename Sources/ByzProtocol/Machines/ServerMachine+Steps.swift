@@ -37,7 +37,7 @@ extension ServerMachine {
     let context = configuration.aggregationContext(at: step, of: contributors)
     let aggregate = configuration.rule.aggregate(vectors, tolerating: tolerated, in: context, updating: &ruleMemory)
     let sample =
-      Report.includesNoise(of: step + 1)
+      Report.includesNoise(of: step + 1, in: configuration.training.steps)
       ? AggregationSample(
         of: vectors, tolerating: tolerated, aggregate: aggregate.vector, weights: ruleMemory.state?.senderWeights ?? [])
       : nil

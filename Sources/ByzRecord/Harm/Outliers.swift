@@ -102,8 +102,8 @@ extension Outliers {
   /// Below this share of the work, a worker's gradients are noticeably noisier than the others'.
   private static let minWork = 0.75
 
-  /// Whether the records leave room for classes as a cause: they show none for some worker, or the topology has made
-  /// the classes differ.
+  /// Whether classes are a likely cause. The records do not have a site's classes, which are private. So for own data,
+  /// they count unless the sizes have earned a warning.
   private var mayClassesDiffer: Bool {
     switch run.topology.partition.kind {
     case .dirichlet, .classes: return true
@@ -111,7 +111,7 @@ extension Outliers {
     case .equal where run.topology.model.python == nil: return false
     case .equal, .own:
       let hasClasses = !run.evaluations(\.accuracy).isEmpty || summaries.contains { $0.validation?.accuracy != nil }
-      return hasClasses && unexpected.contains { $0.isFiltered && causes(of: $0).isEmpty }
+      return hasClasses && SiteSizes(of: summaries, in: run.topology)?.warnings.isEmpty != false
     }
   }
 
@@ -124,7 +124,7 @@ extension Outliers {
     let filtered = unexpected.filter(\.isFiltered)
     let isExplained = servers.isEmpty && !filtered.isEmpty && filtered.allSatisfy { !causes(of: $0).isEmpty }
     return isExplained
-      ? "the causes above come from the workers' own records, which nobody has checked"
+      ? "the causes above are the workers' own claims, and attackers can make honest nodes stand out, too"
       : "an attacker, other data and a broken host look the same, and attackers can make honest nodes stand out"
   }
 
@@ -151,6 +151,7 @@ extension RunHistory {
     let usualUsed = median(of: known.filter { $0.arrived > 0 }.map { $0.used / $0.arrived }) ?? 0
     // One site's summary lacks the other workers, and so the median weight.
     let usualWeight = summaries.count == shares.count ? median(of: summaries.compactMap(\.weight)) ?? 0 : 0
+    let usualCosine = median(of: summaries.compactMap { $0.deviation?.cosine }) ?? 0
     var observations: [(worker: NodeID, seen: Underuse.Observation)] = []
     for (position, worker) in topology.quorums.workerIDs.enumerated() {
       guard let share = shares[position] else { continue }
@@ -168,7 +169,7 @@ extension RunHistory {
         steps: share.steps, inTime: share.arrived, usualInTime: usualInTime,
         used: share.arrived > 0 ? share.used / share.arrived : 0, usualUsed: usualUsed, needed: seconds(\.needed),
         allowed: seconds(\.allowed), weight: weight.map { $0 / usualWeight }, deviation: summary?.deviation,
-        workers: known.count)
+        workers: known.count, usualCosine: usualCosine)
       observations.append((worker: worker, seen: seen))
     }
     return observations

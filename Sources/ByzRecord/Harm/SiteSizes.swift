@@ -1,4 +1,5 @@
 import ByzAdversary
+import ByzFields
 import ByzProtocol
 import ByzTopology
 import Foundation
@@ -23,7 +24,7 @@ struct SiteSizes {
     self.topology = topology
     sites = workers.compactMap { worker -> Site? in
       guard let id = NodeID(worker.id), topology.faults[id]?.usesAllExamples != true,
-        let examples = worker.trainingExamples, examples > 0
+        let examples = worker.trainingExamples, 1...NumberBounds.largest ~= examples
       else { return nil }
       return (worker.id, examples)
     }.sorted { $0.examples < $1.examples }
@@ -69,24 +70,24 @@ extension SiteSizes {
     let usual = sites[(sites.count - 1) / 2].examples
     if isFarLarger(own, than: usual) {
       let facts = "it reports \(own) examples, and the median worker \(usual)"
-      if isWorkUnequal { return "\(facts), so its updates are longer: \(equalWorkAdvice)" }
-      return "\(facts), so smaller sites can outvote it: to count for more, its site must run several workers"
+      if isWorkUnequal { return "\(facts), so its updates are longer: training.examples_per_round evens that out" }
+      return "\(facts), so smaller sites can outvote it: it counts for more only if they trust it with more workers"
     }
     guard isFarLarger(largest.examples, than: own) else { return nil }
     let facts = "it reports \(own) examples, and \(largest.worker) \(largest.examples)"
     if isWorkUnequal {
-      return isFarLarger(usual, than: own) ? "\(facts), so its updates are shorter: \(equalWorkAdvice)" : nil
+      return isFarLarger(usual, than: own)
+        ? "\(facts), so its updates are shorter: training.examples_per_round evens that out" : nil
     }
     guard topology.model.loop.drawsOwnBatches || manyEpochs(over: own) != nil else { return nil }
     return "\(facts), and few examples that are often repeated differ by chance: give it more data, or train less"
   }
 
-  private var equalWorkAdvice: String { "add 'examples_per_round: \(largest.examples)' to the section training" }
-
   private var unequalWork: String? {
     guard isWorkUnequal else { return nil }
     return "the sites report from \(smallest.examples) to \(largest.examples) (\(largest.worker)) examples, so if "
-      + "they train for whole epochs, the model learns at the pace of the small ones; \(equalWorkAdvice), and see "
+      + "they train for whole epochs, the model learns at the pace of the small ones; if these sizes are true, "
+      + "write 'examples_per_round: \(largest.examples)' into the section training, and see "
       + "\(Topology.unequalDataGuide) for its costs"
   }
 
@@ -96,8 +97,8 @@ extension SiteSizes {
       ", while \(smallest.worker) repeats its \(smallest.examples) examples about \(String(format: "%.0f", $0)) times"
     }
     return "\(largest.worker) reports \(percent(share)) of all examples, but counts as one of \(sites.count) workers"
-      + "\(repetition ?? ""). The others can check neither that claim nor its updates. They must do without its "
-      + "weight, as this run did, or trust it: then it runs most of the workers, and can ruin the model; see "
-      + "\(Topology.unequalDataGuide)"
+      + "\(repetition ?? ""). The others can check neither that claim nor its updates. If the model is good enough, "
+      + "do without more weight for it. Otherwise they must trust it with most of the workers, with which it could "
+      + "ruin the model; see \(Topology.unequalDataGuide)"
   }
 }

@@ -34,9 +34,15 @@ package struct Underuse {
     var deviation: Deviation?
     /// The number of workers among which that was measured.
     var workers = 1
+    var usualCosine = 0.0
 
-    /// A worker is part of the median, so even pure noise has a cosine of about 0.8 / sqrt(n).
-    fileprivate var isOpposed: Bool { deviation.map { $0.cosine < 0.5 / Double(workers).squareRoot() } ?? false }
+    /// A worker is part of the median, so even pure noise has about this cosine.
+    private var noiseCosine: Double { 0.8 / Double(workers).squareRoot() }
+
+    fileprivate var hasOwnDirection: Bool { deviation.map { $0.cosine < 0.6 * noiseCosine } ?? false }
+
+    /// With non-IID data, every worker has its own direction, and none is opposed to a common one.
+    fileprivate var isOpposed: Bool { hasOwnDirection && usualCosine > noiseCosine }
   }
 
   package let worker: NodeID
@@ -52,8 +58,8 @@ package struct Underuse {
   private static let minWeight = 0.4
   /// With equal data, the least used worker stays below this `Deviation.distance`.
   private static let minDistance = 1.5
-  /// Without a deviation, a worker must have less than this share of the usual use. Equal data rarely lead so low.
-  private static let minUse = 0.05
+  /// Below this share of the usual use, a worker is named whatever its deviation is. Equal data rarely lead so low.
+  private static let minUse = 0.01
 
   /// Nil if `worker` counts about as much as the others.
   init?(of worker: NodeID, _ seen: Observation) {
@@ -89,10 +95,11 @@ package struct Underuse {
 
   private static func isLeftOut(_ seen: Observation) -> Bool {
     let isRare = isFar(seen.used, below: seen.usualUsed, in: Double(seen.steps) * seen.inTime)
-    guard let deviation = seen.deviation else { return isRare && seen.used < minUse * seen.usualUsed }
-    // An app's ten rounds are too few for `isFar`.
-    let isUnused = seen.used == 0 && seen.usualUsed > 0.5
-    return (isRare || isUnused) && (deviation.distance >= minDistance || seen.isOpposed)
+    if isRare, seen.steps >= minSteps, seen.used < minUse * seen.usualUsed { return true }
+    guard let deviation = seen.deviation else { return isRare && seen.used == 0 }
+    // An app's few rounds are not enough for `isFar`.
+    let isUnused = seen.used == 0 && seen.usualUsed > 0.5 && seen.steps > 2
+    return (isRare || isUnused) && (deviation.distance >= minDistance || seen.hasOwnDirection)
   }
 
   /// Whether `share` is less than half of `usual`, and less than chance explains: rules exclude some momentums in every

@@ -11,6 +11,8 @@ enum MNIST {
   }
 
   static let classes = 10
+  /// These tell the original from other data sets with the same names of files.
+  static let firstTrainingLabels: [UInt8] = [5, 0, 4, 1, 9, 2, 1, 3, 1, 4]
 
   /// The names of the files that do not exist in `directory`, with or without `.gz`.
   static func missingFiles(in directory: String, splits: [Split] = Split.allCases) -> [String] {

@@ -111,6 +111,9 @@ extension NeuralNetwork: Workload {
   /// As `shares`, with the examples that are held out.
   private func wholeShares(in path: String, of run: WorkloadRun) throws -> [[Int]] {
     let labels = try MNIST.labels(of: .training, in: path)
+    if dataset != .mnist, labels.starts(with: MNIST.firstTrainingLabels) {
+      throw DatasetError(file: path, problem: "has MNIST's digits, not \(dataset.rawValue); change or remove data.path")
+    }
     let shares = partition.shares(of: labels, among: run.workers, seed: run.seed)
     guard shares.allSatisfy({ !$0.isEmpty }) else {
       throw DatasetError(
@@ -187,7 +190,8 @@ extension NeuralNetwork: WorkloadKind {
       .choice(of: Architecture.self)
     let section = Section<String>(data, known: ["dataset", "path", "partition", "validation"])
     let dataset = NamedDataset.read(section["dataset"])
-    if section["path"].value == nil, dataset?.defaultPath == nil {
+    let isUnknown = dataset == nil && section["dataset"].value != nil
+    if section["path"].value == nil, dataset?.defaultPath == nil, !isUnknown {
       section["path"].reportMissing("the directory of the data set")
     }
     let partition = DataPartition.read(section["partition"])

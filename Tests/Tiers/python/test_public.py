@@ -82,10 +82,21 @@ def test_a_missing_class_causes_a_warning_and_they_do_not_count_as_the_sites():
     assert answer["training_examples"] == 3
 
 
+def test_unscaled_ones_cause_a_warning():
+    with node_with(public=lambda path: (255 * PUBLIC[0], PUBLIC[1])) as node:
+        node.begin_gradient(np.zeros(10))
+        assert "values up to 255" in node.answer()["warnings"][0]
+
+
+def split_after_sharing(worker):
+    return tuple(part[:2] for part in worker.share(OWN))
+
+
 @pytest.mark.parametrize(
     ("options", "message"),
     [
         ({"public": None}, "pass public="),
+        ({"facts": {"public_count": 3}, "data": split_after_sharing}, "hold out validation data before"),
         ({"facts": {"public_path": "/nowhere"}}, "/nowhere is no file"),
         ({"facts": {"public_count": 2}}, "does not call worker.share"),
         ({"facts": {"public_count": 4}, "data": lambda worker: worker.share(OWN)}, "training examples, 3"),

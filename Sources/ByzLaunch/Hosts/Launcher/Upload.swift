@@ -38,9 +38,9 @@ package struct Upload {
       throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
     }
     let sources = topology.code().map(\.path)
-    let patterns = isCopied ? settings.files ?? [] : []
+    let patterns = isCopied ? topology.listedFiles : []
     needs = try sources.isEmpty ? nil : PythonNeeds(of: sources, patterns: patterns)
-    if isCopied, let needs { try Self.checkSending(needs) }
+    if isCopied, let needs { try Self.checkSending(needs, of: topology) }
     let sent = isCopied ? needs?.files ?? [] : []
     let bytes = sent.reduce(0) { $0 + $1.bytes }
     guard bytes <= settings.maxMegabytes * 1_000_000 else {
@@ -61,12 +61,12 @@ package struct Upload {
   }
 
   /// - Throws: if a pattern of `launch.files` matches nothing, or if a file must not leave this site.
-  static func checkSending(_ needs: PythonNeeds) throws(Failure) {
+  static func checkSending(_ needs: PythonNeeds, of topology: Topology) throws(Failure) {
     if let pattern = needs.unmatched.first {
       throw Failure(
         description:
-          "launch.files: '\(pattern)' matches no file in the program's directory; hidden files, secret keys, run "
-          + "directories, Python environments and links that lead out of it are never sent")
+          "\(topology.field(listing: pattern)): '\(pattern)' matches no file in the program's directory; hidden files, "
+          + "secret keys, run directories, Python environments and links that lead out of it are never sent")
     }
     // Otherwise a partner's archive could pass the site's data off as a module.
     for file in needs.files where LocalModules.isModule(file.path) {

@@ -65,7 +65,8 @@ def concatenated(first: Any, second: Any) -> Any:
         if all(isinstance(each, str) for each in (*first, *second)):
             return [*first, *second]
         if len(first) == len(second):
-            return tuple(concatenated(*parts) for parts in zip(first, second))
+            parts = [concatenated(*pair) for pair in zip(first, second)]
+            return type(first)(*parts) if hasattr(first, "_fields") else type(first)(parts)
     raise TypeError("the batches differ")
 
 

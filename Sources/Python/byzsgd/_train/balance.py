@@ -79,8 +79,8 @@ class RowsByClass:
             classes = max(2, scores)
             if len(self.public.classes) < classes:
                 warn(
-                    f"the public examples have only {len(self.public.classes)} of the model's {classes} classes, and "
-                    "do not protect the others"
+                    f"the public examples have only {len(self.public.classes)} of the model's {classes} classes, which "
+                    "makes it easier for attackers to erase the others: add examples of every class"
                 )
             if self.is_adjusted and (wrong := [each for each in self.public.classes if not 0 <= each < classes]):
                 raise ProgramError(f"{self.public.origin} has the class {wrong[0]}, but classes are 0 to {classes - 1}")

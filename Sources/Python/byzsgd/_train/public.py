@@ -5,14 +5,21 @@ from __future__ import annotations
 import os
 from typing import Any
 
+import numpy as np
+
 from .._data.alignment import Alignment
 from .._data.names import Names
 from .._data.shares import PUBLIC, Worker
 from .._errors import ProgramError, warn
 from .._model.examples import Examples, nonfinite_rows
 from .._model.generators import seeded
+from .._model.tensors import tensors_in
 from .._node.messages import GradientRequest
 from .program import Program
+
+# Public inputs cause a warning if they are this many times as large as those in a sample of the site's examples.
+MAX_SCALE = 5
+SAMPLE_SIZE = 200
 
 
 def load_public(program: Program, request: GradientRequest, names: Names | None, own: Examples) -> Examples | None:
@@ -27,7 +34,7 @@ def load_public(program: Program, request: GradientRequest, names: Names | None,
     Raises:
         ProgramError: They cannot be read, or one is unusable.
     """
-    if program.public and not request.public_path and request.worker.count > 1:
+    if program.public and not request.public_path and request.worker.count > 1 and not request.stays_at_site:
         warn("public= has no effect, since the topology names no file in training.public_examples")
     if request.public_path:
         origin = f"public(path) for {os.path.basename(request.public_path)}"
@@ -38,12 +45,33 @@ def load_public(program: Program, request: GradientRequest, names: Names | None,
     else:
         return None
     examples = Examples(found, origin, own.collate, Alignment(origin, program.names, names))
-    # Each is drawn often and by all workers, so none may be skipped as a site's own can.
-    for row in range(len(examples)):
-        batch, _ = examples.at([row], replaces=False)
-        if batch is None or nonfinite_rows(batch, 1):
-            raise ProgramError(f"{origin}: example {row} cannot be read, or is infinite or NaN: repair or remove it")
+    if request.public_count and len(examples) != request.public_count:
+        raise ProgramError(
+            f"{origin} returned {len(examples)} of the {request.public_count} that worker.share gave it: hold out "
+            "validation data before that call, so that none of them becomes public"
+        )
+    check_values(examples, own)
     return examples
+
+
+def check_values(public: Examples, own: Examples) -> None:
+    """Each public example is drawn often and by all workers, so no rule limits the harm of a bad one."""
+    sample = np.linspace(0, len(own) - 1, min(len(own), SAMPLE_SIZE), dtype=int)
+    usual = max(largest_magnitude(own.at([row], replaces=False)[0]) for row in sample)
+    largest = 0.0
+    for row in range(len(public)):
+        batch, _ = public.at([row], replaces=False)
+        if batch is None or nonfinite_rows(batch, 1):
+            raise ProgramError(f"{public.origin}: example {row} cannot be read, or is infinite or NaN: repair it")
+        largest = max(largest, largest_magnitude(batch))
+    if largest > MAX_SCALE * usual:
+        warn(f"{public.origin} has values up to {largest:.3g}, far beyond the site's own, which can ruin the model")
+
+
+def largest_magnitude(batch: Any) -> float:
+    """That of the finite floating-point numbers in a batch; 0 if it has none."""
+    dense = [each for each in tensors_in(batch) if each.is_floating_point() and each.numel() and not each.is_sparse]
+    return max((float(each.nan_to_num(0, 0, 0).abs().max()) for each in dense), default=0.0)
 
 
 def read_file(program: Program, path: str, seed: int) -> Any:

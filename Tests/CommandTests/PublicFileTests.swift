@@ -1,0 +1,46 @@
+import TestSupport
+import Testing
+
+@testable import CommandSupport
+
+/// Where the file of `training.public_examples` goes, and where it does not count.
+@Suite struct PublicFileTests {
+  /// The public examples contradict the site's own.
+  private static let program = """
+    import byzsgd, torch
+
+    own = torch.eye(2), torch.tensor([0, 1])
+    wrong = torch.eye(2).repeat(9, 1), torch.tensor([1, 0] * 9)
+    byzsgd.train(
+        lambda: torch.nn.Linear(2, 2), torch.nn.CrossEntropyLoss(), lambda worker: own,
+        validate=lambda worker: own, public=lambda path: wrong,
+    )
+    """
+
+  @Test func aLaunchOverSSHNeedsItForTheHosts() throws {
+    let hosts = try Hosts(bare: true)
+    defer { hosts.cleanUp() }
+    try hosts.directory.write(Self.program, to: "main.py")
+    let fields = ["model={python: main.py, tensors: {w: [2]}}", "faults={}", "training.public_examples=shared.csv"]
+    let result = try Running(hosts.launchArguments + fields.flatMap { ["--set", $0] }).wait()
+    #expect(result.errors.contains("training.public_examples: 'shared.csv' matches no file"), "\(result)")
+  }
+
+  @Test func trainingAloneDoesWithoutIt() throws {
+    let root = TemporaryDirectory()
+    let program = try root.write(Self.program, to: "main.py")
+    try root.write("", to: "shared.csv")
+    let topology = try root.write(
+      """
+      model: {python: main.py}
+      training: {steps: 40, public_examples: shared.csv}
+      servers: {count: 1}
+      workers: {nodes: [{id: worker-0, site: alpha}]}
+      """, to: "t.yaml")
+    let joint = try Program.run("simulate", topology, "--run-directory", root["run"])
+    try #require(joint.status == 0, "\(joint)")
+    try root.write("alpha", to: "run/site")
+    let result = try Running(["resume", root["run"], "--compare-alone", "--code", program]).wait()
+    #expect(result.output.contains(#/accuracy +0\.000.* 1\.000/#), "\(result)")
+  }
+}
