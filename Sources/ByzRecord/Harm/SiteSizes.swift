@@ -86,7 +86,7 @@ extension SiteSizes {
   private var unequalWork: String? {
     guard isWorkUnequal else { return nil }
     return "the sites report from \(smallest.examples) to \(largest.examples) (\(largest.worker)) examples, so if "
-      + "they train for whole epochs, the model learns at the pace of the small ones; if these sizes are true, "
+      + "they train for whole epochs, the model may learn at the pace of the small ones; if these sizes are true, "
       + "write 'examples_per_round: \(largest.examples)' into the section training, and see "
       + "\(Topology.unequalDataGuide) for its costs"
   }
