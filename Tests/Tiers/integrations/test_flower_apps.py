@@ -47,6 +47,8 @@ class Project:
         result = subprocess.run(command, cwd=self.path, env=environment, capture_output=True, text=True)
         logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
         assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs
+        if arguments[0] == "manifests":
+            return result.stderr + result.stdout
         # A summary wraps its sentences.
         return result.stderr + re.sub(r"\n {4}(?=\S)", " ", result.stdout)
 
