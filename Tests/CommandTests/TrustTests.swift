@@ -50,7 +50,8 @@ import Testing
       model: {python: \(home)/evil.py, arguments: [\(shell)], last_arguments: [\(shell)], loss: \(shell), \
       tensors: {\(shell): [2]}, statistics: {}, columns: [[\(shell)]], classes: [\(shell)]}
       data: {path: \(home)/data, partition: equal}
-      training: {steps: 2, best_by: "max:$(false)", aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
+      training: {steps: 2, public_examples: precious, best_by: "max:$(false)", \
+      aggregation: {rule: {python: "\(home)/evil.py:f"}, before: [nnm]}}
       servers:
         byzantine: 1
         nodes: [\(nodes("server", 5, sockets))]
@@ -65,8 +66,11 @@ import Testing
       """
   }
 
-  /// The same with a Flower app, which cannot be named together with a program.
-  private var trapWithApp: String { trap.replacing("model: {python: \(home)/evil.py", with: "model: {flower: \(home)") }
+  /// The same with a Flower app, which cannot be named together with a program or public examples.
+  private var trapWithApp: String {
+    trap.replacing("model: {python: \(home)/evil.py", with: "model: {flower: \(home)")
+      .replacing("public_examples: precious, ", with: "")
+  }
 
   /// Runs the program, and checks that it neither hangs nor executes code nor reads secret files.
   private func run(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation) throws -> Program.Result {
