@@ -74,7 +74,7 @@ class RowsByClass:
         scores = max((output.numel() for output in outputs), default=0) // count
         if scores == 1 and len(self.classes) > 2:
             raise self.refusal(f"the targets have {len(self.classes)} values, and the model has a single output")
-        # By the model and not by the site's labels, since others may read a warning.
+        # Partners may read this warning, so it counts the model's classes, and not those in the site's data.
         if self.public and len(outputs) == 1:
             classes = max(2, scores)
             if len(self.public.classes) < classes:

@@ -86,10 +86,11 @@ def read_file(program: Program, path: str, seed: int) -> Any:
 
 
 def draw(program: Program, count: int, worker: Worker) -> Any:
-    # The same index for all, in case that the program changes each worker's examples in another way.
-    everybody = Worker(0, worker.count, worker.seed, worker.path, partition=(PUBLIC, count))
-    found = seeded(worker.seed, program.data, everybody)
-    if not everybody.examples:
+    """Calls `data(worker)` with a worker whose share is the `count` public examples."""
+    # A program may transform its examples by the worker's index, so all workers pass the same one.
+    public_worker = Worker(0, worker.count, worker.seed, worker.path, partition=(PUBLIC, count))
+    found = seeded(worker.seed, program.data, public_worker)
+    if not public_worker.examples:
         raise ProgramError(
             "training.public_examples is a number, but data(worker) does not call worker.share on a common data set to "
             "draw them from: name a file there instead, and read it with public= of byzsgd.train"
