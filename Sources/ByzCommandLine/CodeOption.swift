@@ -8,7 +8,7 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// Python files that may run in addition to those beside the topology.
+/// Python files that may run in addition to those beside the topology, and their sandbox.
 package struct CodeOption: ParsableArguments {
   @Option(
     name: .customLong("code"),
@@ -18,6 +18,8 @@ package struct CodeOption: ParsableArguments {
       valueName: "file.py"),
     completion: .file(extensions: ["py"]))
   package var files: [String] = []
+
+  @OptionGroup(title: "Sandbox") package var sandbox: SandboxOptions
 
   /// `files`, with the program of each Flower app in place of its directory.
   package var programs: [String] { files.map(FlowerApp.program(named:)) }
@@ -35,13 +37,10 @@ package struct CodeOption: ParsableArguments {
     isInRun: Bool = false
   ) throws -> CodeConsent {
     for file in programs {
-      var isDirectory: ObjCBool = false
       try require(
         file.hasSuffix(".py") || FlowerApp.isProgram(file),
         "--code \(file): must be a Python file, whose name ends in .py, or the directory of a Flower app")
-      try require(
-        FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory) && !isDirectory.boolValue,
-        "--code \(file): no such file")
+      try require(access(file, F_OK) == 0 && !isDirectory(file), "--code \(file): no such file")
     }
     return CodeConsent(beside: path, isInRun: isInRun, files: programs.map(RunDirectory.absolute))
       .adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
@@ -55,13 +54,13 @@ package struct CodeOption: ParsableArguments {
   ///   - here: returns the nodes that run on this host. Others get their Python files from here.
   ///   - isInRun: whether the topology is in a run directory. Files beside it must not run then.
   ///   - defaults: assignments for fields that are not set.
-  ///   - check: is called before any code of the topology runs.
+  ///   - admit: calls an `Admission`. By default, a proposed program is confined for all nodes.
   /// - Throws: `UsageFailure` with all problems.
   package func prepare(
     _ path: String, overriding assignments: [String], faults: [String] = [],
     running here: (Topology) -> [NodeID] = { $0.quorums.nodeIDs }, isInRun: Bool = false,
     assuming defaults: [String] = [], expectsKeys: Bool = false,
-    checking check: (Topology, CodeConsent) throws -> Void = { _, _ in }
+    admitting admit: ((Topology, CodeConsent) throws -> Void)? = nil
   ) throws -> Topology {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     let topology = try checkingUsage {
@@ -69,7 +68,7 @@ package struct CodeOption: ParsableArguments {
         overriding: assignments, faults: faults, assuming: defaults, expectsKeys: expectsKeys)
     }
     try consent.checkNeed(in: [topology], from: path)
-    try check(topology, consent)
+    if let admit { try admit(topology, consent) } else { try Admission(path, sandbox).confine(topology, by: consent) }
     return try consent.prepare(path, running: here) { topology }
   }
 }
@@ -120,7 +119,9 @@ extension CodeConsent {
     }
     if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
     if let caveat = whole.equalWorkCaveat { note("warning: \(caveat)") }
-    let named = try servesAll && (!running.isDescribed || whole.training.privacy != nil) ? survey(whole) : whole
+    // A survey can reorder names, and so change what sites have compared.
+    let warnsOfNoise = whole.training.privacy != nil && Confinement.current == nil
+    let named = try servesAll && (!running.isDescribed || warnsOfNoise) ? survey(whole) : whole
     if let own = named.model.python?.names, InitialModel(of: named).names()?.isComparable(with: own) == false {
       note(
         "warning: initial_model: the file or this run lacks names of columns or classes, so check yourself that both "

@@ -42,6 +42,7 @@ struct OwnKeys: AccountRecord {
   var publicKeys: Set<String> = []
   /// The value of the terms that were shown last.
   var terms: String?
+  var grants: Grants?
 }
 
 /// The record of a run directory whose nodes were started on this host.

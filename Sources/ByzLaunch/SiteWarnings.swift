@@ -6,7 +6,7 @@ import ByzTopology
 
 /// Follows what the programs of private workers tell their own site, and no partner.
 ///
-/// A node's log may be collected, so they write these warnings into `NodeFile.programState`, which stays on its host.
+/// A launcher on another host gets the node's log, so they write these warnings into `NodeFile.programState`.
 struct SiteWarnings {
   private var files: [(worker: NodeID, lines: TailReader)] = []
 

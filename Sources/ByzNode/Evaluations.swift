@@ -6,23 +6,23 @@ import ByzWorkload
 import Logging
 
 /// A server's evaluations: one at a time, on a thread of low priority. Of the requests that arrive meanwhile, only the
-/// newest is kept.
+/// newest is kept. One that fails gives an empty result with a warning, since the other nodes need this server.
 final class Evaluations {
-  let thread: WorkThread<any Evaluator>
+  let thread: WorkThread<Result<any Evaluator, any Error>>
   let best: BestModelWriter
   private let mailbox: Mailbox
   private var isBusy = false
   private var waiting: (step: Int, parameters: Vector)?
 
   init(
-    in topology: Topology, node: NodeID, directory: RunDirectory, logger: Logger, mailbox: Mailbox,
-    failed: @escaping @Sendable (any Error) -> Void
+    in topology: Topology, node: NodeID, directory: RunDirectory, logger: Logger, mailbox: Mailbox
   ) {
     self.mailbox = mailbox
     best = BestModelWriter(BestModels(of: node, in: topology, directory: directory), logger: logger)
     thread = WorkThread(
       name: "evaluations", niceness: 10,
-      prepare: { try topology.model(of: node).evaluator(in: WorkloadRun(of: node, in: topology)) }, failed: failed)
+      prepare: { Result { try topology.model(of: node).evaluator(in: WorkloadRun(of: node, in: topology)) } },
+      failed: { _ in })
   }
 
   var isIdle: Bool { !isBusy && waiting == nil }
@@ -36,11 +36,7 @@ final class Evaluations {
   /// Measures the model of step 0. That displaces no other evaluation.
   func request(initial parameters: Vector) {
     thread.perform { [mailbox] evaluator in
-      do {
-        mailbox.post(.evaluatedInitialModel(try evaluator.evaluate(parameters)))
-      } catch {
-        mailbox.post(.failed("the evaluation of step 0 failed: \(error)"))
-      }
+      mailbox.post(.evaluatedInitialModel(Self.evaluate(parameters, with: evaluator)))
     }
   }
 
@@ -59,13 +55,21 @@ final class Evaluations {
     waiting = nil
     isBusy = true
     thread.perform { [mailbox, best] evaluator in
-      do {
-        let result = try evaluator.evaluate(parameters)
-        best.note(result, of: parameters, step: step)
-        mailbox.post(.evaluated(step: step, result))
-      } catch {
-        mailbox.post(.failed("the evaluation of step \(step) failed: \(error)"))
-      }
+      let result = Self.evaluate(parameters, with: evaluator)
+      best.note(result, of: parameters, step: step)
+      mailbox.post(.evaluated(step: step, result))
     }
+  }
+
+  private static func evaluate(_ parameters: Vector, with evaluator: Result<any Evaluator, any Error>) -> Evaluation {
+    do { return try evaluator.get().evaluate(parameters) } catch { return Evaluation(failedWith: error) }
+  }
+}
+
+extension Evaluation {
+  /// The result of a server's evaluation that has thrown `error`.
+  package init(failedWith error: any Error) {
+    self.init(accuracy: nil, loss: .nan)
+    warnings = ["an evaluation FAILED, and the server has continued without it: \(error)"]
   }
 }

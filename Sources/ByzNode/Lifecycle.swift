@@ -53,7 +53,7 @@ enum Lifecycle {
     }
   }
 
-  /// A run that has completed all steps can still fail in the last evaluation, and a program after its loop.
+  /// A worker that has completed all steps can still fail in its last validation, or after its program's loop.
   mutating func fail(_ reason: String, as outcome: Outcome = .failed, status: Int32? = nil) {
     if isActive || hasEndedOrderly { self = .ended(Conclusion(outcome: outcome, reason: reason, status: status)) }
   }

@@ -64,7 +64,9 @@ extension Node {
       record.note(evaluation, step: step)
       if topology.training.keepsEvaluation(of: step) {
         let result = evaluation.text(naming: topology.classNames)
-        logger.info("step \(step): \(evaluation.isEmpty ? "no test data, or no finite loss on them" : result)")
+        let gap = evaluation.warnings.last ?? "no test data, or no finite loss on them"
+        let level: Logger.Level = evaluation.isEmpty && !evaluation.warnings.isEmpty ? .warning : .info
+        logger.log(level: level, "step \(step): \(evaluation.isEmpty ? gap : result)")
       }
       evaluations?.startNext()
     case .evaluatedInitialModel(let evaluation):

@@ -119,7 +119,8 @@ extension RestartRecord {
       by: KeySigner(keys, run: topology.digest), in: previous?.generations.entered ?? 0, reserved: reserved,
       incarnation: incarnation, persistedStatements: statements + directory.finalSignatures(of: node, in: topology),
       proofs: directory.proofs(of: node, in: topology).map(\.evidence))
-    signing.exportedHash = { topology.exportedHash(of: $0) }
+    let terms = directory.terms(of: node, in: topology)
+    signing.exportedHash = { topology.exportedHash(of: $0).bound(to: terms) }
     return signing
   }
 }

@@ -224,7 +224,7 @@ public final class Node {
         mailbox: mailbox, failed: failed)
     case .server:
       evaluations = Evaluations(
-        in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox, failed: failed)
+        in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox)
       record.noteReadiness()
     }
   }

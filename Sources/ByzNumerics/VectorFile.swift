@@ -6,7 +6,7 @@ import Glibc
 ///
 /// A file on the disk disappears with the last of them. A file in memory is lent again and again. Each loan is an open
 /// file description with a shared lock, which the kernel releases with its last descriptor and mapping, in whichever
-/// process these are and however that ends. Python and peers open the file by its `path`, and so have no lock: a node
+/// process these are and however that ends. For Python and peers, the file is opened anew, without a lock: a node
 /// keeps the loan until Python has answered, and peers check the serial number after they have copied the vector.
 package final class VectorFile: @unchecked Sendable {  // Safe: written only before it is shared.
   package let descriptor: Int32

@@ -37,7 +37,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       throws
     {
       if function.isInFile { try PermittedCode.check(function.location) }
-      place = function.location
+      place = Confinement.location(of: function.location)
       name = function.name
       parameters = function.parameters
       self.facts = Facts(facts)

@@ -22,7 +22,7 @@ package enum FlowerApp {
 
   /// The program that a user means by `path`, which is a file or the directory of an app.
   package static func program(named path: String) -> String {
-    access("\(path)/.", F_OK) == 0 ? program(in: path) : path
+    isDirectory(path) ? program(in: path) : path
   }
 
   /// The path by which users know the program at `path`: for an app, its directory.
@@ -30,28 +30,6 @@ package enum FlowerApp {
     guard isProgram(path) else { return path }
     guard let slash = path.lastIndex(of: "/") else { return "." }
     return slash == path.startIndex ? "/" : String(path[..<slash])
-  }
-}
-
-/// Where a process of a Flower app runs. The app needs this before it has described itself.
-package struct FlowerSite: Encodable, Hashable, Sendable {
-  /// The number of workers in the run.
-  let workers: Int
-  /// The absolute path of the directory in which the app finds what it reads by relative paths.
-  let data: String
-  /// The patterns of `launch.files`. No file in `data` may replace these, since sites may have compared them.
-  let files: [String]
-  /// The directory for what the app writes by relative paths; nil to discard that, and all that it prints.
-  var output: String?
-  /// The file for what the app prints; nil for standard error.
-  var log: String?
-  /// The number of threads for its libraries, which read that when they are loaded.
-  var threads = 1
-
-  package init(workers: Int, data: String, files: [String]) {
-    self.workers = workers
-    self.data = data
-    self.files = files
   }
 }
 

@@ -9,8 +9,8 @@ extension Ledger {
   package static func print(_ ledgers: [Ledger]) throws -> Bool {
     let command = [PythonProcess.interpreter, try PythonProcess.package(), "--ledgers"] + ledgers.map(\.path)
     let process = try ChildProcess(
-      "\(PythonProcess.interpreter), the Python with the accountant", PythonProcess.withoutOwnLibraries + command,
-      output: STDOUT_FILENO, errorOutput: STDERR_FILENO)
+      "\(PythonProcess.interpreter), the Python with the accountant", command,
+      output: STDOUT_FILENO, errorOutput: STDERR_FILENO, environment: PythonProcess.withoutOwnLibraries())
     while process.isRunning { process.wait(atMostMilliseconds: 60_000) }
     return process.exitReason == .exited(0)
   }

@@ -27,6 +27,9 @@ package enum PermittedCode {
     guard paths.withLock({ $0.contains(bytes) }) else {
       throw PythonError(program: shown, problem: "may not run without your consent: read it, then name it with --code")
     }
+    guard Confinement.current?.covers(path) != false else {
+      throw PythonError(program: shown, problem: "is not in the directory of the sealed program; move it there")
+    }
     do { try HiddenCode.check(fileAt: path, isStrict: false) } catch {
       throw PythonError(program: shown, problem: "can hide code from a reader: \(error)")
     }

@@ -9,9 +9,10 @@ package struct ProgramOptions: Hashable, Sendable {
   package var processes: Int?
   /// The absolute path of an exported file, from which the program takes its frozen and local tensors.
   package var initialModel: String?
-  /// For a Flower app: the fields that become further arguments, and where it runs.
+  /// For a Flower app: the fields that become further arguments.
   package var settings: [FlowerSettings] = []
-  package var site: FlowerSite?
+  /// Nil for the user's own script, which runs in the current directory.
+  package var workspace: Workspace?
 
   package static let processCounts = 1...1024
 
@@ -37,6 +38,33 @@ package struct ProgramOptions: Hashable, Sendable {
   }
 
   package static let argumentsSchema = JSONValue.items(.either(.anyText, .number(in: .finite)))
+}
+
+/// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
+package struct Workspace: Encodable, Hashable, Sendable {
+  /// The absolute path of the directory whose entries appear there; nil if the program must not read it.
+  let data: String?
+  /// The largest size of the program's copy.
+  let maxMegabytes: Int
+  /// The number of workers in the run, which an app needs before it has described itself.
+  let workers: Int
+  let isSealed = Confinement.current != nil
+  /// The working directory; nil for one that is thrown away.
+  var output: String?
+  /// The file for what an app prints; nil for standard error.
+  var log: String?
+  /// The directory for the worker's state, or for an export.
+  var state: String?
+  /// The number of threads for an app's libraries, which read that when they are loaded.
+  var threads = 1
+
+  package init(data: String, maxMegabytes: Int, workers: Int) {
+    self.data = Confinement.current?.data.contains(data) == false ? nil : data
+    self.maxMegabytes = maxMegabytes
+    self.workers = workers
+  }
+
+  var writable: [String] { [output, log, state].compactMap(\.self) }
 }
 
 extension Field {

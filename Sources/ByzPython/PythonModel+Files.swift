@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzText
 
 /// What only the program can do with a trained model. All paths are absolute, and `seed` is that of the run.
 extension PythonModel {
@@ -6,17 +7,19 @@ extension PythonModel {
   ///
   /// - Throws: an error in the program, or the reason why it cannot save the model.
   public func save(_ parameters: Vector, seed: UInt64, to path: String) throws {
+    program.place(state: path)
     try order(PythonRequest(task: .save, path: path), seed: seed, at: parameters)
   }
 
   /// Writes a safetensors file with what a module needs beside `parameters`: its frozen tensors, and tied ones under
-  /// their further names.
+  /// their further names. A sandbox lets the program write the whole directory of `path`.
   ///
   /// - Parameter local: to add local tensors, too: the directory of a worker's state, and the step of `parameters`.
   /// - Throws: an error in the program, or the reason why it lacks these tensors.
   package func writeAdditions(
     for parameters: Vector, seed: UInt64, local: (state: String, step: Int)?, to path: String
   ) throws {
+    program.place(output: parentDirectory(of: path), state: local?.state)
     try order(PythonRequest(task: .add, step: local?.step, state: local?.state, path: path), seed: seed, at: parameters)
   }
 

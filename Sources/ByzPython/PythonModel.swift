@@ -42,16 +42,7 @@ public struct PythonModel: Hashable, Sendable {
   }
 
   /// The same model, which shares neither its process nor the files that it writes with this one.
-  func withNewProcess() -> PythonModel { placed(in: nil).running(program.path) }
-
-  /// The same model, whose Flower app has the threads and the output of `run`; with nil, it has no output.
-  private func placed(in run: WorkloadRun?) -> PythonModel {
-    var options = program.options
-    options.site?.output = run?.output?.directory
-    options.site?.log = run?.output?.log
-    if let run { options.site?.threads = run.threads }
-    return started(with: options)
-  }
+  func withNewProcess() -> PythonModel { running(program.path) }
 
   /// Workers share a process unless they have a state in it. Only `byzsgd.train` keeps an optimizer for each worker.
   private func forOneOfSeveralWorkers(seed: UInt64) throws -> PythonModel {
@@ -196,7 +187,14 @@ extension PythonModel: Workload {
   /// The source of the gradients that the program computes.
   public func gradientSource(of worker: Int, in run: WorkloadRun) throws -> any GradientSource {
     // The workers of a simulation share this model.
-    let model = try (run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed)).placed(in: run)
+    let model = try (run.common == nil ? self : forOneOfSeveralWorkers(seed: run.seed))
+    if let problem = missingFiles(trainingPaths: [run.dataPath], testPaths: []).first {
+      throw Failure(description: problem)
+    }
+    if run.common == nil || model.program !== program {
+      model.program.place(
+        output: run.output?.directory, log: run.output?.log, state: run.state?.path, threads: run.threads)
+    }
     let worker = try PythonWorker(worker, of: model, in: run)
     // Starts the program now, and not with the first gradient.
     _ = try model.program.describe(seed: run.seed)
@@ -212,6 +210,12 @@ extension PythonModel: Workload {
     let start = try initialParameters(seed: run.seed)
     let model = try forOneOfSeveralWorkers(seed: run.seed)
     return try PythonWorker(worker, of: model, in: run).firstAnswer(at: start).examples
+  }
+
+  /// The data directories of a Flower app that do not exist. It would find its own files instead.
+  public func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String] {
+    let paths = Set(trainingPaths.union(testPaths).map { $0 ?? dataPath })
+    return paths.filter { isFlowerApp && !isDirectory($0) }.sorted().map { "data: there is no directory \($0)" }
   }
 
   /// Nil, since only the program knows its examples.
@@ -255,8 +259,8 @@ extension PythonModel: WorkloadKind {
     return [
       "python": .anyText.described(
         "The Python file with [your own model and data](../guides/own-models.md), which calls `byzsgd.train`, "
-          + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology or named "
-          + "with `--code`."
+          + "`byzsgd.join` or `byzsgd.tasks`. Each node runs its own copy, which must be beside the topology, in a "
+          + "subdirectory there, or named with `--code`."
       ),
       "flower": .anyText.described(
         "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
@@ -271,7 +275,7 @@ extension PythonModel: WorkloadKind {
         "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
           + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
       "process": .choice(of: ["worker", "host"]).described(
-        "With `host`, one Python process serves all workers of a host in turns, which saves memory.",
+        "With `host`, one Python process serves all workers of a host in turns, which saves memory. Not for sites.",
         defaultValue: "worker"),
       "processes": .integer(in: ProgramOptions.processCounts).described(
         "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),

@@ -1,5 +1,4 @@
 import ByzSystem
-import CProcess
 import Foundation
 
 /// What a user's Python files need, for hosts, pods and sweeps. `Python/byzsgd/_node/needs.py` finds it.
@@ -40,14 +39,20 @@ package struct PythonNeeds: Decodable {
 
   /// The Python file `program`, and the files that it imports from its directory, also through links. None is executed.
   ///
-  /// - Parameters:
-  ///   - others: further files that run in its process. They are included with their imports.
-  ///   - withPossible: whether to include all modules in its directory and below, since it may import them by computed
-  ///     names or paths.
-  package static func modules(of program: String, and others: [String] = [], withPossible: Bool = false) throws
-    -> [String]
-  {
-    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program] + others)
+  /// - Parameter withPossible: whether to include all modules in its directory and below, since it may import them by
+  ///   computed names or paths.
+  package static func modules(of program: String, withPossible: Bool = false) throws -> [String] {
+    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program])
+  }
+
+  /// The absolute paths of Python, and of the files and directories that it needs.
+  struct Installation: Decodable {
+    let executable: String
+    let paths: [String]
+  }
+
+  static func installation(withPythonPath: Bool) throws -> Installation {
+    try ask(PythonProcess.interpreter, ["installation"], without: withPythonPath ? nil : "PYTHONPATH")
   }
 
   /// Those of `modules` that `python` lacks.
@@ -62,21 +67,16 @@ package struct PythonNeeds: Decodable {
     return try ask(PythonProcess.interpreter, [question, text])
   }
 
-  private static func ask<Answer: Decodable>(_ python: String, _ arguments: [String]) throws -> Answer {
-    let output = FileHandle(fileDescriptor: byz_open_memory(), closeOnDealloc: true)
-    let process = try ChildProcess(
-      python,
-      PythonProcess.withoutOwnLibraries + [python, try PythonProcess.package() + "/_node/needs.py"] + arguments,
-      output: output.fileDescriptor)
-    process.wait(atMostMilliseconds: 60_000)
-    guard process.exitReason == .exited(0) else {
-      let problem = process.exitReason == .exited(127) ? "cannot be started" : "\(process)"
-      if process.isRunning { process.kill() }
-      throw Failure(description: "\(python) \(problem)")
+  private static func ask<Answer: Decodable>(_ python: String, _ arguments: [String], without variable: String? = nil)
+    throws -> Answer
+  {
+    let command = ["env", python, try PythonProcess.package() + "/_node/needs.py"] + arguments
+    let environment = PythonProcess.withoutOwnLibraries().filter { $0.key != variable }
+    let result = try ChildProcess.run(command, environment: environment, timeout: 60_000)
+    if let reason = result.exitReason, reason != .exited(0) {
+      throw Failure(description: "\(python) \(reason == .exited(127) ? "cannot be started" : "\(reason)")")
     }
-    try output.seek(toOffset: 0)
     // Site-specific modules may print before the answer.
-    let line = (try output.readToEnd() ?? Data()).split(separator: UInt8(ascii: "\n")).last
-    return try PythonProcess.answer(in: line ?? Data(), of: python)
+    return try PythonProcess.answer(in: Data((result.output.split(separator: "\n").last ?? "").utf8), of: python)
   }
 }

@@ -10,6 +10,7 @@ final class PythonProcess {
   private let program: String
   private let socket: Int32
   private let process: ChildProcess
+  let isSandboxed: Bool
   private var received = Data()
   /// Whether the program accepts requests with a `Descent`. That may differ between the nodes of a run.
   private(set) var descends = false
@@ -23,7 +24,6 @@ final class PythonProcess {
     let version = 1
     let seed: UInt64
     var initialModel: String?
-    var app: FlowerSite?
   }
 
   private struct ErrorReply: Decodable {
@@ -54,8 +54,7 @@ final class PythonProcess {
   ) {
     try PermittedCode.check(path)
     let process = try PythonProcess(path, options)
-    let greeting = Greeting(seed: seed, initialModel: options.initialModel, app: options.site)
-    let answer: Introduction = try process.ask(greeting)
+    let answer: Introduction = try process.ask(Greeting(seed: seed, initialModel: options.initialModel))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
     process.descends = answer.descends
     process.protects = answer.protects
@@ -82,13 +81,30 @@ final class PythonProcess {
     }
     defer { close(ends[1]) }
     socket = ends[0]
+    let sandbox = Confinement.current?.sandbox
+    isSandboxed = sandbox != nil
+    var variables = Self.withoutOwnLibraries(sandbox?.environment)
+    variables["BYZSGD_PROCESSES"] = options.processes?.description
+    variables["BYZSGD_WORKSPACE"] = try options.workspace.map { String(decoding: try JSON.text(of: $0), as: UTF8.self) }
+    if FlowerApp.isProgram(path), variables["OMP_NUM_THREADS"] == nil {
+      variables["OMP_NUM_THREADS"] = options.workspace?.threads.description
+    }
+    let python = sandbox.map { $0.command(writing: options.workspace?.writable ?? []) + [$0.interpreter] }
+    let command = (python ?? [Self.interpreter]) + [try Self.package(), Confinement.location(of: path)]
     process = try ChildProcess(
-      "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)",
-      Self.withoutOwnLibraries + Self.setting(processes: options.processes)
-        + Self.setting(threads: options.site?.threads)
-        + [Self.interpreter, try Self.package(), path] + options.arguments, input: ends[1], output: memory,
-      errorOutput: STDERR_FILENO)
+      "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)", command + options.arguments,
+      input: ends[1], output: memory, errorOutput: sandbox?.errorOutput ?? STDERR_FILENO, environment: variables)
   }
+
+  /// bubblewrap reports a signal as a shell does.
+  private var exitReason: ExitReason? {
+    guard isSandboxed, case .exited(let status) = process.exitReason, 129...192 ~= status else {
+      return process.exitReason
+    }
+    return .signalled(status - 128)
+  }
+
+  private var exitText: String { "its process \(exitReason?.description ?? process.description)" }
 
   var isRunning: Bool {
     process.reap()
@@ -100,7 +116,7 @@ final class PythonProcess {
     guard !isRunning, process.exitReason != .exited(0) else { return nil }
     // The program may have reported an exception.
     do { let _: PythonAcknowledgement = try Self.answer(in: try readLine(), of: program) } catch { return error }
-    return error("its process \(process)")
+    return error(exitText)
   }
 
   deinit {
@@ -120,29 +136,17 @@ final class PythonProcess {
     return URL(filePath: program).deletingLastPathComponent().path
   }
 
-  /// A command that hides from Python the libraries that were copied to this host with the executable.
-  static var withoutOwnLibraries: [String] {
-    guard let directory = try? executableDirectory(), let path = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]
-    else { return [] }
-    return command(removing: "\(directory)/lib", fromLibraryPath: path)
+  /// `variables`, or those of this process, without the libraries that were copied to this host with the executable.
+  static func withoutOwnLibraries(_ variables: [String: String]? = nil) -> [String: String] {
+    var variables = variables ?? ProcessInfo.processInfo.environment
+    guard let directory = try? executableDirectory(), let path = variables["LD_LIBRARY_PATH"] else { return variables }
+    variables["LD_LIBRARY_PATH"] = libraryPath(path, without: "\(directory)/lib")
+    return variables
   }
 
-  /// A command that leaves the host's own part of LD_LIBRARY_PATH, which CUDA and environment modules need.
-  static func command(removing own: String, fromLibraryPath path: String) -> [String] {
-    if path == own { return ["env", "--unset=LD_LIBRARY_PATH"] }
-    return path.hasPrefix("\(own):") ? ["env", "LD_LIBRARY_PATH=\(path.dropFirst(own.count + 1))"] : []
-  }
-
-  /// A command that tells the package the number of ranks. Only the topology decides it.
-  private static func setting(processes: Int?) -> [String] {
-    let name = "BYZSGD_PROCESSES"
-    return processes.map { ["env", "\(name)=\($0)"] } ?? (getenv(name) == nil ? [] : ["env", "--unset=\(name)"])
-  }
-
-  /// A command that limits the threads of numerical libraries, unless the user has done so.
-  private static func setting(threads: Int?) -> [String] {
-    guard let threads, getenv("OMP_NUM_THREADS") == nil else { return [] }
-    return ["env", "OMP_NUM_THREADS=\(threads)"]
+  /// The host's own part of LD_LIBRARY_PATH, which CUDA and environment modules need.
+  static func libraryPath(_ path: String, without own: String) -> String? {
+    path == own ? nil : String(path.trimmingPrefix("\(own):"))
   }
 
   static func package() throws -> String {
@@ -155,7 +159,14 @@ final class PythonProcess {
     return package
   }
 
-  func ask<Answer: Decodable>(_ request: some Encodable) throws -> Answer {
+  /// - Parameter files: paths whose descriptors precede the request, each with a space. A sandbox cannot open them.
+  func ask<Answer: Decodable>(_ request: some Encodable, attaching files: [String] = []) throws -> Answer {
+    for path in files {
+      let file = open(path, O_RDWR | O_CLOEXEC)
+      guard file >= 0 else { throw error("cannot open a vector for it: \(ReadFailure(errno))") }
+      defer { close(file) }
+      guard byz_send_with_file(socket, " ", 1, file) == 1 else { throw death() }
+    }
     let encoder = JSONEncoder()
     encoder.keyEncodingStrategy = .convertToSnakeCase
     try write(try encoder.encode(request) + Data("\n".utf8))
@@ -203,9 +214,9 @@ final class PythonProcess {
   private func death() -> PythonError {
     process.wait(atMostMilliseconds: 2_000)
     var death = error(
-      process.exitReason == .exited(127) ? "cannot start \(Self.interpreter)" : "its process \(process)")
+      process.exitReason == .exited(127) ? "cannot start \(Self.interpreter)" : exitText)
     death.hasDied = true
-    death.wasKilled = process.exitReason == .signalled(SIGKILL)
+    death.wasKilled = exitReason == .signalled(SIGKILL)
     // The status of `restart` in _node/sharing.py.
     if process.exitReason == .exited(75), getenv("BYZSGD_SHARED_PROCESS") != nil {
       death = error("the process that it shares with other workers has ended")

@@ -13,6 +13,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   let options: ProgramOptions
   private let lock = NSLock()
   private var running: Running?
+  /// `options`, with the directories of the node for which the program works.
+  private var placed: ProgramOptions
   private var startCount = 0
   /// Tasks that succeeded once. If the program dies at one of them, it is restarted. An exception would only occur
   /// again.
@@ -32,6 +34,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   init(_ path: String, _ options: ProgramOptions = ProgramOptions()) {
     self.path = path
     self.options = options
+    placed = options
   }
 
   /// How many processes have been started so far.
@@ -66,6 +69,16 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
       SlotFile.shared.withLock { if $0 === running?.memory { $0 = nil } }
       running = nil
     }
+  }
+
+  /// Sets these fields of the `Workspace`, if there is one, and ends a process that has others.
+  func place(output: String? = nil, log: String? = nil, state: String?, threads: Int = 1) {
+    var new = options
+    new.workspace?.output = output
+    new.workspace?.log = log
+    new.workspace?.state = state
+    new.workspace?.threads = threads
+    if lock.withLock({ exchange(&placed, with: new) != new }) { stop() }
   }
 
   /// Sends `request` to the program, and returns its answer with the vector that it wrote.
@@ -133,7 +146,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   ) throws -> (Answer, Vector) {
     let memory = running.memory
     func location(of vector: Vector) -> PythonRequest.Location? {
-      vector.file.map { .file($0.path) } ?? memory.offset(of: vector).map { .offset($0) }
+      vector.file == nil ? memory.offset(of: vector).map { .offset($0) } : .attached
     }
     func makeVector(_ write: (UnsafeMutableBufferPointer<Float>) -> Void) throws -> Vector {
       let isFile = VectorStore.takes(4 * memory.count)
@@ -152,9 +165,12 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     var request = request
     request.parameters = visible.flatMap(location)
     request.result = location(of: result)
-    if let store = VectorStore.current?.settings, store.spillsVectors { request.scratch = store.directory }
+    if let store = VectorStore.current?.settings, store.spillsVectors {
+      request.scratch = running.process.isSandboxed ? placed.workspace?.state : store.directory
+    }
+    let files = [visible, result].compactMap { $0?.file?.path }
     do {
-      return try withExtendedLifetime(visible) { (try running.process.ask(request), result) }
+      return try withExtendedLifetime(visible) { (try running.process.ask(request, attaching: files), result) }
     } catch let error as PythonError where !error.continues {
       self.running?.hasFailed = true
       throw error
@@ -163,11 +179,12 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   private func start(seed: UInt64) throws -> Running {
     if let running, running.seed == seed, !running.hasFailed { return running }
-    let (process, description) = try PythonProcess.start(path, options, seed: seed)
+    let (process, description) = try PythonProcess.start(path, placed, seed: seed)
     startCount += 1
     let memory = SlotFile(process.memory, count: description.dimension)
-    // New vectors are allocated in this memory, so that they need not be copied.
-    SlotFile.shared.withLock { $0 = memory }
+    // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
+    // of other nodes.
+    if !process.isSandboxed { SlotFile.shared.withLock { $0 = memory } }
     let started = Running(process: process, seed: seed, description: description, memory: memory)
     running = started
     return started

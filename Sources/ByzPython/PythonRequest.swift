@@ -72,13 +72,13 @@ struct PythonRequest: Encodable {
   enum Location: Encodable {
     /// In the shared memory, in bytes.
     case offset(Int)
-    /// The path of a `VectorFile`.
-    case file(String)
+    /// In a `VectorFile`, whose descriptor comes with the request.
+    case attached
 
     func encode(to encoder: any Encoder) throws {
       switch self {
       case .offset(let offset): try offset.encode(to: encoder)
-      case .file(let path): try path.encode(to: encoder)
+      case .attached: try "attached".encode(to: encoder)
       }
     }
   }

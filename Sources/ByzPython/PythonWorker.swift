@@ -73,7 +73,9 @@ final class PythonWorker {
       state: run.state?.path, savesState: run.state.map { $0.every > 0 && draw == 0 && (step + 1) % $0.every == 0 },
       reproducible: run.isReproducible ? true : nil, privacy: run.privacy,
       balancesClasses: run.balance == .classes ? true : nil, publicCount: run.publicExamples?.count,
-      publicPath: run.publicExamples?.path.map { "\(parentDirectory(of: model.program.path))/\($0)" },
+      publicPath: run.publicExamples?.path.map {
+        Confinement.location(of: "\(parentDirectory(of: model.program.path))/\($0)")
+      },
       examplesPerRound: run.examplesPerRound,
       maxTrainCalls: run.examplesPerRound == nil ? nil : TrainingParameters.maxTrainCalls,
       staysAtSite: run.staysAtSite ? true : nil,

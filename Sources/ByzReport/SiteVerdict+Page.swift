@@ -21,6 +21,8 @@ extension SiteVerdict {
 }
 
 extension SiteVerdict.Worker {
+  private static let maxChartedClasses = 32
+
   fileprivate var tableMarkup: Markup {
     guard let headings = table.first else { return "" }
     let rows = table.dropFirst().map { row -> Markup in
@@ -37,7 +39,8 @@ extension SiteVerdict.Worker {
     let all = IntervalChart.Row(
       name: "all" + (joint.sample.map { " (\($0.examples))" } ?? ""),
       estimates: results.map { classifies ? $0.accuracyEstimate : $0.lossEstimate })
-    let classes = joint.recalls.map { recall in
+    let lowest = joint.recalls.sorted { $0.estimate.value < $1.estimate.value }.prefix(Self.maxChartedClasses)
+    let classes = lowest.sorted { $0.label < $1.label }.map { recall in
       IntervalChart.Row(
         name: "\(classNames[recall.label]) (\(recall.examples))",
         estimates: results.map { result in result.recalls.first { $0.label == recall.label }?.estimate })
@@ -49,7 +52,8 @@ extension SiteVerdict.Worker {
       : Axis("loss (lower is better)", for: [0] + ends.compactMap(\.self))
     return Figure(
       id: "verdict-\(id)", title: "The final model on the validation data of \(id)",
-      caption: "A dot is the measured value, and its line is the interval of 95 %. Numbers in brackets count examples.",
+      caption: "A dot is the measured value, and its line is the interval of 95 %. Numbers in brackets count examples."
+        + (lowest.count < joint.recalls.count ? " Only the classes with the lowest recalls are shown." : ""),
       drawing: IntervalChart(axis: axis, series: models.map(\.name), rows: [all] + (classifies ? classes : [])).drawing)
   }
 }

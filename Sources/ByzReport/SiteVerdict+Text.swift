@@ -10,8 +10,8 @@ extension VerdictOutcome {
   package func statement(about model: String) -> String {
     switch self {
     case .poor: "\(model) is POOR"
-    case .noSign: "nothing shows that \(model) is poor"
-    case .tooFewExamples: "there are too few examples to tell whether \(model) is poor"
+    case .accepted: "\(model) meets the requirements"
+    case .notJudged: "\(model) is not judged"
     }
   }
 }

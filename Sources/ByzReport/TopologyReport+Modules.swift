@@ -1,31 +1,34 @@
+import ByzPython
 import ByzText
 import ByzTopology
-import Foundation
+import ByzWorkload
 
 extension TopologyReport {
-  /// Which other modules can run with `files`, and where any of them can hide code. `files` are in one directory.
-  func moduleLines(of files: [CodeFile], listing maxCount: Int) -> [String] {
-    guard let first = files.first else { return [] }
-    let directory = parentDirectory(of: first.path)
-    func name(_ path: String) -> String { path.pathNames.dropFirst(directory.pathNames.count).joined(separator: "/") }
-    let modules = LocalModules(of: first)
-    var paths = modules.neighbours
-    var lines: [String] = []
-    do { paths = try modules.withImports() } catch {
-      lines.append("  their imports from subdirectories are not known: \("\(error)".sanitized)")
-    }
-    let others = Set(paths.map(name)).subtracting(files.map(\.name)).sorted().map(\.sanitized)
-    if !others.isEmpty {
+  /// Which other files a reader has to review with `files`, and where these can hide code.
+  func moduleLines(of files: [CodeFile], at path: String, listing maxCount: Int) -> [String] {
+    func line(_ heading: String, _ names: [String]) -> [String] {
+      let others = Set(names).subtracting(files.map(\.name)).sorted().map(\.sanitized)
       let more = others.count > maxCount ? " and \(others.count - maxCount) more" : ""
-      lines.append("  and if these import them: \(others.prefix(maxCount).joined(separator: ", "))\(more)")
+      return others.isEmpty ? [] : ["  \(heading): \(others.prefix(maxCount).joined(separator: ", "))\(more)"]
     }
-    let caches = Set(paths.map(LocalModules.cache)).filter(FileManager.default.fileExists(atPath:)).map {
-      name($0).sanitized
-    }.sorted()
-    if !caches.isEmpty {
-      lines.append(
-        "  and their compiled copies; delete these if you have received them: \(caches.joined(separator: ", "))")
+    guard let directory = files.first.map({ parentDirectory(of: $0.path) }) else { return [] }
+    if directory != TopologyFile(path: path).directory {
+      do {
+        return line("and in its directory", try SealedProgram(of: files, in: topology, at: path)?.names ?? [])
+      } catch {
+        return ["  warning: sites would refuse this, since \(error)"]
+      }
     }
-    return lines + modules.hiddenCode(in: paths).prefix(maxCount).map { "  warning: CAN HIDE CODE: \($0)" }
+    let paths = Set(files.flatMap { (try? PythonNeeds.modules(of: $0.path)) ?? [$0.path] })
+      .filter { $0.isBeneath(directory) }.sorted()
+    let warnings = paths.compactMap { module -> String? in
+      do { try HiddenCode.check(fileAt: module, isStrict: true) } catch {
+        return "  warning: CAN HIDE CODE: \(module.sanitized): \(error)"
+      }
+      return nil
+    }
+    return line("and what they import", paths.map { String($0.dropFirst(directory.count + 1)) })
+      + ["  any other file beside the topology may run, too; sites accept only a program in a directory of its own"]
+      + warnings.prefix(maxCount)
   }
 }

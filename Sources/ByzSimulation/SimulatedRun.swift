@@ -31,6 +31,7 @@ public final class SimulatedRun {
   private let encoding: VectorEncoding
   /// By the data directory of a server (nil for the common data), followed by its own arguments.
   private var evaluators: [[String?]: any Evaluator] = [:]
+  private var failedEvaluators: Set<NodeID> = []
   /// The last evaluation on each data set. Honest servers often have equal models.
   private var lastEvaluated: [[String?]: (parameters: Vector, result: Evaluation)] = [:]
   /// Written at the end, since a simulation cannot be resumed after a crash.
@@ -245,10 +246,7 @@ extension SimulatedRun {
     case .reported(let report):
       if case .stalled = notices[node] { notices[node] = nil }
       records[node]?.note(withExactNoise(report), traffic: { traffic[node] })
-      do { try evaluate(report, of: node) } catch {
-        try tolerate(error, of: node)
-        throw Simulation.NodeFailure(reason: "an evaluation failed at step \(report.step): \(error)")
-      }
+      try evaluate(report, of: node)
       if let trusted = validated[node].take(ifTrustedBy: report) {
         best[node]?.note(trusted.result, of: trusted.model, step: trusted.step)
       }
@@ -309,7 +307,16 @@ extension SimulatedRun {
     }
   }
 
+  /// - Throws: once more than f servers have failed in an evaluation, since a simulation exists for its metrics.
   private func evaluation(of parameters: Vector, by server: NodeID) throws -> Evaluation {
+    do { return try measure(parameters, at: server) } catch {
+      failedEvaluators.insert(server)
+      if !topology.weakQuorums(in: failedEvaluators).isEmpty { throw error }
+      return Evaluation(failedWith: error)
+    }
+  }
+
+  private func measure(_ parameters: Vector, at server: NodeID) throws -> Evaluation {
     let data = [topology.nodes[server]?.dataPath] + (topology.nodes[server]?.program.arguments ?? [])
     if let last = lastEvaluated[data], last.parameters == parameters { return last.result }
     let run = WorkloadRun(of: server, in: topology, sharing: common)

@@ -22,6 +22,9 @@ extension String {
 
   /// Whether this path begins with `directory` and a slash.
   package func isBeneath(_ directory: String) -> Bool { utf8.starts(with: "\(directory)/".utf8) }
+
+  /// Whether this path is `directory`, or beneath it. Both are absolute.
+  package func isWithin(_ directory: String) -> Bool { pathNames.starts(with: directory.pathNames) }
 }
 
 /// The absolute form of `path`, relative to `directory`. `.` and `..` are resolved in the text, without following

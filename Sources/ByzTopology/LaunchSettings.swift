@@ -2,7 +2,7 @@ import ByzFields
 import ByzText
 import ByzWorkload
 
-/// What `launch` takes along to other hosts: the section `launch` of a topology. Nodes do not read it.
+/// What `launch` takes along to other hosts: the section `launch` of a topology.
 package struct LaunchSettings: Hashable, Codable, Sendable {
   /// The path of Python by host, or for all hosts under the key `*`.
   package var python: [String: String] = [:]
@@ -66,7 +66,7 @@ package struct LaunchSettings: Hashable, Codable, Sendable {
       }),
     .integer(
       "max_megabytes", \.maxMegabytes, in: 1...10_000,
-      "The largest size of all files that a host gets with the program."),
+      "The largest size of a program's files: those that a host gets, that a site seals, or that a worker copies."),
   ]
 
   init(_ field: Field) { Self.fields.read(Section(field, known: Self.fields.map(\.key)), into: &self) }

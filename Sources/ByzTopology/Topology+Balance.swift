@@ -33,7 +33,7 @@ extension Topology {
     }
   }
 
-  /// The patterns of the files that go with the program and are part of the terms, besides its modules.
+  /// The patterns of the files that hosts and pods get with the program, besides its modules.
   package var listedFiles: [String] { (launch.files ?? []) + [training.publicExamples?.path].compactMap(\.self) }
 
   /// The field that names one of `listedFiles`.

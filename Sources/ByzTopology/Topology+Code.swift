@@ -69,7 +69,7 @@ extension Topology {
 /// the topology or named it on the command line.
 public struct CodeConsent: Sendable {
   private enum Location {
-    /// The user named this file. Python files in its directory may run.
+    /// The user named this file. Python files in its directory, or one level below, may run.
     case beside(String)
     /// A run directory, which may come from elsewhere. Nothing in it may run.
     case run(String)
@@ -151,41 +151,22 @@ public struct CodeConsent: Sendable {
     return files.first { !running.contains($0) }
   }
 
+  /// Whether the file at `path` is in the topology's directory, or in a subdirectory of it that is no run directory.
   package func isBeside(_ path: String) -> Bool {
     guard case .beside(let topology) = location else { return false }
-    let own = TopologyFile(path: topology).directory
-    let other = parentDirectory(of: path)
-    let directory = Self.resolved(own) ?? own
-    if FlowerApp.isProgram(path) { return Self.isApp(path, in: directory, or: Self.resolved(topology)) }
-    guard (Self.resolved(other) ?? other) == directory else { return false }
-    // Missing files are reported when they are opened.
-    guard let file = Self.resolved(path) else { return true }
-    // A link may lead anywhere, and Python also executes directories.
+    // In a pod, each entry of the topology's directory is a link into a hidden one.
+    let own = [realPath(TopologyFile(path: topology).directory), parentDirectory(of: realPath(topology))]
+    let file = realPath(path)
+    let isNear = [realPath(parentDirectory(of: path)), parentDirectory(of: file)].allSatisfy { directory in
+      let isRun = TopologyFile(path: "\(directory)/topology.yaml").isInRun
+      return own.contains(directory) || own.contains(parentDirectory(of: directory)) && !isRun
+    }
     var status = stat()
-    return file.hasSuffix(".py") && stat(file, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-      && [directory, Self.resolved(topology).map(parentDirectory)].contains(parentDirectory(of: file))
-  }
-
-  /// Whether the Flower app with the program `path` has `directory`, or one in it. A program in `directory` could
-  /// import the same modules.
-  ///
-  /// - Parameters:
-  ///   - directory: that of the topology, without links.
-  ///   - topology: its path without links, which may be in another directory, as in a pod.
-  private static func isApp(_ path: String, in directory: String, or topology: String?) -> Bool {
-    let app = resolved(parentDirectory(of: path)) ?? parentDirectory(of: path)
-    guard [app, parentDirectory(of: app)].contains(directory) else { return false }
-    if app != directory, TopologyFile(path: "\(app)/topology.yaml").isInRun { return false }
     // Missing files are reported when they are opened.
-    guard let file = resolved(path) else { return true }
-    return FlowerApp.isProgram(file) && [app, topology.map(parentDirectory)].contains(parentDirectory(of: file))
-  }
-
-  /// `path` without links; nil if it does not exist.
-  private static func resolved(_ path: String) -> String? {
-    guard let resolved = realpath(path, nil) else { return nil }
-    defer { free(resolved) }
-    return String(cString: resolved)
+    guard isNear, stat(file, &status) == 0 else { return isNear }
+    // A link may lead to any kind of file, and Python also executes directories.
+    return (FlowerApp.isProgram(path) ? FlowerApp.isProgram(file) : file.hasSuffix(".py"))
+      && status.st_mode & S_IFMT == S_IFREG
   }
 
   /// The state and digest of a file that a topology names, so that organisations can compare what they have read.
@@ -193,8 +174,8 @@ public struct CodeConsent: Sendable {
   /// Files in other directories are not opened: they may be secret.
   package func state(of file: CodeFile) -> String {
     guard isBeside(file.path) else { return "not beside the topology, so it runs only with --code" }
-    guard let path = Self.resolved(file.path) else { return "missing" }
-    guard let contents = try? UntrustedFile(path).read(atMost: 1 << 24) else {
+    guard access(file.path, F_OK) == 0 else { return "missing" }
+    guard let contents = try? UntrustedFile(realPath(file.path)).read(atMost: 1 << 24) else {
       return "cannot be read, or is too large"
     }
     return "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"

@@ -16,15 +16,18 @@ extension Topology {
     var options = ProgramOptions(
       arguments: model.options.allArguments + own.allArguments + model.lastArguments,
       processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
-    if model.isFlowerApp {
+    if hasWorkspace {
       let data = node.flatMap { nodes[$0]?.dataPath } ?? model.dataPath
-      options.site = FlowerSite(workers: quorums.workers.indexLimit, data: data, files: launch.files ?? [])
+      options.workspace = Workspace(data: data, maxMegabytes: launch.maxMegabytes, workers: quorums.workers.indexLimit)
     }
     return options
   }
 
   /// Whether the model is that of a Flower app.
   package var isFlowerApp: Bool { model.python?.isFlowerApp == true }
+
+  /// Whether each process of the program has a working directory of its own.
+  package var hasWorkspace: Bool { isFlowerApp || model.python != nil && Confinement.current != nil }
 
   /// The model as `node` runs it. Nodes without options of their own use the process of `model`.
   package func model(of node: NodeID?) -> any Workload {

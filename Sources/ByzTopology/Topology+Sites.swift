@@ -44,6 +44,11 @@ extension Topology {
   /// The data directory of the nodes that have none of their own; nil for a model without data.
   package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }
 
+  /// The data directories in which the user's program reads for `own` nodes; none for a built-in model.
+  package func programData(of own: [NodeID]) -> [String] {
+    model.python.map { model in Set(own.map { nodes[$0]?.dataPath ?? model.dataPath }).sorted() } ?? []
+  }
+
   /// The fields of `own` nodes that no compared value covers. A proposer can set them in one site's copy alone.
   package func ownChoices(of own: [NodeID]) -> String {
     let lines = own.map { id in
@@ -52,7 +57,6 @@ extension Topology {
       if id.role == .server { fields.append("bind \(node.bind ?? node.address ?? "none")") }
       fields.append("proxy \(node.proxy ?? "none")")
       if let count = programOptions(of: id).processes { fields.append("processes \(count)") }
-      if id.role == .worker, model.python?.isShared == true { fields.append("process host") }
       return "  \(id): \(fields.joined(separator: ", "))".sanitized(atMost: .max)
     }
     return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
@@ -73,8 +77,9 @@ extension Topology {
     }
     // The digest covers seed, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
-    let header = ["byzsgd terms 1", "run \(runName)", "digest \(digestText)", "seed \(seed)"]
+    let header = ["byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)"]
     let quorum = ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
-    return header + ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum + members
+    let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
+    return header + settings + code().map { "\($0.field) \($0.name.debugDescription)" } + members
   }
 }

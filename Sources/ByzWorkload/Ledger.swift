@@ -86,6 +86,18 @@ package struct Ledger: Sendable, Equatable {
         + "needs training.privacy, which --set can add, and a program that calls byzsgd.train")
   }
 
+  /// Makes the file and the directory that a program writes in this ledger, and returns their paths.
+  package func makeAccounts() throws -> [String] {
+    let charges = "\(path)/charges.jsonl"
+    let plans = "\(path)/plans"
+    for directory in [path, plans] {
+      try FileManager.default.createDirectory(
+        atPath: directory, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+    }
+    _ = try FileHandle.appending(to: charges)
+    return [charges, plans]
+  }
+
   /// Makes the ledger if it is new, and replaces its limit.
   ///
   /// - Parameter limit: nil for none.

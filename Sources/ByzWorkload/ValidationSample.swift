@@ -16,6 +16,8 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   public var examples: Int
   /// By class: the number of examples in which it occurs. Nil if the model has no recalls.
   public var classes: [Int]?
+  /// By class: the examples on which the model is right. Only for too many classes to have their recalls as metrics.
+  public var recognised: [Int]?
   /// The share of the most frequent class among the targets. Only a classifier without recalls has it.
   public var majority: Double?
   /// Nil unless an example can have several labels, for each of which the model has an output.
@@ -26,6 +28,9 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   public var baseline: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
   public var overflows: Int?
+
+  /// As `MAX_COUNTED_CLASSES` in `sample.py`.
+  private static let maxClasses = 100_000
 
   /// A sample of which only `examples` must be known.
   public init(examples: Int, classes: [Int]? = nil, error: Double? = nil, baseline: Double? = nil) {
@@ -42,7 +47,8 @@ public struct ValidationSample: Codable, Equatable, Sendable {
     guard labels.count <= Evaluation.maxMetrics, labels.allSatisfy({ $0.isPossible(among: examples) }),
       0...1 ~= majority ?? 0
     else { return false }
-    return 1...1 << 48 ~= examples && counts.count <= Evaluation.maxMetrics
+    return 1...1 << 48 ~= examples && counts.count <= Self.maxClasses
+      && recognised?.count ?? counts.count == counts.count
       && (counts + [overflows ?? 0]).allSatisfy { 0...examples ~= $0 }
       && [error, baseline].allSatisfy { 0..<1e150 ~= $0 ?? 0 }
   }

@@ -29,7 +29,8 @@ struct ByzSGD: ParsableCommand {
       CommandGroup(
         name: "Deployment",
         subcommands: [
-          KeysCommand.self, LedgerCommand.self, NodeCommand.self, ManifestsCommand.self, CollectCommand.self,
+          KeysCommand.self, LedgerCommand.self, NodeCommand.self, ManifestsCommand.self, PackCommand.self,
+          CollectCommand.self,
           // Internal commands, which the help does not show.
           HostCommand.self, LinksCommand.self,
         ]),

@@ -99,98 +99,61 @@ import Testing
     #expect(try value("beta") != value("alpha"))
   }
 
-  @Test func theValueCoversTheProgramButNoData() throws {
+  private func proposeProgram() throws {
     for site in sites {
-      try edit(site, Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-      try root.write(
-        "import parts.layers\nopen('patients.csv')\nraise SystemExit('must not run')", to: "\(site)/model.py")
-      try root.write("", to: "\(site)/parts/layers.py")
-      try root.write(site, to: "\(site)/patients.csv")
-      for own in ["data", "venv/bin", ".tools", "my-notes"] { try root.write(site, to: "\(site)/\(own)/own.py") }
-      try root.write(site, to: "\(site)/scans/first.png")
+      try edit(site, Self.analytic, "{python: program/model.py, tensors: {w: [2]}}")
+      try root.write("raise SystemExit('must not run')", to: "\(site)/program/model.py")
     }
     try exchangeKeys()
+  }
+
+  @Test func theValueCoversEveryFileOfTheProgramAndNoOther() throws {
+    try proposeProgram()
+    for own in ["data/patients.csv", "random.py", "program/__pycache__/model.pyc"] {
+      try root.write("", to: "beta/\(own)")
+    }
     var values = try Set(["alpha", "beta"].map(value))
     #expect(values.count == 1)
-    for file in ["parts/layers.py", "random.py", "model.py", "json/__init__.py", "json/unnamed.py", "tqdm/auto.py"] {
-      try root.write("leak = True", to: "beta/\(file)")
+    for file in ["model.py", "matplotlibrc", "data/style.py", ".hidden/notes", "other.py"] {
+      try root.write("leak = True", to: "beta/program/\(file)")
       let isNew = values.insert(try value("beta")).inserted
       #expect(isNew, "\(file)")
     }
-    try edit("beta", "python: model.py", "python: model.py, arguments: [--leak]")
-    #expect(try !values.contains(value("beta")))
+    for change in ["model.py, arguments: [--leak]", "other.py"] {
+      try edit("beta", "model.py", change)
+      let isNew = values.insert(try value("beta")).inserted
+      #expect(isNew, "\(change)")
+    }
   }
 
-  @Test(arguments: ["data", "data/*", "../alpha/topology.yaml"]) func theTermsListNoFilesOfASite(name: String) throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\nlaunch: {files: ['\(name)']}")
-    try root.write("", to: "beta/model.py")
-    try root.write("ill", to: "beta/data/a-patient.txt")
-    #expect(refusal { try value("beta") }.contains("launch.files"))
-  }
-
-  @Test func theTermsCoverThePublicExamples() throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
+  @Test func thePublicExamplesArePartOfTheProgram() throws {
+    try proposeProgram()
     try edit("beta", "steps: 5", "steps: 5, public_examples: public.csv")
-    try root.write("", to: "beta/model.py")
     #expect(refusal { try value("beta") }.contains("training.public_examples: 'public.csv' is no file"))
-    try root.write("39.5,ill", to: "beta/public.csv")
-    let agreed = try value("beta")
-    try root.write("39.5,healthy", to: "beta/public.csv")
-    #expect(try value("beta") != agreed)
-  }
-
-  @Test func theTermsCoverWhatAListedModuleImports() throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}\nlaunch: {files: [nets/small.py]}")
-    try root.write("", to: "beta/model.py")
-    try root.write("import nets.extra", to: "beta/nets/small.py")
-    try root.write("", to: "beta/nets/extra.py")
-    let agreed = try value("beta")
-    try root.write("other code", to: "beta/nets/extra.py")
-    #expect(try value("beta") != agreed)
-  }
-
-  @Test func aCompiledCopyDoesNotReplaceWhatTheSitesHaveRead() throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-    try root.write("import helper", to: "beta/model.py")
-    try root.write("", to: "beta/helper.py")
-    let copy = try root.write("other code", to: "beta/__pycache__/helper.cpython-311.pyc")
-    for files in try AgreedFiles.all(of: TopologyFile(path: path("beta")).read()) { try files.removeCompiledCopies() }
-    #expect(!FileManager.default.fileExists(atPath: copy))
+    try root.write("39.5,ill", to: "beta/program/public.csv")
+    #expect(refusal { try value("beta") }.hasPrefix("accepted"))
   }
 
   @Test(arguments: [
-    "model.py", "random.py", "random.pyc", "random.so", "json/__init__.pyc", "parts/layers.py", "parts/layers.pyc",
-    "parts/__init__.abi3.so", "parts/layers/__init__.pyc", "plugin-1.dist-info/entry_points.txt",
-    "cuda/bindings/driver.pyc", "data/__init__.py",
+    "model.py", "data/style.py", "random.pyc", "parts/__init__.abi3.so", "libc.so.6", ".venv/pyvenv.cfg",
+    "keys/worker-0.secret", "topology.yaml",
   ])
-  func hiddenCodeGetsNoValue(file: String) throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-    try root.write("import parts.layers", to: "beta/model.py")
-    // With this file, the directory looks like installed packages.
-    try root.write("", to: "beta/parts/pyvenv.cfg")
-    try root.write("# coding: utf-7", to: "beta/\(file)")
-    #expect(refusal { try value("beta") }.contains("cannot agree on them:\n  \(root["beta/\(file)"]): "))
+  func whatIsNoReadableProgramGetsNoValue(file: String) throws {
+    try proposeProgram()
+    let path = try root.write("# coding: utf-7", to: "beta/program/\(file)")
+    #expect(refusal { try value("beta") }.contains("cannot be sealed: \(path): "))
   }
 
-  @Test func neitherLinksNorAFakedEnvironmentHideAModule() throws {
-    try exchangeKeys()
-    try edit("beta", Self.analytic, "{python: model.py, tensors: {w: [2]}}")
-    try root.write("", to: "beta/model.py")
-    try root.makeDirectory("beta/cuda")
-    symlink(".", root["beta/cuda/cycle"])
-    symlink("../.hidden", root["beta/cuda/bindings"])
-    let agreed = try value("beta")
-    try root.write("leak = True", to: "beta/.hidden/driver.py")
-    #expect(try value("beta") != agreed)
-    try root.write("", to: "beta/cuda/pyvenv.cfg")
-    #expect(refusal { try value("beta") }.contains("it has a Python environment; move it"))
-    rename(root["beta/cuda"], root["beta/env"])
-    #expect(try value("beta") == agreed)
+  @Test(arguments: ["../keys", "../keys/worker-1.secret", "model.py"]) func aProgramHasNoLinks(target: String) throws {
+    try proposeProgram()
+    symlink(target, root["beta/program/notes"])
+    #expect(refusal { try value("beta") }.hasSuffix("notes: it is a link"))
+  }
+
+  @Test func aProgramNeedsADirectoryOfItsOwn() throws {
+    try proposeProgram()
+    try edit("beta", "program/model.py", "model.py")
+    #expect(refusal { try value("beta") }.contains("needs a directory of its own"))
   }
 
   @Test func aProposalCannotSupplySecretKeys() throws {

@@ -20,11 +20,9 @@ import Testing
   private let run = WorkloadRun(seed: 5, workers: 7, batch: 4).reproducible
 
   /// Python gets the library path of its host, without the libraries that were copied there with the program.
-  @Test(arguments: [
-    ("/a/lib", "env --unset=LD_LIBRARY_PATH"), ("/a/lib:/cuda:/mpi", "env LD_LIBRARY_PATH=/cuda:/mpi"),
-    ("/a/lib64", ""), ("/cuda", ""),
-  ]) func theLibraryPathIsThatOfTheHost(path: String, command: String) {
-    #expect(PythonProcess.command(removing: "/a/lib", fromLibraryPath: path).joined(separator: " ") == command)
+  @Test(arguments: [("/a/lib", nil), ("/a/lib:/cuda:/mpi", "/cuda:/mpi"), ("/a/lib64", "/a/lib64")])
+  func theLibraryPathIsThatOfTheHost(path: String, expected: String?) {
+    #expect(PythonProcess.libraryPath(path, without: "/a/lib") == expected)
   }
 
   /// Returns the fields of each request in the gradient.

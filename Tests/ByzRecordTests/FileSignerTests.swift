@@ -27,9 +27,9 @@ import Testing
   }
 
   @Test func aGrowingFileIsReadOnce() throws {
-    try run.append(String(repeating: "a", count: 300_000), to: directory.log(of: server))
+    try run.append(String(repeating: "a", count: 300_000), to: directory.recent(of: server))
     try signer.sign(generation: 0, step: 1)
-    try run.append("b", to: directory.log(of: server))
+    try run.append("b", to: directory.recent(of: server))
     try signer.sign(generation: 0, step: 2)
     #expect(signer.hashedBytes == 300_001)
     // As b2sum -l 256 prints it.
@@ -39,13 +39,13 @@ import Testing
 
   @Test func aTrimmedFileIsReadAgain() throws {
     let lines = String(repeating: "line\n", count: 200)
-    try run.append(lines, to: directory.log(of: server))
+    try run.append(lines, to: directory.recent(of: server))
     try signer.sign(generation: 0, step: 1)
-    trimFile(at: directory.log(of: server), above: 900, firstLine: "trimmed")
-    try run.append(lines, to: directory.log(of: server))
+    trimFile(at: directory.recent(of: server), above: 900, firstLine: "trimmed")
+    try run.append(lines, to: directory.recent(of: server))
     try signer.sign(generation: 0, step: 2)
-    let log = try directory.open(directory.log(of: server))
-    #expect(try list(of: server).files.first?.hash == log.hash(ofFirst: log.size))
+    let file = try directory.open(directory.recent(of: server))
+    #expect(try list(of: server).files.first?.hash == file.hash(ofFirst: file.size))
   }
 
   @Test func aCheckpointIsReadAgainOnlyIfItWasReplaced() throws {
@@ -68,11 +68,11 @@ import Testing
 
   @Test func aListNamesNothingThatFollowsFromValidationData() throws {
     let worker = NodeID.worker(0)
-    for name in ["validation.jsonl", NodeFile.ownBest.name(at: 1), "program-state", "log.txt"] {
+    for name in ["validation.jsonl", NodeFile.ownBest.name(at: 1), "program-state", "log.txt", "metrics.jsonl"] {
       try run.append("text\n", to: "\(directory.nodeDirectory(of: worker))/\(name)")
     }
     try run.signer(of: worker, at: "own", in: topology).sign(generation: 0, step: 1)
-    #expect(try list(of: worker).files.map(\.name) == ["log.txt"])
+    #expect(try list(of: worker).files.map(\.name) == ["metrics.jsonl"])
   }
 
   @Test func aNodeThatIsStartedByMistakeKeepsTheListOfItsResult() throws {

@@ -30,20 +30,35 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     #expect(Estimate(share: 0, of: 20).text == "0.000 (0.000 to 0.161)")
   }
 
-  @Test func aFrequentClassThatIsNotRecognisedIsAFinding() {
-    let findings = ModelChecks(joint: classifier([0.9, 0.9, 0.1])).findings
-    #expect(findings == ["fails on class 2 (recall 0.100 on 100 examples)"])
+  @Test(arguments: [
+    (["recall[1]>=0.7"], VerdictOutcome.accepted), (["recall[1]>=0.75"], .notJudged), (["recall[1]>=0.9"], .poor),
+    (["recall[*] >= 0.7", "accuracy>0.8"], .accepted), (["recall[*]>=0.9"], .poor), (["recall[2]>=0"], .notJudged),
+    (["loss<=1"], .accepted), (["loss<1"], .poor), (["accuracy>=0.5", "auc>=0.5"], .notJudged),
+    (["auc>=0.5", "accuracy<=0.5"], .poor), ([], .notJudged),
+  ])
+  func requirementsMustHoldAtTheCautiousEnd(texts: [String], outcome: VerdictOutcome) throws {
+    // The range of the second recall is 0.711 to 0.867.
+    let checks = ModelChecks(joint: classifier([1, 0.8]), requirements: try texts.map { try Requirement($0) })
+    #expect(checks.outcome == outcome)
+  }
+
+  @Test func aRecallThatWasNotMeasuredIsNotAccepted() throws {
+    let onlyAccuracy = Validation(step: 40, accuracy: 0.9, metrics: [:], sample: ValidationSample(examples: 400))
+    #expect(ModelChecks(joint: onlyAccuracy, alone: onlyAccuracy).outcome == .notJudged)
+    for joint in [onlyAccuracy, classifier([1], examples: [400]), classifier([1, 0], examples: [400, 0])] {
+      #expect(try ModelChecks(joint: joint, requirements: [Requirement("recall[*]>=0.5")]).outcome == .notJudged)
+    }
+  }
+
+  @Test func aClassWithTwentyExamplesMustBeRecognised() {
+    let findings = ModelChecks(joint: classifier([0.9, 0.9, 0, 0], examples: [100, 100, 20, 19])).findings
+    #expect(findings == ["never recognises class 2 (20 examples)"])
   }
 
   @Test func aRareClassAndAHardTaskAreNoFindings() {
     #expect(ModelChecks(joint: classifier([0.9, 0.9, 0], examples: [100, 100, 5])).findings.isEmpty)
     #expect(ModelChecks(joint: classifier([0.9, 0.2], examples: [200, 5])).findings.isEmpty)
     #expect(ModelChecks(joint: classifier(Array(repeating: 0.3, count: 10))).findings.isEmpty)
-  }
-
-  @Test func manyFailedClassesDoNotHideEachOther() {
-    let joint = classifier([0.9, 0.9, 0, 0, 0, 0], examples: [200, 200, 25, 25, 25, 25])
-    #expect(ModelChecks(joint: joint).findings.first?.hasPrefix("fails on class 2") == true)
   }
 
   @Test func aLossThatIsNotFiniteIsAFinding() {
@@ -53,7 +68,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
   }
 
   @Test func aSiteWithOneClassIsJudged() {
-    #expect(ModelChecks(joint: classifier([0, 0.1], examples: [0, 100])).findings.count == 1)
+    #expect(ModelChecks(joint: classifier([0, 0], examples: [0, 100])).findings.count == 1)
   }
 
   @Test func aHighAccuracyDoesNotHideGuessing() {
@@ -74,57 +89,24 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
 
   @Test func lossesWithoutErrorsAreNotCompared() {
     let checks = ModelChecks(joint: regression(loss: 0.5, error: nil), alone: regression(loss: 0.2, error: nil))
-    #expect(checks.passed + checks.findings == ["is better than guessing"])
-  }
-
-  @Test func aClassThatTrainingAloneDoesNotLearnEitherIsNoFinding() {
-    #expect(ModelChecks(joint: classifier([0.9, 0.9, 0.2]), alone: classifier([0.9, 0.9, 0.1])).findings.isEmpty)
+    #expect(checks.findings.isEmpty)
   }
 
   @Test func aModelThatMissesTheIllIsWorseThanAloneAtTheSameAccuracy() {
     let checks = ModelChecks(
       joint: classifier([1, 0.3], examples: [360, 40]), alone: classifier([0.93, 0.9], examples: [360, 40]))
-    #expect(checks.findings == ["is worse than training alone on class 1 (recall 0.300 instead of 0.900)"])
-  }
-
-  @Test func aRecallWhoseWholeRangeIsBelowChanceDoesNotPass() {
-    let checks = ModelChecks(joint: classifier([1, 0.3], examples: [360, 40]))
-    #expect(checks.outcome == .tooFewExamples)
-    #expect(checks.reasons == ["may fail on class 1 (recall 0.300 on 40 examples)"])
-  }
-
-  @Test func aRecallFarBelowThatOfTrainingAloneDoesNotPass() {
-    let checks = ModelChecks(
-      joint: classifier([1, 0.5], examples: [360, 40]), alone: classifier([1, 0.8], examples: [360, 40]))
-    #expect(checks.reasons == ["may be worse than training alone on class 1 (recall 0.500 instead of 0.800)"])
-  }
-
-  @Test func oneMissedExampleRaisesNoDoubt() {
-    #expect(ModelChecks(joint: classifier([0.99, 0.99, 0], examples: [5000, 5000, 1])).outcome == .noSign)
-  }
-
-  @Test func aModelOfSmallRisksIsToldOfTheThreshold() {
-    #expect(ModelChecks(joint: classifier([1, 0], examples: [440, 60])).reasons.last?.contains("pos_weight") == true)
+    #expect(
+      checks.findings == ["is worse than training alone: its lowest recall is 0.300, for class 1, instead of 0.900"])
   }
 
   @Test func untrainedLocalLayersMakeNoModelPoor() {
-    #expect(ModelChecks(joint: classifier([1, 0]), lacksLocalLayers: true).outcome == .tooFewExamples)
+    #expect(ModelChecks(joint: classifier([1, 0]), lacksLocalLayers: true).outcome == .notJudged)
   }
 
   @Test(arguments: [[360, 40], [40, 360]]) func callingEverybodyIllAloneIsNotBetter(examples: [Int]) {
     let checks = ModelChecks(
       joint: classifier([0.8, 0.6], examples: examples), alone: classifier([0, 1], examples: examples))
-    #expect(checks.outcome == .noSign)
-  }
-
-  @Test(arguments: [
-    classifier([1, 0], examples: [381, 19]),
-    classifier([1] + Array(repeating: 0, count: 8) + [0.9], examples: [26] + Array(repeating: 56, count: 8) + [26]),
-    classifier([0.1, 1] + Array(repeating: 0, count: 8), examples: [365] + Array(repeating: 15, count: 9)),
-  ])
-  func classesThatAreNeverFoundArePoorWhateverTrainingAloneGives(joint: Validation) {
-    #expect(ModelChecks(joint: joint).outcome == .poor)
-    #expect(ModelChecks(joint: joint, alone: joint).outcome == .poor)
+    #expect(checks.outcome == .notJudged)
   }
 
   @Test(arguments: [
@@ -133,7 +115,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     classifier([1, 1], examples: [397, 3]), classifier([0.9, 0.9, 0], examples: [200, 200, 5]),
   ])
   func fewExamplesProveNothing(joint: Validation) {
-    #expect(ModelChecks(joint: joint).outcome == .tooFewExamples)
+    #expect(ModelChecks(joint: joint).outcome == .notJudged)
   }
 
   @Test func eachLabelIsComparedWithGuessingAndWithTrainingAlone() {
@@ -144,7 +126,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     }
     let guessed = ModelChecks(joint: labelled([55, 45])).findings
     #expect(guessed.first?.hasPrefix("is not measurably better than guessing for label 1") == true)
-    #expect(ModelChecks(joint: labelled([95, 60])).outcome == .noSign)
+    #expect(ModelChecks(joint: labelled([95, 60])).outcome == .notJudged)
     #expect(ModelChecks(joint: labelled([95, 60]), alone: labelled([95, 95])).outcome == .poor)
     #expect(!labelled([95, 101]).isPossible)
   }
@@ -154,10 +136,10 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     joint.sample?.majority = 0.2
     #expect(ModelChecks(joint: joint).outcome == .poor)
     joint.sample?.majority = 0.1
-    #expect(ModelChecks(joint: joint).outcome == .noSign)
+    #expect(ModelChecks(joint: joint).outcome == .notJudged)
   }
 
-  @Test(arguments: [50, 70, 90]) func aRareClassThatBothModelsLearnPassesIn19Of20Draws(recallPercent: Int) {
+  @Test(arguments: [50, 70, 90]) func aRareClassThatBothModelsLearnIsNotPoorIn19Of20Draws(recallPercent: Int) {
     var generator = SeededGenerator(seed: 1, path: [])
     func count(among examples: Int, percent: Int) -> Int {
       (0..<examples).count { _ in generator.index(below: 100) < percent }
@@ -168,7 +150,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     }
     let passes = (0..<200).count { _ in
       let ill = count(among: 500, percent: 5)
-      return ModelChecks(joint: drawn([500 - ill, ill]), alone: drawn([500 - ill, ill])).outcome == .noSign
+      return ModelChecks(joint: drawn([500 - ill, ill]), alone: drawn([500 - ill, ill])).outcome == .notJudged
     }
     #expect(passes >= 190)
   }
@@ -215,20 +197,20 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
 
   @Test func aPoorModelIsNamedFirst() throws {
     try write(poor)
-    #expect(try verdict().text.hasPrefix("Verdict for beta: the joint model is POOR for this site.\n  It fails on"))
+    #expect(try verdict().text.hasPrefix("Verdict for beta: the joint model is POOR for this site.\n  It never"))
     #expect(try verdict().markup.text.contains("class 2 (100)"))
   }
 
   @Test func anotherSitesResultsDoNotCount() throws {
     try write(poor, of: 0)
-    #expect(try verdict().outcome == .tooFewExamples)
-    try write(good)
-    #expect(try verdict().outcome == .noSign)
+    #expect(try verdict().outcome == .notJudged)
+    try write(poor)
+    #expect(try verdict().outcome == .poor)
   }
 
   @Test func anEarlierModelDoesNotStandForTheFinalOne() throws {
-    try write(classifier([0.9, 0.9], step: 39))
-    #expect(try verdict().outcome == .tooFewExamples)
+    try write(classifier([0.9, 0], step: 39))
+    #expect(try verdict().outcome == .notJudged)
     #expect(try verdict().text.contains("last validated step 39"))
   }
 
@@ -241,7 +223,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     forged.sample = sample
     try write(forged)
     try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.joint = forged }
-    #expect(try verdict().outcome == .tooFewExamples)
+    #expect(try verdict().workers[0].joint == nil)
   }
 
   @Test func resultsFromAfterTheRunAreInTheVerdictAndInNoSummary() throws {

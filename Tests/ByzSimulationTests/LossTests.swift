@@ -123,7 +123,8 @@ private let modes: [TrainingMode] =
     #expect(summary.outcome == .completed && summary.reasons == [] && summary.steps == 40)
     #expect(summary.lost == ["worker-1", "worker-4"])
     #expect(summary.workers[1].step == 13 && summary.workers[4].step == 8)
-    let reason = try String(contentsOfFile: directory.summary(of: .worker(4)), encoding: .utf8)
+    let reason = try String(
+      contentsOfFile: "\(directory.nodeDirectory(of: .worker(4)))/private-summary.json", encoding: .utf8)
     #expect(reason.contains("the gradient of step 8 failed: line 7 of ages.csv is empty"))
   }
 

@@ -36,7 +36,8 @@ import Testing
     for name in ["model.py", "./deeper/../model.py", own] { #expect(try running(name, beside) == [own]) }
     // A missing file is reported by the node that needs it.
     #expect(try running("later.py", beside) == [root["own/later.py"]])
-    for name in ["deeper/model.py", "../elsewhere/model.py", root["elsewhere/model.py"]] {
+    #expect(try running("deeper/model.py", beside) == [root["own/deeper/model.py"]])
+    for name in ["deeper/still/model.py", "../elsewhere/model.py", root["elsewhere/model.py"]] {
       #expect(try running(name, beside) == nil, "\(name)")
     }
     #expect(try running("model.py", CodeConsent(beside: path, isInRun: true)) == nil)
@@ -48,8 +49,8 @@ import Testing
 
   /// Swift takes each of these marks and its slash for one character.
   @Test func marksBesideASlashDoNotHideIt() throws {
-    #expect(try running("\"deeper/\u{200D}model.py\"", CodeConsent(beside: path)) == nil)
-    #expect(try running("\"deeper\u{600}/model.py\"", CodeConsent(beside: path)) == nil)
+    #expect(try running("\"much/deeper/\u{200D}model.py\"", CodeConsent(beside: path)) == nil)
+    #expect(try running("\"much/deeper\u{600}/model.py\"", CodeConsent(beside: path)) == nil)
   }
 
   /// `resume` keeps a run's earlier topologies under such names.

@@ -14,10 +14,12 @@ import Testing
   }
 
   private func writeTopology(model: String, servers: Int) throws {
+    try root.makeDirectory("data")
     let entries = (0..<servers).map { "{id: server-\($0), site: beta, address: 'ipc://\(root.path)/\($0)'}" }
     try root.write(
       """
       model: \(model)
+      data: {path: data}
       training: {steps: 2}
       servers: {nodes: [\(entries.joined(separator: ", "))]}
       workers: {nodes: [{id: worker-0, site: beta}]}
@@ -30,15 +32,15 @@ import Testing
   }
 
   @Test func aRunKeepsItsTermsForRestartsAndForTheVerdict() throws {
-    let program = try root.write(
+    try root.write(
       """
       import byzsgd, numpy as np
       for task in byzsgd.tasks({"w": np.ones(1)}):
           if task.worker:
               task.gradient["w"] = 1
           task.answer(1)
-      """, to: "model.py")
-    try writeTopology(model: "{python: model.py}", servers: 1)
+      """, to: "program/model.py")
+    try writeTopology(model: "{python: program/model.py}", servers: 1)
     _ = try Program.run("describe", topology)
     try showTerms()
     for node in try [start("node", "server-0"), start("node", "worker-0")] {
@@ -46,13 +48,10 @@ import Testing
       try #require(result.status == 0, "\(result.errors)")
     }
 
-    let added = try root.write("pass\n", to: "added.py")
+    let added = try root.write("pass\n", to: "program/added.py")
     let verdict = try start("verdict", "--site", "beta").wait()
-    let resumed = try Program.run("resume", root["run"], "--compare-alone", "--code", program)
-    for result in [verdict, resumed] {
-      #expect(result.status == 64)
-      #expect(result.errors.contains("now: file \"added.py\""))
-    }
+    #expect(verdict.status == 64)
+    #expect(verdict.errors.contains("now: file \"added.py\""))
     #expect(try start("verdict", "--keys", root["nowhere"]).wait().errors.contains("has no key of your site"))
 
     // The site compares the terms of its next run.

@@ -46,16 +46,16 @@ import Testing
     #expect((summary.loss ?? 9) < 0.6, "\(result.output)")
   }
 
-  @Test func aCorruptTestSetEndsTheServers() throws {
+  @Test func aCorruptTestSetCausesAWarning() throws {
     let data = "\(directory.path)/mnist"
     try FileManager.default.copyItem(atPath: "\(Repository.root)/Datasets/mnist", toPath: data)
     try Data("no labels".utf8).write(to: URL(filePath: "\(data)/t10k-labels-idx1-ubyte.gz"))
     let result = try start(
-      steps: 5_000, "--set", "data.path=\(data)", "--set", "training.evaluate_every=5", "--set", "faults={}"
+      steps: 10, "--set", "data.path=\(data)", "--set", "training.evaluate_every=5", "--set", "faults={}"
     ).wait()
-    #expect(result.status == 1)
-    #expect(result.errors.contains("\(data)/t10k-labels-idx1-ubyte.gz"), "\(result.errors)")
-    #expect(try files.summary().outcome == .failed)
+    #expect(result.status == 0)
+    #expect(result.output.contains("\(data)/t10k-labels-idx1-ubyte.gz"), "\(result)")
+    #expect(try files.summary().accuracy == nil)
   }
 
   /// One bad example is in one of thirteen mini-batches. NaNs are skipped; a huge value costs the steps in which it

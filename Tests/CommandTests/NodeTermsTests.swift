@@ -10,11 +10,13 @@ import Testing
   private let started = "the program has started"
 
   init() throws {
-    try root.write("import helper\nraise ValueError('\(started)')\n", to: "site/model.py")
-    for name in ["helper.py", "unused.py"] { try root.write("pass\n", to: "site/\(name)") }
+    try root.makeDirectory("site/data")
+    try root.write("import helper\nraise ValueError('\(started)')\n", to: "site/program/model.py")
+    for name in ["helper.py", "unused.py"] { try root.write("pass\n", to: "site/program/\(name)") }
     try root.write(
       """
-      model: {python: model.py, tensors: {w: [2]}}
+      model: {python: program/model.py, tensors: {w: [2]}}
+      data: {path: data}
       servers: {nodes: [{id: server-0, host: beta, address: "tcp://127.0.0.1:7000"}]}
       workers: {nodes: [{id: worker-0, host: beta}]}
       """, to: "site/topology.yaml")
@@ -28,7 +30,8 @@ import Testing
   }
 
   private func manifests(_ more: String...) throws -> Program.Result {
-    try Running(["manifests", root["site/topology.yaml"], "--image", "byzsgd:1", "--data", root.path] + more).wait()
+    try Running(["manifests", root["site/topology.yaml"], "--image", "byzsgd:1", "--data", root["site/data"]] + more)
+      .wait()
   }
 
   private func expect(_ result: Program.Result, refuses text: String, at location: SourceLocation = #_sourceLocation) {
@@ -42,13 +45,11 @@ import Testing
     link(root["keys/worker-0.secret"], root["service/worker-0.secret"])
     try expect(node(in: "site", keys: "service"), refuses: "terms.txt is missing")
     link(root["keys/terms.txt"], root["service/terms.txt"])
-    let compiled = try root.write("other code", to: "site/__pycache__/unused.cpython-311.pyc")
     #expect(try node(in: "site", keys: "service").errors.contains(started))
-    #expect(!FileManager.default.fileExists(atPath: compiled))
 
     try expect(node(in: "site", keys: "service", "--fault", "worker-0=reversed"), refuses: "worker-0 would attack")
     try expect(node(in: "site", keys: "service", "--set", "security=none"), refuses: "links are not protected")
-    try root.write("leak = True\n", to: "site/helper.py")
+    try root.write("leak = True\n", to: "site/program/helper.py")
     try expect(node(in: "site", keys: "service"), refuses: "now: file \"helper.py\"")
     try expect(node(in: "site", keys: "nowhere"), refuses: "cannot read the secret key")
   }
@@ -57,7 +58,10 @@ import Testing
     try expect(manifests("--site", "beta"), refuses: "name their directory with --keys")
     try expect(manifests("--keys", root["keys"]), refuses: "name it with --site")
     let extra = try root.write("pass\n", to: "extra.py")
-    try expect(manifests("--site", "beta", "--keys", root["keys"], "--file", extra), refuses: "would have extra.py")
+    try expect(
+      manifests("--site", "beta", "--keys", root["keys"], "--no-sandbox", "--file", extra), refuses: "exactly the files"
+    )
+    try expect(manifests("--site", "beta", "--keys", root["keys"]), refuses: "accept that with --no-sandbox")
     unlink(root["keys/terms.txt"])
     try expect(manifests("--site", "beta", "--keys", root["keys"]), refuses: "terms.txt is missing")
   }
@@ -65,20 +69,24 @@ import Testing
   /// Kubernetes mounts each file as a link into a hidden directory.
   private func mount(_ text: String, as name: String, in volume: String) throws {
     chmod(try root.write(text, to: "\(volume)/..data/\(name)"), 0o600)
-    symlink("..data/\(name)", root["\(volume)/\(name)"])
+    let top = name.prefix { $0 != "/" }
+    symlink("..data/\(top)", root["\(volume)/\(top)"])
   }
 
   @Test func aPodRunsOnlyTheTerms() throws {
-    let yaml = try manifests("--site", "beta", "--keys", root["keys"]).output
+    let yaml = try manifests("--site", "beta", "--keys", root["keys"], "--no-sandbox").output
+    #expect(yaml.contains("\"--no-sandbox\", \"--allow-path\", \"\(root["site/data"])\"]"))
     for file in yaml.matches(of: #/"([\w.]+)": \|\+\n((?:    .*\n|\n)*)/#) {
       let text = file.2.split(separator: "\n").map { "\($0.dropFirst(4))\n" }.joined()
-      try mount(text.replacing("/etc/byzsgd", with: root["pod"]), as: String(file.1), in: "pod")
+      try mount(
+        text.replacing("/etc/byzsgd", with: root["pod"]), as: String(file.1).replacing("..", with: "/"), in: "pod")
     }
     for item in yaml.matches(of: #/\{key: ([\w.-]+), path/#) {
       try mount(String(contentsOfFile: root["keys/\(item.1)"], encoding: .utf8), as: String(item.1), in: "secret")
     }
-    #expect(try node(in: "pod", keys: "secret").errors.contains(started))
-    try mount("leak = True\n", as: "helper.py", in: "pod")
+    #expect(
+      try node(in: "pod", keys: "secret", "--no-sandbox", "--allow-path", root["site/data"]).errors.contains(started))
+    try mount("leak = True\n", as: "program/helper.py", in: "pod")
     try expect(node(in: "pod", keys: "secret"), refuses: "now: file \"helper.py\"")
   }
 }

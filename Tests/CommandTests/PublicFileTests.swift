@@ -28,11 +28,13 @@ import Testing
 
   @Test func trainingAloneDoesWithoutIt() throws {
     let root = TemporaryDirectory()
-    let program = try root.write(Self.program, to: "main.py")
-    try root.write("", to: "shared.csv")
+    try root.write(Self.program, to: "program/main.py")
+    try root.write("", to: "program/shared.csv")
+    try root.makeDirectory("data")
     let topology = try root.write(
       """
-      model: {python: main.py}
+      model: {python: program/main.py}
+      data: {path: data}
       training: {steps: 40, public_examples: shared.csv}
       servers: {count: 1}
       workers: {nodes: [{id: worker-0, site: alpha}]}
@@ -40,7 +42,7 @@ import Testing
     let joint = try Program.run("simulate", topology, "--run-directory", root["run"])
     try #require(joint.status == 0, "\(joint)")
     try root.write("alpha", to: "run/site")
-    let result = try Running(["resume", root["run"], "--compare-alone", "--code", program]).wait()
+    let result = try Program.run("verdict", topology, "--run-directory", root["run"], "--compare-alone")
     #expect(result.output.contains(#/accuracy +0\.000.* 1\.000/#), "\(result)")
   }
 }

@@ -19,7 +19,8 @@ import Testing
     """
 
   private static let topology = """
-    model: {python: mean.py}
+    model: {python: program/mean.py}
+    data: {path: data}
     training: {steps: 20, aggregation: median, momentum: {at: none}}
     servers: {count: 1, byzantine: 0}
     workers:
@@ -34,7 +35,8 @@ import Testing
   private var model: String { root["model.safetensors"] }
 
   init() throws {
-    program = try root.write(Self.program, to: "mean.py")
+    try root.makeDirectory("data")
+    program = try root.write(Self.program, to: "program/mean.py")
     topology = try root.write(Self.topology, to: "mean.yaml")
     let joint = try Program.run("simulate", topology, "--run-directory", run)
     try #require(joint.status == 0, "\(joint.errors)")
@@ -63,7 +65,7 @@ import Testing
     #expect(FileManager.default.contentsEqual(atPath: model, andPath: root["again.safetensors"]))
 
     let evaluation = try Program.run("evaluate", own, program, "--json")
-    #expect(evaluation.status == 5)
+    #expect(evaluation.status == 0)
     #expect(try outcome(in: evaluation.output) == "poor")
   }
 
@@ -79,7 +81,7 @@ import Testing
     #expect(try verdict().output == first)
 
     #expect(try verdict("--compare-alone").status == 5)
-    try root.write(Self.program.replacing("5 * (task.worker.index == 2)", with: "5"), to: "mean.py")
+    try root.write(Self.program.replacing("5 * (task.worker.index == 2)", with: "5"), to: "program/mean.py")
     _ = try Program.run("simulate", topology, "--run-directory", root["again"])
     let file = "nodes/worker-2/final-20.safetensors"
     rename(root["again/\(file)"], root["run/\(file)"])
@@ -106,7 +108,6 @@ import Testing
     }
     let described = "\(run)/topology.yaml"
     let verdict = try copy(with: ["verdict", described, model, "--site", "few"], to: "own")
-    // Without training alone, nothing tells what a good loss is.
     #expect(verdict.status == 6)
     #expect(FileManager.default.fileExists(atPath: model))
     #expect(!verdict.files.contains("program-state"))
@@ -114,15 +115,16 @@ import Testing
   }
 
   @Test func onlyTheOutvotedSiteIsToldThatTrainingAloneIsBetter() throws {
-    let comparison = ["resume", run, "--compare-alone", "--code", program]
-    #expect(try Running(comparison).wait().errors.contains("--compare-alone needs a run of launch --site"))
+    let comparison = ["verdict", topology, "--run-directory", run, "--compare-alone"]
+    #expect(try Program.run("resume", run, "--compare-alone").errors.contains("needs a run of launch --site"))
 
     try root.write("many", to: "run/site")
-    #expect(try Running(comparison).wait().output.contains("Verdict for many: nothing shows"))
+    #expect(try Running(comparison).wait().output.contains("Verdict for many: the joint model is not judged"))
 
     try root.write("few", to: "run/site")
     let outvoted = try Running(comparison).wait()
-    #expect(outvoted.status == 0)
+    #expect(outvoted.status == 5)
+    #expect(try Program.run("resume", run).status == 0)
     #expect(outvoted.output.contains("POOR for this site.\n  It is worse than training alone"))
 
     _ = try Program.run("report", run, "--output", "\(root.path)/report.html")

@@ -26,7 +26,7 @@ import Testing
       "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
       "TRAINING SUBCOMMANDS:": ["launch", "resume", "follow"],
       "RESULT SUBCOMMANDS:": ["report", "verdict", "evaluate", "export", "verify"],
-      "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "collect"],
+      "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "pack", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
     ]
     #expect(try commands() == groups)

@@ -29,7 +29,7 @@ import Testing
   }
 
   private func manifests(_ options: [String]) throws -> Program.Result {
-    try Running(["manifests", topology, "--image", "registry.example/byzsgd:1"] + options).wait()
+    try Running(["manifests", topology, "--image", "registry.example/byzsgd:1", "--no-sandbox"] + options).wait()
   }
 
   @Test func theyAreThoseOfTheSnapshot() throws {

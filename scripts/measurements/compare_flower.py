@@ -32,7 +32,7 @@ def simulate_with_flower(rounds):
 
     config = tomllib.loads((APP / "pyproject.toml").read_text())["tool"]["flwr"]["app"]["config"]
     config["num-server-rounds"] = rounds
-    config["data-directory"] = str(APP / config["data-directory"])
+    config["data-directory"] = str(TOPOLOGIES.parent / "Datasets/mnist")
 
     def configured(context):
         return Context(context.run_id, context.node_id, context.node_config, context.state, config)

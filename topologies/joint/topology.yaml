@@ -1,8 +1,8 @@
-# Five organisations train model.py, and one of them may be hostile. See Documentation/hosts/organisations.md.
+# Five organisations train program/model.py, and one of them may be hostile. See Documentation/hosts/organisations.md.
 name: hospitals
 # Each new run with the same keys needs another id.
 run_id: joint
-model: {python: model.py}
+model: {python: program/model.py}
 data: {path: data}
 training: {steps: 40, evaluate_every: 10}
 quorum:

@@ -26,7 +26,7 @@ package final class ClusterFiles {
   ///   - ownFiles: private files that are copied, too, since the copy stays at the site.
   /// - Throws: if kubectl fails, or finds no claim of the run.
   package init(of topology: Topology, namespace: String?, including ownFiles: [NodeFile] = []) throws {
-    withheld = NodeFile.all.filter(\.isPrivate).map(\.name).filter { !ownFiles.map(\.name).contains($0) }
+    withheld = NodeFile.all.filter { $0.audience == .host }.map(\.name).filter { !ownFiles.map(\.name).contains($0) }
     self.topology = topology
     names = KubernetesNames(run: topology.name)
     kubectl = ["kubectl"] + (namespace.map { ["--namespace=\($0)"] } ?? [])

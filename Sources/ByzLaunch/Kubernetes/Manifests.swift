@@ -191,17 +191,20 @@ extension Manifests {
   }
 
   private func container(of node: NodeID) -> [String] {
-    let arguments = [
+    var arguments = [
       "node", "\(node)", "\(Pod.configuration)/topology.yaml", "--resume", "--run-directory", Pod.runDirectory,
       "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "\(WebAddress.everywhere):\(Pod.metricsPort)",
     ]
+    if settings.terms?.program != nil {
+      arguments += ["--no-sandbox"] + (files.dataPaths[node].map { ["--allow-path", $0] } ?? [])
+    }
     let ports =
       ["{name: metrics, containerPort: \(Pod.metricsPort)}"]
       + (topology.nodes[node]?.port.map { ["{name: links, containerPort: \($0)}"] } ?? [])
     let budget = vectorBudget(of: node).map { ", {name: \(VectorPlacement.memoryVariable), value: \(mebibytes($0))}" }
     return [
       "name: node", "image: \"\(settings.image)\"", "command: [byzsgd]",
-      "args: [\(arguments.map { "\"\($0)\"" }.joined(separator: ", "))]",
+      "args: [\(arguments.map(\.debugDescription).joined(separator: ", "))]",
       "env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: \(Pod.state)}, "
         + "{name: \(Pod.secretVariable), value: \(names.secret)}\(budget ?? "")]",
       "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",

@@ -12,6 +12,8 @@ struct PodFiles {
   private(set) var contents: [String: Data] = [:]
   /// Sentences on what the pods get without the user's having named it.
   private(set) var notes: [String] = []
+  /// The data directory in the pod of each node.
+  let dataPaths: [NodeID: String]
 
   /// `kubectl apply` keeps a copy of an object in an annotation, and annotations have at most 256 KiB.
   private static let maxBytes = 180_000
@@ -20,28 +22,18 @@ struct PodFiles {
   /// - Throws: if a file cannot be read, or the files do not fit a ConfigMap.
   init(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings) throws(Failure) {
     let inPods = try topology.inPods(of: nodes, settings)
+    dataPaths = inPods.nodes.compactMapValues(\.dataPath)
     contents["topology.yaml"] = Data(inPods.yaml.utf8)
     let examples = nodes.filter { inPods.nodes[$0]?.dataPath?.hasPrefix(Pod.examples) == true }
     if !examples.isEmpty {
       let names = examples.map(\.description).joined(separator: ", ")
       notes.append("the image's example data are read by \(names); for your own, pass --data-claim")
     }
-    let sources = topology.code(of: nodes).map { RunDirectory.absolute($0.path) }
-    let named = Set(sources + settings.files.map { RunDirectory.absolute($0) })
-    let programs = named.filter { $0.hasSuffix(".py") || sources.contains($0) }
-    var others: Set<String> = []
-    for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
-    for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
-    others.formUnion(try Self.listedFiles(of: topology, beside: sources))
-    let agreed = settings.terms?.files ?? []
-    others.formUnion(agreed.flatMap(\.paths))
-    let directories = programs.map { parentDirectory(of: $0).pathNames }
-    for path in others.subtracting(named).sorted() {
-      let names = path.pathNames
-      let depth = directories.filter(names.starts(with:)).map(\.count).min() ?? names.count - 1
-      try add(path, as: names.dropFirst(depth).joined(separator: "/"))
+    if let program = settings.terms?.program {
+      for name in program.names { try add("\(program.copy)/\(name)", as: "\(Pod.sealedProgram)/\(name)") }
+    } else {
+      try addImportedFiles(of: nodes, in: topology, settings)
     }
-    for files in agreed { try checkTermsStay(files, besides: named) }
     notes.append("the ConfigMap has \(contents.keys.sorted().joined(separator: ", "))")
     // The annotation is JSON.
     let size = contents.values.joined().reduce(0) {
@@ -55,16 +47,22 @@ struct PodFiles {
     }
   }
 
-  /// A pod has all programs in one directory, where it must find the same terms as the site.
-  private func checkTermsStay(_ agreed: AgreedFiles, besides named: Set<String>) throws(Failure) {
-    if let name = contents.keys.filter({ LocalModules.isModule($0) && !agreed.names.contains($0) }).min() {
-      throw Failure(
-        description: "pods would have \(name) beside the program, and the terms do not; leave it out, or put all "
-          + "Python files into one directory at all sites, and then compare the terms again")
-    }
-    let links = agreed.paths.filter { !named.contains($0) }.compactMap { Self.link(to: $0, below: agreed.directory) }
-    if let link = links.first {
-      throw Failure(description: "\(link.sanitized) is a link; if the pods may have that file, copy it there")
+  /// Adds the Python files of a person who runs all nodes, with what they import and `launch.files`.
+  private mutating func addImportedFiles(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings)
+    throws(Failure)
+  {
+    let sources = topology.code(of: nodes).map { RunDirectory.absolute($0.path) }
+    let named = Set(sources + settings.files.map { RunDirectory.absolute($0) })
+    let programs = named.filter { $0.hasSuffix(".py") || sources.contains($0) }
+    var others: Set<String> = []
+    for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
+    for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
+    others.formUnion(try Self.listedFiles(of: topology, beside: sources))
+    let directories = programs.map { parentDirectory(of: $0).pathNames }
+    for path in others.subtracting(named).sorted() {
+      let names = path.pathNames
+      let depth = directories.filter(names.starts(with:)).map(\.count).min() ?? names.count - 1
+      try add(path, as: names.dropFirst(depth).joined(separator: "/"))
     }
   }
 
@@ -79,7 +77,7 @@ struct PodFiles {
   }
 
   private mutating func add(_ path: String, as name: String) throws(Failure) {
-    let isValid = name.pathNames.allSatisfy { $0.wholeMatch(of: /[\w-][\w.-]*/.asciiOnlyWordCharacters()) != nil }
+    let isValid = name.wholeMatch(of: #/[\w-][\w./-]*/#.asciiOnlyWordCharacters()) != nil
     guard isValid, contents[name] == nil, !name.contains(".."), !name.contains("./") else {
       throw Failure(description: "\(path): a ConfigMap needs different names of letters, digits, '.', '_' and '-'")
     }
@@ -154,7 +152,8 @@ struct PodFiles {
 extension Topology {
   /// The same run with the paths and listening addresses of pods. Its digest is the same.
   fileprivate func inPods(of own: [NodeID], _ settings: PodSettings) throws(Failure) -> Topology {
-    var topology = movingCode { "\(Pod.configuration)/\(CodeFile.name(of: $0))" }
+    let directory = settings.terms == nil ? Pod.configuration : "\(Pod.configuration)/\(Pod.sealedProgram)"
+    var topology = movingCode { "\(directory)/\(CodeFile.name(of: $0))" }
     for node in own {
       var placement = nodes[node] ?? NodePlacement()
       // A pod shares its limits with no other node.
@@ -184,7 +183,7 @@ extension Topology {
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
     // Many apps download their data.
-    if isFlowerApp, model.sources.map(parentDirectory) == [path] { return Pod.configuration }
+    if isFlowerApp, settings.terms == nil, model.sources.map(parentDirectory) == [path] { return Pod.configuration }
     if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }

@@ -15,13 +15,13 @@ import Foundation
 package struct Terms {
   /// A line for each term. They have no paths of this host, so sites can compare them to find a difference.
   private let lines: [String]
-  /// The files on this host; none for saved terms.
-  package let files: [AgreedFiles]
+  /// The copy whose hashes are among the lines; nil for saved terms, and for a run without Python files.
+  package let program: SealedProgram?
 
   private static let initialModelPrefix = "initial model "
-  static let fileName = "terms.txt"
+  static let fileName = NodeFile.terms.name
 
-  /// Reads the program's files and the initial model, and executes none of them.
+  /// Seals the program, and reads the initial model. Nothing is executed.
   ///
   /// - Parameters:
   ///   - topology: with the Python files that may run here. Other files might be secret.
@@ -41,13 +41,13 @@ package struct Terms {
     } else {
       initial = try InitialModel(of: topology).hash().map { [Self.initialModelPrefix + $0] } ?? []
     }
-    files = try AgreedFiles.all(of: topology)
-    lines = try topology.termLines + files.flatMap { try $0.lines() } + initial
+    program = try SealedProgram(of: topology.code(), in: topology, at: path)
+    lines = topology.termLines + (program?.lines ?? []) + initial
   }
 
   /// The terms that were saved in `directory`; nil if there are none.
   package init?(savedIn directory: String) throws(Failure) {
-    files = []
+    program = nil
     // The files of a Secret of Kubernetes are links.
     let path = URL(filePath: Self.file(in: directory)).resolvingSymlinksInPath().path
     do {
@@ -91,7 +91,7 @@ package struct Terms {
     return removed.map { "before: \($0.sanitized)" } + added.map { "now: \($0.sanitized)" }
   }
 
-  /// Checks the terms before a site's nodes start, and deletes the compiled copies of their modules.
+  /// Checks the terms before a site's nodes start.
   ///
   /// - Parameters:
   ///   - run: the directory of a run that continues.
@@ -100,18 +100,14 @@ package struct Terms {
   package func admit(to site: String, by keys: KeyDirectory, continuing run: String? = nil, advice: String? = nil)
     throws(Failure)
   {
-    if run.flatMap({ OwnRun.saved(for: $0) })?.terms != value { try checkShown(to: site, by: keys, advice: advice) }
-    for each in files { try each.removeCompiledCopies() }
-  }
-
-  private func checkShown(to site: String, by keys: KeyDirectory, advice: String?) throws(Failure) {
+    if run.flatMap({ OwnRun.saved(for: $0) })?.terms == value { return }
     let steps =
       "run byzsgd keys TOPOLOGY --site \(site.shellQuoted.sanitized), and compare its value with every other site"
       + (advice.map { ". \($0)" } ?? "")
     guard let shown = try Terms(savedIn: keys.path) else {
       throw Failure(description: "\(Self.file(in: keys.path)) is missing; \(steps)")
     }
-    guard shown.lines == lines else {
+    guard shown.value == value else {
       throw Failure(
         description: "the terms are not those whose value byzsgd keys has shown:\n"
           + changes(since: shown).map { "  \($0)\n" }.joined()
@@ -124,7 +120,7 @@ package struct Terms {
   }
 
   /// Checks what sites need of a topology before they exchange keys. `path` is its file.
-  static func checkUseBySites(of topology: Topology, at path: String) throws(Failure) {
+  package static func checkUseBySites(of topology: Topology, at path: String) throws(Failure) {
     if let problem = problemForSites(in: topology, at: path) { throw Failure(description: "\(path): \(problem)") }
   }
 
@@ -137,9 +133,6 @@ package struct Terms {
     }
     if let server = topology.quorums.serverIDs.first(where: { topology.nodes[$0]?.address == nil }) {
       return "\(server) has no address, so other sites cannot reach it; add one to its entry"
-    }
-    if !topology.listedFiles.isEmpty, Ledger.isCurrentLimited {
-      return "launch.files: this site's ledger has a limit, and the hash of a file can reveal data in it; leave it out"
     }
     return topology.isDescribed
       ? topology.programProblem : "\(topology.programField): \(TopologyReport.howToDescribe(path))"

@@ -30,7 +30,7 @@ public struct Signing: Sendable {
   public let incarnation: Statement.Hash
   /// How long the steps that a node reserves for signing at once should last.
   public let reservationInterval: Duration
-  /// The hash that an exported file with a model has. A simulated run exports nothing.
+  /// The hash that the certificate of an exported model is about. A simulated run exports nothing.
   package var exportedHash: @Sendable (Vector) -> Statement.Hash = { $0.hash }
   /// The final model that an earlier process has signed in `generation`, as workers get it.
   var signedFinalModel: Vector?

@@ -106,7 +106,7 @@ public final class RunCollection {
 
   /// Returns whether all files of the run in `source` were copied.
   private func copyAll(of node: NodeID, from source: UntrustedDirectory) -> Bool {
-    let kept = NodeFile.kept(of: source.names, in: topology).filter { !$0.file.isPrivate }
+    let kept = NodeFile.kept(of: source.names, in: topology).filter { $0.file.audience >= .owner }
     var isWhole = true
     for (name, file) in kept {
       do {

@@ -46,8 +46,7 @@ struct SignedFiles {
 
   /// Whether honest directories have the unsigned file `name`, too. A message on each would hide the forgeries.
   private func isUsual(_ name: String) -> Bool {
-    [NodeFile.list, .lock, .exitStatus].map(\.name).contains(name)
-      || NodeFile.called(name, in: topology)?.file.isPrivate == true
+    name == NodeFile.list.name || NodeFile.kind(of: name).map { $0.audience < .partners } == true
   }
 
   private func newestList() -> (list: FileList, data: Data, path: String)? {

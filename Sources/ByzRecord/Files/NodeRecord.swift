@@ -293,8 +293,11 @@ package final class NodeRecord {
 
   /// Records how good the model of `step` is on a worker's own data.
   package func note(validation result: Evaluation, step: Int) {
+    var sample = result.sample
+    // Only the verdict needs these long lists.
+    if step < topology.training.steps, sample?.recognised.take() != nil { sample?.classes = nil }
     omittedValidation = .evaluated(
-      step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics, sample: result.sample)
+      step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics, sample: sample)
     if topology.training.keepsEvaluation(of: step) { writeValidation() }
   }
 
@@ -332,7 +335,7 @@ package final class NodeRecord {
     let summary = summary(outcome, reason: reason, traffic)
     if keepsOtherResult, ![.completed, .left, .stopped].contains(outcome) { return summary }
     // Without a summary, the node counts as lost.
-    try directory.makingRoom(for: id, in: topology) { try JSON.write(summary, to: directory.summary(of: id)) }
+    try directory.makingRoom(for: id, in: topology) { try directory.write(summary, of: id) }
     return summary
   }
 
@@ -349,7 +352,7 @@ package final class NodeRecord {
         logger?.warning("\(error); \(id) ends without it")
         return
       }
-      try? JSON.write(summary(.failed, reason: "\(error)", traffic), to: directory.summary(of: id))
+      try? directory.write(summary(.failed, reason: "\(error)", traffic), of: id)
       throw error
     }
   }

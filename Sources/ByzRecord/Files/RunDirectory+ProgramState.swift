@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -12,13 +13,15 @@ extension RunDirectory {
     try Self.makePrivateDirectory(at: programState(of: worker), isKept: isKept)
   }
 
-  /// Makes the directory in which the Flower app of `worker` runs, in the same way; nil for other models.
+  /// Makes the working directory of the program of `worker`, in the same way; nil if it has none of its own.
   ///
   /// - Parameter hasOwnLog: whether what the app prints must be directed to the worker's log.
   package func makeOutput(
     of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false
   ) throws -> WorkloadRun.Output? {
-    guard topology.isFlowerApp, worker.role == .worker else { return nil }
+    guard topology.hasWorkspace, worker.role == .worker else { return nil }
+    // A sandbox can mount only a file that exists.
+    if hasOwnLog { _ = try FileHandle.appending(to: log(of: worker)) }
     return WorkloadRun.Output(
       directory: try Self.makePrivateDirectory(at: output(of: worker), isKept: true),
       log: hasOwnLog ? Self.absolute(log(of: worker)) : nil)

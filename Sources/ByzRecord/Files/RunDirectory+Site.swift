@@ -38,6 +38,16 @@ extension RunDirectory {
     (try? topology.nodes(ofSite: site)) ?? topology.quorums.nodeIDs
   }
 
+  /// The files that other sites may get, relative to this directory. Each node's list comes first, so that copies of
+  /// its growing files have at least the lengths that it names.
+  package var shareableFiles: [String] {
+    UntrustedDirectory.names(at: "\(path)/nodes", beneath: root).compactMap { NodeID($0) }.flatMap { node in
+      let names = names(of: node).filter { NodeFile.kind(of: $0)?.audience == .partners }
+      let ordered = names.filter { $0 == NodeFile.list.name } + names.filter { $0 != NodeFile.list.name }
+      return ordered.map { "nodes/\(node)/\($0)" }.filter { (try? open("\(path)/\($0)")) != nil }
+    }
+  }
+
   /// Like `reopen`, but nodes that have completed the run of `topology` keep their results. Their peers may have ended,
   /// so they could not complete it again.
   package func reopenSite(for topology: Topology) throws(RunDirectoryFailure) {

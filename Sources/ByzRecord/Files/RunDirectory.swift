@@ -277,9 +277,8 @@ extension RunDirectory {
 
   /// Whether `path` does not exist or is an empty directory.
   public static func isUnused(_ path: String) throws -> Bool {
-    var isDirectory: ObjCBool = false
-    guard FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) else { return true }
-    guard isDirectory.boolValue else {
+    guard access(path, F_OK) == 0 else { return true }
+    guard isDirectory(path) else {
       throw RunDirectoryFailure(
         description: "cannot write the run directory \(path): it is a file; name a directory with --run-directory")
     }

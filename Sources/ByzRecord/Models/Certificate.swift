@@ -15,11 +15,13 @@ package struct Certificate: Equatable {
   let precision: Precision
   /// By server.
   package let signatures: [NodeID: [UInt8]]
+  /// Nil if one person has run all nodes.
+  var terms: SignedTerms?
 
   /// The servers whose signature is valid for the model with `hash`, under the keys of `topology`.
   func signers(ofModel hash: Statement.Hash, in topology: Topology) -> [NodeID] {
     topology.quorums.serverIDs.filter { server in
-      let statement = Statement(by: server, of: .finalModel(precision), in: generation, hash)
+      let statement = Statement(by: server, of: .finalModel(precision), in: generation, hash.bound(to: terms))
       return SignedStatement(statement, signature: signatures[server] ?? [])
         .isGenuine(under: topology.publicKeys, run: run)
     }
@@ -29,7 +31,7 @@ package struct Certificate: Equatable {
 extension Certificate {
   /// Nil unless `text` is a certificate. Its signatures are not checked.
   init?(_ text: String) {
-    guard let members = (try? StrictJSON(text.utf8))?.members, members.count == 4,
+    guard let members = (try? StrictJSON(text.utf8))?.members,
       let run = members["run"]?.bytes, let generation = members["generation"]?.number,
       let precision = members["precision"]?.text.flatMap({ Precision(rawValue: $0.text) }),
       let entries = members["signatures"]?.members
@@ -40,15 +42,24 @@ extension Certificate {
       signatures[server] = signature
     }
     self.init(run: run, generation: generation, precision: precision, signatures: signatures)
+    if let hash = members["terms"]?.bytes, let files = members["files"]?.text {
+      terms = SignedTerms(hash: hash, files: files.text.split(separator: "\n").map(String.init))
+    }
+    guard members.count == (terms == nil ? 4 : 6) else { return nil }
   }
 
   var text: String {
     let entries = signatures.map { (ExactText("\($0.key)"), StrictJSON.text(ExactText($0.value.hexadecimal))) }
-    return StrictJSON.object([
+    var members: [ExactText: StrictJSON] = [
       "run": .text(ExactText(run.hexadecimal)), "generation": .number(generation),
       "precision": .text(ExactText(precision.rawValue)),
       "signatures": .object(Dictionary(uniqueKeysWithValues: entries)),
-    ]).written
+    ]
+    if let terms {
+      members["terms"] = .text(ExactText(terms.hash.hexadecimal))
+      members["files"] = .text(ExactText(terms.files.joined(separator: "\n")))
+    }
+    return StrictJSON.object(members).written
   }
 }
 
@@ -89,19 +100,28 @@ extension RunDirectory {
   ///
   /// Signatures prove their own origin, so those in the directories of all nodes count.
   package func certificate(ofModel hash: Statement.Hash, in topology: Topology) -> Certificate? {
-    let matching = topology.quorums.nodeIDs.flatMap { finalSignatures(of: $0, in: topology) }
-      .filter { $0.statement.hash == hash }
+    let nodes = topology.quorums.nodeIDs
+    let signed = nodes.flatMap { finalSignatures(of: $0, in: topology) }
+    let candidates = Set(nodes.map { terms(of: $0, in: topology) }).flatMap { terms in
+      Self.certificates(from: signed.filter { $0.statement.hash == hash.bound(to: terms) }, terms, in: topology)
+    }
+    return candidates.max { $0.signatures.count < $1.signatures.count }
+  }
+
+  /// Divides signatures of one hash by their generation and precision.
+  private static func certificates(from matching: [SignedStatement], _ terms: SignedTerms?, in topology: Topology)
+    -> [Certificate]
+  {
     let generations = Set(matching.map(\.statement.generation)).sorted()
-    let certificates = generations.flatMap { generation in
+    return generations.flatMap { generation in
       Precision.allCases.map { precision in
         let signatures = matching.filter {
           $0.statement.generation == generation && $0.statement.subject == .finalModel(precision)
         }
         return Certificate(
           run: topology.digest, generation: generation, precision: precision,
-          signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature })
+          signatures: signatures.reduce(into: [:]) { $0[$1.statement.author] = $1.signature }, terms: terms)
       }
     }
-    return certificates.max { $0.signatures.count < $1.signatures.count }
   }
 }

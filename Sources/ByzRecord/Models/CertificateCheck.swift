@@ -25,19 +25,22 @@ package struct CertificateCheck: Encodable {
   private let signaturesNeeded: Int
   private var addedTensors: [String] = []
   private var lackingTensors: [String] = []
+  private var terms: String?
+  private var sites: [String]?
+  private var isProgramChecked = false
 
-  /// Checks the file at `path` against the keys and the digest of `topology`.
-  package init(ofFileAt path: String, in topology: Topology) {
+  /// Checks the file at `path` against `topology`, and against the files of `program` unless that is nil.
+  package init(ofFileAt path: String, in topology: Topology, program: SealedProgram? = nil) {
     signaturesNeeded = topology.quorums.certificateSize
     topologyDigest = topology.digestText
     do {
-      try check(ExportedFile(path: path), in: topology)
+      try check(ExportedFile(path: path), in: topology, program)
     } catch {
       reason = "\(error)".sanitized(atMost: 1_000)
     }
   }
 
-  private mutating func check(_ file: ExportedFile, in topology: Topology) throws {
+  private mutating func check(_ file: ExportedFile, in topology: Topology, _ program: SealedProgram?) throws {
     let hash = try file.commonHash()
     guard let text = file.metadata.certificate else {
       throw Failure(
@@ -53,6 +56,7 @@ package struct CertificateCheck: Encodable {
           + "another run or was changed, or this is not the topology exactly as the nodes ran it. A run directory has "
           + "that as topology.yaml, and as topology-\(certificate.run.hexadecimal.prefix(8)).yaml after a resume")
     }
+    try check(certificate.terms, in: topology, program)
     generation = certificate.generation
     precision = certificate.precision.rawValue
     let signers = certificate.signers(ofModel: hash, in: topology)
@@ -67,6 +71,26 @@ package struct CertificateCheck: Encodable {
     reason =
       "\(signers.count) of \(topology.quorums.servers.count) servers have signed, and \(signaturesNeeded) are needed"
     if signers.count >= signaturesNeeded { outcome = addedTensors.isEmpty ? .certified : .partlyCertified }
+  }
+
+  private mutating func check(_ signed: SignedTerms?, in topology: Topology, _ program: SealedProgram?) throws {
+    guard let signed else {
+      if program == nil { return }
+      throw Failure(description: "the certificate covers no program, since its run had no keys of byzsgd keys --site")
+    }
+    guard signed == SignedTerms(of: topology, files: signed.files) else {
+      throw Failure(
+        description: "the certificate has other terms than this topology: a site's name, an argument or the name of "
+          + "the program, or a setting differs, or the certificate was changed")
+    }
+    let files = Set(signed.files.filter { $0.hasPrefix(SealedProgram.linePrefix) })
+    if let program, let line = files.symmetricDifference(program.lines).min() {
+      let owner = files.contains(line) ? "the certificate" : program.directory
+      throw Failure(description: "the run had another program: only \(owner) has the \(line)")
+    }
+    terms = signed.hash.hexadecimal
+    sites = Set(topology.nodes.values.compactMap(\.resolvedSite)).sorted()
+    isProgramChecked = program != nil
   }
 
   package var exitStatus: Int32 {
@@ -88,6 +112,10 @@ package struct CertificateCheck: Encodable {
     }
     if let modelHash { lines.append("model hash: \(modelHash)") }
     if !signedBy.isEmpty { lines.append("topology digest: \(topologyDigest)") }
+    if outcome != .notCertified, let terms, let sites {
+      lines += ["terms: \(terms)", "sites: \(sites.map { $0.shown() }.joined(separator: ", "))"]
+      lines.append("program: \(isProgramChecked ? "all files are those of the terms" : "not checked; see --program")")
+    }
     if outcome == .notCertified, signedBy.count > byzantine {
       lines.append("At least one honest server ended with these numbers, but others may have different ones.")
     }

@@ -441,9 +441,4 @@ extension RunDirectory {
     else { return false }
     return summary.outcome == .completed && summary.topologyDigest != topology.digestText
   }
-
-  package func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
-    let data = read(summary(of: node), atMost: NodeFile.summary.limit(in: topology))
-    return data.flatMap { try? NodeSummary($0, of: node, in: topology) }
-  }
 }

@@ -22,6 +22,9 @@ public struct Validation: Codable, Sendable {
 }
 
 extension Validation {
+  /// The largest size as a line of JSON, with the counts of each class.
+  static let maxBytes = 2 << 20
+
   package init(_ result: Evaluation, step: Int) {
     self.init(
       step: step, accuracy: result.accuracy, loss: result.loss.isFinite ? result.loss : nil, metrics: result.metrics,
@@ -39,17 +42,19 @@ extension RunDirectory {
   /// The last measurement of `worker`; nil if it has shared none. Skips impossible numbers, since the file may be
   /// untrusted.
   package func lastValidation(of worker: NodeID, in topology: Topology) -> Validation? {
-    var last: Validation?
-    var lines = TailReader(path: validation(of: worker), beneath: root, last: 1 << 16)
-    lines.read { text in
+    guard let file = try? open(validation(of: worker)),
+      let end = try? file.part(
+        from: max(0, file.size - Validation.maxBytes), atMost: min(file.size, Validation.maxBytes))
+    else { return nil }
+    for text in Array(end).split(separator: UInt8(ascii: "\n")).reversed() {
       guard case .evaluated(let step, let accuracy, let loss, let metrics, let sample)? = MetricsLine(Data(text))?.event
-      else { return }
+      else { continue }
       let found = Validation(
         site: topology.nodes[worker]?.resolvedSite, step: step, accuracy: accuracy, loss: loss, metrics: metrics,
         sample: sample)
-      if 0...topology.training.steps ~= step, found.isPossible { last = found }
+      if 0...topology.training.steps ~= step, found.isPossible { return found }
     }
-    return last
+    return nil
   }
 
   /// The loss that `worker` has measured at the start of the run; nil if it has shared none.

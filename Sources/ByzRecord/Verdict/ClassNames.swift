@@ -16,7 +16,12 @@ package struct ClassNames {
 
   /// For example `label 'edema'`, or `label 1` if the program does not name its `count` labels.
   package func label(_ index: Int, of count: Int) -> String {
-    [targets, names].first { $0.count == count }.map { "label '\($0[index].shown())'" } ?? "label \(index)"
+    all(labelCount: count).dropFirst(index).first.map { "label '\($0.shown())'" } ?? "label \(index)"
+  }
+
+  /// The names of so many labels, or with nil those of the classes. Empty if the program does not name them.
+  func all(labelCount: Int?) -> [String] {
+    labelCount == nil ? names : [targets, names].first { $0.count == labelCount } ?? []
   }
 
   /// For example `class 'ill'`, or `class 1` if the program does not name its classes.

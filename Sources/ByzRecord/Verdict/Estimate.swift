@@ -29,12 +29,11 @@ package struct Estimate: Equatable {
   }
 
   /// The interval of 95 %; nil if the sampling error is unknown.
-  package var interval: ClosedRange<Double>? { interval(errors: Self.shownErrors) }
-
-  /// The values within `z` standard errors. For a share it is the score interval, which also holds near 0 and 1.
+  /// For a share it is the score interval, which also holds near 0 and 1.
   ///
   /// Source: Wilson, "Probable Inference, the Law of Succession, and Statistical Inference" (JASA 22, 1927).
-  func interval(errors z: Double) -> ClosedRange<Double>? {
+  package var interval: ClosedRange<Double>? {
+    let z = Self.shownErrors
     switch spread {
     case nil: return nil
     case .mean(let error): return (value - z * error)...(value + z * error)
@@ -50,15 +49,6 @@ package struct Estimate: Equatable {
   func isClearlyBelow(_ other: Estimate, margin: Double) -> Bool {
     guard let own = interval, let others = other.interval else { return false }
     return own.upperBound < others.lowerBound && other.value - value > margin
-  }
-
-  /// Whether this is below `other` by more than `z` standard errors of their difference.
-  ///
-  /// Source: Newcombe, "Interval Estimation for the Difference Between Independent Proportions" (Statistics in Medicine
-  /// 17, 1998), method 10.
-  func isBelow(_ other: Estimate, errors z: Double) -> Bool {
-    guard let own = interval(errors: z), let others = other.interval(errors: z) else { return false }
-    return other.value - value > hypot(own.upperBound - value, other.value - others.lowerBound)
   }
 
   package var valueText: String { text(of: value) }
@@ -88,7 +78,10 @@ extension Validation {
   /// In the order of the classes.
   package var recalls: [Recall] {
     (sample?.classes ?? []).enumerated().compactMap { label, examples in
-      guard examples > 0, let share = metrics[ClassRecall.name(of: label)], 0...1 ~= share else { return nil }
+      let counted = sample?.recognised.map { Double($0[label]) / Double(examples) }
+      guard examples > 0, let share = counted ?? metrics[ClassRecall.name(of: label)], 0...1 ~= share else {
+        return nil
+      }
       return Recall(label: label, examples: examples, estimate: Estimate(share: share, of: examples))
     }
   }

@@ -6,8 +6,7 @@ import Foundation
 
 /// What a site has measured on a worker's validation data after its nodes had ended.
 ///
-/// The numbers have no noise. So they lie beside the site's secret in `NodeFile.programState`, which no command copies
-/// to another host, and they are in no summary.
+/// The numbers have no noise. So no command copies their file to another host, and they are in no summary.
 package struct LocalResults: Codable {
   /// The final model on `namedData`, or if the worker has not validated it, as in a private run.
   package var joint: Validation?
@@ -26,8 +25,6 @@ package struct LocalResults: Codable {
 }
 
 extension RunDirectory {
-  private func localResultsFile(of worker: NodeID) -> String { "\(programState(of: worker))/verdict.json" }
-
   /// Whether the program of `worker` has saved a state here, which has its local layers. See `state_files.py`.
   package func hasSavedState(of worker: NodeID) -> Bool {
     let files = (try? FileManager.default.contentsOfDirectory(atPath: programState(of: worker))) ?? []
@@ -43,7 +40,7 @@ extension RunDirectory {
 
   /// Without impossible results, and without those of another model or step.
   private func localResults(of worker: NodeID, in topology: Topology) -> LocalResults {
-    let data = read(localResultsFile(of: worker), atMost: 1 << 16)
+    let data = read(path(of: .localResults, worker), atMost: NodeFile.localResults.limit(in: topology))
     guard let data, let found = try? JSON.value(LocalResults.self, in: data),
       found.modelHash == modelHash(of: worker, in: topology)
     else { return LocalResults() }
@@ -80,7 +77,7 @@ extension RunDirectory {
     change(&results)
     results.modelHash = modelHash(of: worker, in: topology)
     try makeDirectory(of: worker)
-    _ = try makeProgramState(of: worker, isKept: true)
-    try JSON.write(results, to: localResultsFile(of: worker))
+    try JSON.write(results, to: path(of: .localResults, worker))
+    chmod(path(of: .localResults, worker), 0o600)
   }
 }

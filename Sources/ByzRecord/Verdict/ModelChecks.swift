@@ -1,160 +1,174 @@
 import ByzSystem
+import ByzText
 import ByzWorkload
 import Foundation
 
-/// The result of one check. Its text is a sentence without its subject, the model.
-enum CheckResult {
-  case failed(String)
-  case passed(String)
-  /// The model may be poor, and more examples would tell.
-  case undecided(String)
-  /// What was not checked, although nothing points to a failure there.
-  case omitted(String)
-}
-
-/// Decides whether a model is clearly poor on some data.
+/// Judges a model by a site's requirements. Without any, it can only find that the model is plainly useless.
 ///
-/// Documentation/guides/verdict.md explains the checks. Attackers can cause each finding, so none may advise a weaker
-/// defence.
+/// Documentation/guides/verdict.md has all thresholds in one table. Attackers can cause each finding, so none may
+/// advise a weaker defence.
 package struct ModelChecks {
   private let joint: Validation
   private let alone: Validation?
   private let names: ClassNames
+  private let requirements: [Requirement]
   private let lacksLocalLayers: Bool
 
-  /// With fewer examples, only a loss that is not finite makes a model poor.
-  private static let fewestToFail = 20
-  /// With fewer examples, even a useful model may not be measurably better than guessing.
-  static let fewestToPass = 100
+  /// With fewer examples of a class, a useful model may miss all of them.
+  private static let minClassExamples = 20
+  /// With fewer examples, a useful model may not be measurably better than guessing.
+  private static let minExamples = 100
   /// Large samples show even the difference that another seed makes. Smaller differences than these do not count.
-  private static let accuracyMargin = 0.02
+  private static let shareMargin = 0.02
   private static let relativeLossMargin = 0.05
 
   /// - Parameters:
   ///   - alone: the result of the same training without other sites; nil if there is none.
   ///   - lacksLocalLayers: whether `joint` was measured with untrained local layers, which can explain any failure.
   package init(
-    joint: Validation, alone: Validation? = nil, names: ClassNames = ClassNames(), lacksLocalLayers: Bool = false
+    joint: Validation, alone: Validation? = nil, names: ClassNames = ClassNames(), requirements: [Requirement] = [],
+    lacksLocalLayers: Bool = false
   ) {
-    self.lacksLocalLayers = lacksLocalLayers
-    self.names = names
     self.joint = joint
     self.alone = alone
+    self.names = names
+    self.requirements = requirements
+    self.lacksLocalLayers = lacksLocalLayers
   }
 
-  package var outcome: VerdictOutcome {
-    if !findings.isEmpty { return .poor }
-    return doubts.isEmpty && !passed.isEmpty ? .noSign : .tooFewExamples
-  }
+  package var outcome: VerdictOutcome { .worst(of: judgements.map(\.outcome)) }
 
   /// What has led to `outcome`, in the form of `findings`. Never empty.
   package var reasons: [String] {
-    switch outcome {
-    case .poor: findings + (mayNeedOtherThreshold ? [Self.onThreshold] : [])
-    case .noSign: passed + omissions
-    case .tooFewExamples: results.isEmpty ? [Self.withoutCheck] : doubts + omissions
-    }
+    let overruled = requirements.isEmpty || lacksLocalLayers ? [] : findings
+    return judgements.map(\.reason) + overruled.map { "\($0), which does not change the verdict" }
   }
 
-  /// Even the true probabilities of a rare event may all be below 0.5.
-  private var mayNeedOtherThreshold: Bool {
-    (joint.sample?.labels?.indices.map { checks(ofLabel: $0) } ?? [classChecks]).contains(where: \.missesRarerOfTwo)
+  private var judgements: [Judgement] {
+    let all = requirements.isEmpty ? findings.map { Judgement(.poor, $0) } : requirements.map { $0.judge(joint, names) }
+    if lacksLocalLayers, all.contains(where: { $0.outcome == .poor }) { return [Self.withoutLocalLayers] }
+    let advice = "has no requirement to meet. State what you need to byzsgd verdict, as in --require \(example)"
+    return all.isEmpty ? [Judgement(.notJudged, advice)] : all
   }
 
-  private static let onThreshold =
-    "is judged at a probability of 0.5, unless the program reports predictions. If it estimates small risks, report "
-    + "predictions at your own threshold, or give the rare answer more weight in the loss, as with pos_weight"
-
-  private static let withoutLocalLayers =
+  private static let withoutLocalLayers = Judgement(
+    .notJudged,
     "fails with untrained local layers, so it cannot be judged. Evaluate a launched run with --node and a worker that "
-    + "has validation data, or a file of byzsgd export RUN FILE PROGRAM --local"
+      + "has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
 
-  private static let withoutCheck =
-    "cannot be judged on any example: guessing is known only for classes, for labels and for PyTorch's mean squared "
-    + "error, so it needs the comparison with training alone, and the loss of each example. A classifier can report "
-    + "its predictions and targets instead"
-
-  /// Why the model is poor, the strongest reason first. Each is a sentence without its subject, the model.
-  package var findings: [String] { results.compactMap { if case .failed(let text) = $0 { text } else { nil } } }
-
-  var passed: [String] { results.compactMap { if case .passed(let text) = $0 { text } else { nil } } }
-
-  private var doubts: [String] { results.compactMap { if case .undecided(let text) = $0 { text } else { nil } } }
-
-  private var omissions: [String] { results.compactMap { if case .omitted(let text) = $0 { text } else { nil } } }
-
-  private var results: [CheckResult] {
-    let results = resultsAsMeasured
-    let hasFailed = results.contains { if case .failed = $0 { true } else { false } }
-    return lacksLocalLayers && hasFailed ? [.undecided(Self.withoutLocalLayers)] : results
+  private var example: String {
+    if joint.sample?.labels != nil || !joint.recalls.isEmpty { return "'recall[*]>=0.8'" }
+    if joint.accuracy == nil { return "'loss<=0.5'" }
+    return "'accuracy>=0.9'. An accuracy can hide a rare class that the model never recognises; for recalls, the "
+      + "program must report predictions and targets"
   }
 
-  private var resultsAsMeasured: [CheckResult] {
-    guard let sample = joint.sample else {
-      return [.undecided("cannot be judged on any example: no predictions or losses of single examples are reported")]
+  /// Why the model is useless, the strongest reason first. Each is a sentence without its subject, the model.
+  package var findings: [String] {
+    guard let sample = joint.sample else { return [] }
+    let overflows = sample.overflows?.ifPositive.map {
+      "has an infinite or undefined loss on \($0) of \(sample.examples) examples"
     }
-    var results: [CheckResult] = []
-    if let count = sample.overflows, count > 0 {
-      results.append(.failed("has an infinite or undefined loss on \(count) of \(sample.examples) examples"))
-    }
-    if sample.examples < Self.fewestToPass {
-      results.append(.undecided("was measured on \(sample.examples) examples, and needs \(Self.fewestToPass)"))
-    }
-    if sample.examples < Self.fewestToFail { return results }
-    if let labels = sample.labels { return results + labels.indices.flatMap { checks(ofLabel: $0).results } }
-    if let comparison { results.append(comparison) }
-    if !joint.recalls.isEmpty { return results + classChecks.results }
-    if sample.examples >= Self.fewestToPass, let guess = guessedMajority ?? guessedNumbers { results.append(guess) }
-    return results
-  }
-
-  private var classChecks: RecallChecks {
-    // A program may report only the classes that it has met, but a model chooses among at least two.
-    let count = max(2, joint.sample?.classes?.count ?? 0)
-    return RecallChecks(joint: joint.recalls, alone: alone?.recalls ?? [], names: (0..<count).map { names[$0] })
-  }
-
-  private func checks(ofLabel index: Int) -> RecallChecks {
-    let name = names.label(index, of: joint.sample?.labels?.count ?? 0)
-    return RecallChecks(
-      joint: joint.recalls(ofLabel: index), alone: alone?.recalls(ofLabel: index) ?? [],
-      names: ["the absence of \(name)", name], scope: " for \(name)")
+    let ofChoices = choices.flatMap { [$0.comparison, $0.missedClasses, $0.guessing] }
+    let guessing = choices.isEmpty && sample.examples >= Self.minExamples ? guessedMajority ?? guessedNumbers : nil
+    return ([overflows, sample.labels == nil ? comparison : nil] + ofChoices + [guessing]).compactMap(\.self)
   }
 
   /// The comparison with training alone on all examples.
-  private var comparison: CheckResult? {
+  private var comparison: String? {
     // A classifier's loss also rises when it merely becomes more confident.
-    let classifies = joint.accuracy != nil
-    guard let own = classifies ? joint.accuracyEstimate : joint.lossEstimate,
-      let other = classifies ? alone?.accuracyEstimate : alone?.lossEstimate,
-      own.interval != nil, other.interval != nil
-    else { return nil }
-    let margin = classifies ? Self.accuracyMargin : Self.relativeLossMargin * abs(other.value)
-    let isLower = own.isClearlyBelow(other, margin: margin)
-    let isWorse = isLower == classifies
-    // Always answering the most frequent class can give the higher accuracy.
-    let recallsAgree = joint.recalls.isEmpty || classChecks.hasLowerMeanThanAlone == isWorse
-    guard isLower || other.isClearlyBelow(own, margin: margin), recallsAgree else {
-      return .passed("is not clearly better or worse than training alone")
+    if let own = joint.accuracyEstimate {
+      guard let other = alone?.accuracyEstimate, own.isClearlyBelow(other, margin: Self.shareMargin),
+        choices.allSatisfy(\.hasLowerMeanThanAlone)
+      else { return nil }
+      return "is worse than training alone: its accuracy is \(own.valueText) instead of \(other.valueText)"
     }
-    let values = "its \(classifies ? "accuracy" : "loss") is \(own.valueText) instead of \(other.valueText)"
-    return isWorse
-      ? .failed("is worse than training alone: \(values)") : .passed("is better than training alone: \(values)")
+    guard let own = joint.lossEstimate, let other = alone?.lossEstimate,
+      other.isClearlyBelow(own, margin: Self.relativeLossMargin * abs(other.value))
+    else { return nil }
+    return "is worse than training alone: its loss is \(own.valueText) instead of \(other.valueText)"
   }
 
-  /// For a model with too many classes for recalls.
-  private var guessedMajority: CheckResult? {
-    guard let majority = joint.sample?.majority, let accuracy = joint.accuracyEstimate else { return nil }
-    if accuracy.interval?.lowerBound ?? 0 > majority { return .passed("is better than guessing") }
-    let values = String(format: "its accuracy is %.3f, and the most frequent class has %.3f", accuracy.value, majority)
-    return accuracy.value <= majority
-      ? .failed("is no better than guessing: \(values)") : .undecided("may be no better than guessing: \(values)")
+  private var guessedMajority: String? {
+    guard let majority = joint.sample?.majority, let accuracy = joint.accuracy, accuracy <= majority else { return nil }
+    return String(
+      format: "is no better than guessing: its accuracy is %.3f, and the most frequent class has %.3f", accuracy,
+      majority)
   }
 
-  private var guessedNumbers: CheckResult? {
-    guard let loss = joint.loss, let baseline = joint.sample?.baseline, baseline > 0 else { return nil }
-    if loss < baseline { return .passed("is better than guessing") }
+  private var guessedNumbers: String? {
+    guard let loss = joint.loss, let baseline = joint.sample?.baseline, baseline > 0, loss >= baseline else {
+      return nil
+    }
     let values = "its loss is \(readable(loss)), and always predicting the mean gives \(readable(baseline))"
-    return .failed("is no better than guessing: \(values)")
+    return "is no better than guessing: \(values)"
+  }
+
+  private var choices: [Choice] {
+    guard let labels = joint.sample?.labels else {
+      return joint.recalls.isEmpty ? [] : [Choice(joint: joint.recalls, alone: alone?.recalls ?? []) { names[$0] }]
+    }
+    return labels.indices.map { index in
+      let name = names.label(index, of: labels.count)
+      return Choice(
+        joint: joint.recalls(ofLabel: index), alone: alone?.recalls(ofLabel: index) ?? [], scope: " for \(name)",
+        name: { $0 == 0 ? "the absence of \(name)" : name })
+    }
+  }
+
+  /// The recalls of one choice that a model makes: among its classes, or whether an example has one of its labels.
+  private struct Choice {
+    let joint: [Validation.Recall]
+    /// Empty without training alone.
+    let alone: [Validation.Recall]
+    /// Names the choice in a sentence if the model makes several, as in ` for label 'edema'`.
+    var scope = ""
+    let name: (Int) -> String
+
+    private var frequent: [Validation.Recall] { joint.filter { $0.examples >= minClassExamples } }
+
+    /// A model that calls everybody ill has the best recall of the ill, and may have the best accuracy. So training
+    /// alone only counts as better with a higher mean recall.
+    var hasLowerMeanThanAlone: Bool { Self.meanRecall(of: joint) < Self.meanRecall(of: alone) }
+
+    /// Only the lowest recalls are compared, since each class would be a chance for a false alarm.
+    var comparison: String? {
+      guard let own = Self.lowest(of: joint), let other = Self.lowest(of: alone),
+        own.estimate.isClearlyBelow(other.estimate, margin: shareMargin), hasLowerMeanThanAlone
+      else { return nil }
+      return "is worse than training alone: its lowest recall is \(own.estimate.valueText), for \(name(own.label)), "
+        + "instead of \(other.estimate.valueText)"
+    }
+
+    private static func lowest(of recalls: [Validation.Recall]) -> Validation.Recall? {
+      recalls.filter { $0.examples >= minClassExamples }.min { $0.estimate.value < $1.estimate.value }
+    }
+
+    var missedClasses: String? {
+      let missed = frequent.filter { $0.estimate.value == 0 }.map { "\(name($0.label)) (\($0.examples) examples)" }
+      return missed.isEmpty ? nil : "never recognises \(shortList(missed))"
+    }
+
+    /// Whoever guesses among k classes has a mean recall of 1 / k, however unequal their frequencies are.
+    var guessing: String? {
+      let counts = joint.map { Double($0.examples) }
+      let total = counts.reduce(0, +)
+      guard total >= Double(minExamples), total - (counts.max() ?? 0) >= Double(minClassExamples) else { return nil }
+      // The error of a rare class can hide that a model is useful.
+      if Self.beatGuessing(joint) || Self.beatGuessing(frequent) { return nil }
+      let values = String(
+        format: "its mean recall is %.3f, and guessing gives %.3f", Self.meanRecall(of: joint), 1 / Double(joint.count))
+      return "is not measurably better than guessing\(scope): \(values)"
+    }
+
+    private static func beatGuessing(_ recalls: [Validation.Recall]) -> Bool {
+      let sum = recalls.map(\.estimate.value).reduce(0, +)
+      let variances = recalls.map { $0.estimate.value * (1 - $0.estimate.value) / Double($0.examples) }
+      return sum - Estimate.shownErrors * variances.reduce(0, +).squareRoot() > 1
+    }
+
+    private static func meanRecall(of recalls: [Validation.Recall]) -> Double {
+      mean(of: recalls.map(\.estimate.value)) ?? 0
+    }
   }
 }

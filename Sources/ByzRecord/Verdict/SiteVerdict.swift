@@ -16,8 +16,11 @@ package struct SiteVerdict {
     /// Its weight in the rule, divided by the median worker's; nil unless the site's own servers have measured that.
     package let relativeWeight: Double?
     package let classNames: ClassNames
+    let requirements: [Requirement]
 
-    package var checks: ModelChecks? { joint.map { ModelChecks(joint: $0, alone: alone, names: classNames) } }
+    package var checks: ModelChecks? {
+      joint.map { ModelChecks(joint: $0, alone: alone, names: classNames, requirements: requirements) }
+    }
   }
 
   package let site: String
@@ -32,7 +35,9 @@ package struct SiteVerdict {
   }
 
   /// The verdict from the files of `nodes`, which have ended.
-  package init(site: String, nodes: [NodeID], of topology: Topology, in directory: RunDirectory) {
+  package init(
+    site: String, nodes: [NodeID], of topology: Topology, in directory: RunDirectory, requirements: [Requirement] = []
+  ) {
     let servers = nodes.filter { $0.role == .server }.compactMap { directory.readSummary(of: $0, in: topology) }
     self.site = site
     isPrivate = topology.training.privacy != nil
@@ -44,15 +49,14 @@ package struct SiteVerdict {
         lastValidatedStep: directory.lastValidation(of: id, in: topology)?.step,
         momentums: momentums.flatMap { $0.steps > 0 && $0.isPossible(in: topology.training.steps) ? $0 : nil },
         relativeWeight: median(of: servers.compactMap { $0.relativeWeight(of: id) }),
-        classNames: ClassNames(in: topology))
+        classNames: ClassNames(in: topology), requirements: requirements)
     }
   }
 
   /// The worst outcome among the workers that have validation data.
   package var outcome: VerdictOutcome {
-    let outcomes = workers.filter { $0.joint != nil || $0.lastValidatedStep != nil }.map { $0.checks?.outcome }
-    if outcomes.contains(.poor) { return .poor }
-    return !outcomes.isEmpty && outcomes.allSatisfy { $0 == .noSign } ? .noSign : .tooFewExamples
+    let validating = workers.filter { $0.joint != nil || $0.lastValidatedStep != nil }
+    return .worst(of: validating.map { $0.checks?.outcome ?? .notJudged })
   }
 }
 

@@ -83,7 +83,7 @@ extension RunSummary {
       .filter { (try? FileManager.default.contentsOfDirectory(atPath: $0))?.isEmpty == false }
     guard let first = paths.first else { return [] }
     return [
-      "the app's files: \(RunDirectory.shown(first))" + (paths.count > 1 ? ", and likewise for other workers" : "")
+      "the program's files: \(RunDirectory.shown(first))" + (paths.count > 1 ? ", and likewise for other workers" : "")
     ]
   }
 

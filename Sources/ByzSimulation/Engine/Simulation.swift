@@ -35,11 +35,6 @@ public final class Simulation {
   /// Receives all events in order.
   public typealias Observer = (TraceEvent) throws -> Void
 
-  /// What an observer throws at a node's report to end only that node.
-  struct NodeFailure: Error {
-    let reason: String
-  }
-
   enum SimulationEvent {
     case event(Event, node: Int, incarnation: Int)
     case timer(Timer, node: Int, incarnation: Int, generation: Int)
@@ -388,10 +383,7 @@ public final class Simulation {
         .timer(timer, node: node, incarnation: nodes[node].incarnation, generation: nodes[node].session.generation),
         at: now + VirtualTime(milliseconds: Double(milliseconds)))
     case .report(let report):
-      do { try trace(.reported(report), at: node) } catch let failure as NodeFailure {
-        try trace(.failed(failure.reason), at: node)
-        return try end(node, .crashed)
-      }
+      try trace(.reported(report), at: node)
       if case .adopted = report, isHonest[node] { catchUps += 1 }
       if isHonest[node] { equivocations?.used(report, by: node) }
       switch report {

@@ -12,15 +12,41 @@ package func makeDirectories(_ path: String) -> String? {
   return nil
 }
 
+/// Whether `path` is a directory, or a link to one.
+package func isDirectory(_ path: String) -> Bool { access("\(path)/.", F_OK) == 0 }
+
 package func isLink(_ path: String) -> Bool {
   (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) != nil
 }
 
+/// The absolute `path` without links, as far as it exists.
+package func realPath(_ path: String) -> String {
+  guard let resolved = realpath(path, nil) else {
+    return path.pathNames.last.map { absolutePath($0, in: realPath(parentDirectory(of: path))) } ?? path
+  }
+  defer { free(resolved) }
+  return String(cString: resolved)
+}
+
+/// Makes a directory that only this user can open. It is removed when this process ends, even if that is killed.
+package func makeTemporaryDirectory() throws -> String {
+  var template = Array("\(NSTemporaryDirectory())byzsgd-XXXXXX".utf8CString)
+  guard mkdtemp(&template) != nil else {
+    throw WriteFailure(path: NSTemporaryDirectory(), reason: ReadFailure(errno).description)
+  }
+  let path = realPath(String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self))
+  _ = try ChildProcess.startReader(["/bin/sh", "-c", #"read _; rm -rf "$0""#, path])
+  // systemd-tmpfiles deletes old files, unless their directory is locked.
+  flock(open(path, O_RDONLY | O_CLOEXEC), LOCK_SH)
+  return path
+}
+
+package var homeDirectory: String { ProcessInfo.processInfo.environment["HOME"] ?? NSHomeDirectory() }
+
 /// The directory for what this account must remember beyond a run, such as its privacy ledgers.
 package var stateDirectory: String {
-  let environment = ProcessInfo.processInfo.environment
-  let state = environment["XDG_STATE_HOME"].flatMap { $0.isAbsolutePath ? $0 : nil }
-  return "\(state ?? "\(environment["HOME"] ?? NSHomeDirectory())/.local/state")/byzsgd"
+  let state = ProcessInfo.processInfo.environment["XDG_STATE_HOME"].flatMap { $0.isAbsolutePath ? $0 : nil }
+  return "\(state ?? "\(homeDirectory)/.local/state")/byzsgd"
 }
 
 package struct WriteFailure: NodeError, CustomStringConvertible {

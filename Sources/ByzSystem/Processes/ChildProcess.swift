@@ -38,9 +38,10 @@ package final class ChildProcess: CustomStringConvertible {
   ///   - errors: the file to which standard error is appended; /dev/null by default.
   ///   - errorOutput: a descriptor for standard error, instead of `errors`.
   ///   - hasOwnSession: whether the child survives the end of the parent's session.
+  ///   - environment: all variables of the child; by default, those of this process.
   package init(
     _ name: String, _ arguments: [String], input: Int32? = nil, output: Int32? = nil, errors: String? = nil,
-    errorOutput: Int32? = nil, hasOwnSession: Bool = false
+    errorOutput: Int32? = nil, hasOwnSession: Bool = false, environment: [String: String]? = nil
   ) throws {
     let errorFile = try errors.map { try FileHandle.appending(to: $0) }
     defer { try? errorFile?.close() }
@@ -78,8 +79,12 @@ package final class ChildProcess: CustomStringConvertible {
 
     var pid: pid_t = 0
     let pointers = arguments.map { strdup($0) } + [nil]
-    defer { for pointer in pointers { free(pointer) } }
-    let error = posix_spawnp(&pid, arguments[0], &actions, &attributes, pointers, environ)
+    let variables = (environment ?? [:]).map { strdup("\($0)=\($1)") } + [nil]
+    defer { for pointer in pointers + variables { free(pointer) } }
+    let error =
+      environment == nil
+      ? posix_spawnp(&pid, arguments[0], &actions, &attributes, pointers, environ)
+      : posix_spawnp(&pid, arguments[0], &actions, &attributes, pointers, variables)
     guard error == 0 else {
       throw Failure(description: "cannot start \(name): \(String(cString: strerror(error)))")
     }
@@ -119,6 +124,34 @@ package final class ChildProcess: CustomStringConvertible {
 }
 
 extension ChildProcess {
+  /// Runs a command to its end, and returns what it has printed. After `timeout` milliseconds, it is killed.
+  package static func run(_ command: [String], environment: [String: String]? = nil, timeout: Int = .max / 2) throws
+    -> (exitReason: ExitReason?, output: String, errors: String)
+  {
+    let output = FileHandle(fileDescriptor: byz_open_memory(), closeOnDealloc: true)
+    let errors = FileHandle(fileDescriptor: byz_open_memory(), closeOnDealloc: true)
+    let process = try ChildProcess(
+      command[0], command, output: output.fileDescriptor, errorOutput: errors.fileDescriptor, environment: environment)
+    process.wait(atMostMilliseconds: timeout)
+    if process.isRunning { process.kill() }
+    func text(of file: FileHandle) throws -> String {
+      try file.seek(toOffset: 0)
+      return String(decoding: try file.readToEnd() ?? Data(), as: UTF8.self).trimmingCharacters(in: .newlines)
+    }
+    return try (process.exitReason, text(of: output), text(of: errors))
+  }
+
+  /// Starts a command that reads from the returned descriptor. Its input ends when this process does, even if that is
+  /// killed.
+  package static func startReader(_ command: [String], output: Int32? = nil) throws -> Int32 {
+    var ends: [Int32] = [-1, -1]
+    guard pipe(&ends) == 0 else { throw Failure(description: "cannot start \(command[0]): \(ReadFailure(errno))") }
+    defer { close(ends[0]) }
+    _ = fcntl(ends[1], F_SETFD, FD_CLOEXEC)
+    _ = try ChildProcess(command[0], command, input: ends[0], output: output, hasOwnSession: true)
+    return ends[1]
+  }
+
   /// Calls `handle` on any thread when a child has ended.
   package static func watchExits(_ handle: @escaping @Sendable () -> Void) -> any DispatchSourceSignal {
     let source = DispatchSource.makeSignalSource(signal: SIGCHLD, queue: .global())

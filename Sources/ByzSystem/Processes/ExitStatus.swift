@@ -10,8 +10,8 @@ public enum ExitStatus {
   public static let unrecoverable: Int32 = 4
   /// `verdict` or `evaluate` has found the model poor.
   public static let poorModel: Int32 = 5
-  /// `verdict` or `evaluate` has too few examples to tell whether the model is poor.
-  public static let tooFewExamples: Int32 = 6
+  /// A verdict has no requirement, or cannot tell whether one holds.
+  public static let notJudged: Int32 = 6
   /// `verify` has found a valid certificate, but also tensors that it does not cover.
   public static let partlyCertified: Int32 = 7
   /// Wrong usage, or a topology that cannot be run.

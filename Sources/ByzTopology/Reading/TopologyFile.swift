@@ -25,7 +25,7 @@ public struct TopologyFile {
   }
 
   /// The directory to which paths in the file are relative.
-  var directory: String { ownDirectory ?? FileManager.default.currentDirectoryPath }
+  package var directory: String { ownDirectory ?? FileManager.default.currentDirectoryPath }
 
   /// The file's directory; nil for a pipe or a terminal.
   var ownDirectory: String? {

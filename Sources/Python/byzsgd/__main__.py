@@ -16,6 +16,7 @@ import gc
 import importlib.util
 import json
 import os
+import re
 import sys
 import traceback
 import types
@@ -42,8 +43,16 @@ def install(module: str) -> str:
     return f"apt-get install {packaged}, or {pip}" if sys.executable == "/usr/bin/python3" else pip
 
 
-def advice_in_pod(error: BaseException) -> str:
-    """What to do about a file that a pod of Kubernetes lacks. On other hosts, the launcher says that."""
+def advice_on_access(error: BaseException) -> str:
+    """What to do about something that a sandbox or a pod may lack. On other hosts, the launcher says that."""
+    # Libraries wrap errors of the system in their own, and a missing variable is a KeyError.
+    is_system = any(isinstance(each, (OSError, ImportError)) for each in (error, error.__cause__, error.__context__))
+    sounds_so = re.search(r"(?i:file|director|path|found|download|connect|environ)|^'[A-Z_]+'$", str(error))
+    if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or sounds_so and not isinstance(error, _errors.ProgramError)):
+        return (
+            ". The program runs in a sandbox, where it can write only its working directory. If it needs more, pass "
+            "--allow-path PATH (for reading), --allow-variable NAME or --allow-network"
+        )
     # All pods of `byzsgd manifests` have this variable.
     if "BYZSGD_SECRET" in os.environ and isinstance(error, (OSError, ModuleNotFoundError)):
         return "; if it is in the program's directory, and the pods may have it, add it to launch.files"
@@ -135,9 +144,9 @@ def print_ledgers(directories: list[str]) -> NoReturn:
 def explain(error: BaseException) -> str:
     """The node's message for an exception of the program. If a traceback can help, this prints it."""
     if isinstance(error, _errors.ProgramError):
-        return str(error)
+        return f"{error}{advice_on_access(error)}"
     if isinstance(error, ModuleNotFoundError):
-        return f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_in_pod(error)}"
+        return f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_on_access(error)}"
     # Without the frames of this package.
     frames = [
         frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(package + os.sep)
@@ -146,7 +155,9 @@ def explain(error: BaseException) -> str:
     print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
     if not program.endswith(".py"):
         own = [frame for frame in frames if frame.filename.startswith("/") and "-packages/" not in frame.filename]
-        location = f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
+        location = (
+            f" ({os.path.relpath(own[-1].filename, os.path.dirname(program))}, line {own[-1].lineno})" if own else ""
+        )
     else:
         # The second name is that of functions from a notebook.
         own = [frame for frame in frames if frame.filename in (program, "<dynamic-code>")]
@@ -154,7 +165,7 @@ def explain(error: BaseException) -> str:
     # The status with which argparse rejects a command line.
     is_usage = isinstance(error, SystemExit) and error.code == 2
     hint = "; give the program its arguments in model.arguments, or after --" * is_usage
-    return f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_in_pod(error)}"
+    return f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_on_access(error)}"
 
 
 def fail(message: str, is_final: bool = False) -> NoReturn:
@@ -164,7 +175,7 @@ def fail(message: str, is_final: bool = False) -> NoReturn:
     if _bridge and _bridge.Bridge.opened():
         _bridge.Bridge.opened().fail(message, is_final)
     else:
-        os.write(node, json.dumps({"error": message}).encode() + b"\n")
+        os.write(0, json.dumps({"error": message}).encode() + b"\n")
     sys.exit(1)
 
 
@@ -182,9 +193,16 @@ if __name__ == "__main__":
     # These modules come from this directory, and not as parts of the package, which imports NumPy.
     from _node import ranks, sharing  # type: ignore[import-not-found]
 
+    if order := json.loads(os.environ.pop("BYZSGD_WORKSPACE", "{}")):
+        from _node import workspace
+
+        try:
+            program = workspace.enter(program, order)
+        except OSError as error:
+            fail(str(error))
+        sys.argv[0] = program
     if program != "--functions":
         ranks.begin(package)
-    node = os.dup(0)
     faulthandler.enable()
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
@@ -220,10 +238,10 @@ if __name__ == "__main__":
         process.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.
         os.environ.setdefault("TQDM_DISABLE", "1")
-        if bridge.app:
+        if os.path.basename(program) == "pyproject.toml":
             from byzsgd._flower.program import serve
 
-            serve(bridge, program, sys.argv[1:])
+            serve(bridge, program, sys.argv[1:], order)
         else:
             serve_program(bridge, program)
     except _bridge.NodeGone:

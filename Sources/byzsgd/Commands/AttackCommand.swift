@@ -125,8 +125,8 @@ struct AttackCommand: Command {
       quorums.workers.byzantine + quorums.servers.byzantine > 0,
       "\(topology): workers.byzantine and servers.byzantine are 0, so there is nothing to attack; raise one of them")
     for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
-    try requireFiles(of: all, from: topology)
-    let model = try first.model.described(seed: first.seed)
+    try requireFiles(of: all, from: topology, code.sandbox)
+    let model = try first.model(of: nil).described(seed: first.seed)
     let honest = try survey(first.computing(with: model).rehearsed(noting: note).described(by: model))
     if honest.knowsSteps, !first.knowsSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
     model.release()

@@ -23,8 +23,8 @@ struct CheckCommand: Command {
 
   func perform() throws -> Int32 {
     let topology = try read()
-    // A node with its own data path may have the data on another host.
-    let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil }
+    // A node with its own data path may have the data on another host. A site checks a program before it has any.
+    let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil && topology.model.python == nil }
     let missing = Preflight.missingData(for: here, in: topology).map { "\(options.topology): \($0)" }
     try require(missing.isEmpty, missing.joined(separator: "\n"))
     let report = TopologyReport(topology, file: options.topology)

@@ -11,7 +11,7 @@ struct CollectCommand: Command {
     commandName: "collect", abstract: "Gather the files of nodes into one run directory.",
     discussion: """
       If you have started the nodes with byzsgd node, each host has only a part of the run. Copy their run directories \
-      here, and combine them for report and export:
+      here, or unpack what other sites have made with byzsgd pack, and combine them for report and export:
 
         byzsgd collect topology.yaml from-alpha from-beta --run-directory run
 
@@ -20,7 +20,7 @@ struct CollectCommand: Command {
       lost.
 
       With --kubernetes, kubectl copies the files from your nodes' claims, during the run or after it. For a node that \
-      is not running, it starts a temporary pod. The directories program-state stay in the cluster.
+      is not running, it starts a temporary pod. The copy has your nodes' logs, so it is private.
 
       Exit status: as for launch; with --kubernetes, 0 if all nodes were copied.
       """)

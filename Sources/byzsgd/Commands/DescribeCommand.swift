@@ -3,6 +3,7 @@ import ByzCommandLine
 import ByzLaunch
 import ByzPython
 import ByzReport
+import ByzSystem
 import ByzTopology
 import ByzWorkload
 
@@ -33,9 +34,13 @@ struct DescribeCommand: Command {
       let read = try TopologyDraft(yaml: draft.text, file: topology, overriding: arguments.assignments).topology
       return try consent.permit(read, from: topology)
     }
+    let nodes = running.quorums.nodeIDs
+    // The proposer need not have any data.
+    try Admission(topology, code.sandbox).confine(
+      running, for: nodes, reading: running.programData(of: nodes).filter(isDirectory))
     announceArguments(of: [running], at: \.quorums.nodeIDs)
     let model = try unwrap(
-      running.model.python,
+      running.model(of: nil).python,
       "\(topology): model: there is no program to describe; what this model trains follows from the topology")
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
     let described = whole.model.python ?? model

@@ -45,12 +45,20 @@ extension EvaluateCommand {
       workers: {count: 1}
       """
     let text = try path.hasSuffix(".py") || isApp ? alone : TopologyFile(path: path).text()
-    var topology = try Topology(yaml: text, file: path, overriding: settings)
+    var topology = try withNamedData(Topology(yaml: text, file: path, overriding: settings))
     topology.initialModel = RunDirectory.absolute(model)
     let consent = try code.consent(beside: isApp ? program : path, assignments: [])
     try consent.checkNeed(in: [topology], from: path)
     // Of all code that the topology names, only the program runs.
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
+    try admission(at: isApp ? program : path).confine(
+      honest, for: topology.quorums.workerIDs, reading: programData(in: honest, ofSite: nil))
+    // Whoever evaluates a file has often received its program, and may not have asked for a sandbox.
+    for module in try honest.model.sources.flatMap({ try PythonNeeds.modules(of: $0) }) where module.hasSuffix(".py") {
+      try checkingUsage(of: "\(module) can hide code from a reader") {
+        try HiddenCode.check(fileAt: module, isStrict: false)
+      }
+    }
     announceArguments(of: [topology], at: \.quorums.workerIDs)
     return try topology.computing(with: honest.model(of: nil).described(seed: seed))
   }

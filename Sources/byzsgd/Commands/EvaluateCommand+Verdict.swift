@@ -36,7 +36,8 @@ extension EvaluateCommand {
   {
     let joint = Validation(measured.result, step: step ?? 0)
     let checks = ModelChecks(
-      joint: joint, alone: measured.alone, names: ClassNames(in: topology), lacksLocalLayers: measured.lacksLocalLayers)
+      joint: joint, alone: measured.alone, names: ClassNames(in: topology), requirements: needs.requirements,
+      lacksLocalLayers: measured.lacksLocalLayers)
     let reasons = checks.reasons.map { "It \($0)." }
     if json {
       let measurement = VerdictJSON.Measurement(
@@ -50,9 +51,11 @@ extension EvaluateCommand {
       let headline = "Verdict: \(checks.outcome.statement(about: "the model")) on these data."
       let result = measured.result.text(naming: topology.classNames)
       let data = measured.data.map { ", on \($0)" } ?? ""
-      let lines = ["\(subject): \(result)\(data)", headline] + reasons.map { "  \($0)" } + [details]
+      let hasVerdict = !needs.requirements.isEmpty || !checks.findings.isEmpty
+      let verdict = hasVerdict ? [headline] + reasons.map { "  \($0)" } : []
+      let lines = ["\(subject): \(result)\(data)"] + verdict + [details]
       try StandardOutput.write(Data(lines.joined(separator: "\n").utf8))
     }
-    return checks.outcome.exitStatus
+    return needs.requirements.isEmpty ? ExitStatus.completed : checks.outcome.exitStatus
   }
 }

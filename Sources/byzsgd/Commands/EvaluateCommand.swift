@@ -23,14 +23,12 @@ struct EvaluateCommand: Command {
         byzsgd evaluate runs/first model.py
         byzsgd evaluate model.safetensors model.py --data patients
 
-      The second form also serves a site that has not taken part.
+      The second form also serves a site that has not taken part. Add --sandbox if it has received the program.
 
       A whole run is measured on the test data. One site's run, one node's model and the file of a Python model are \
-      measured on the validation data. If there is only one kind of data, that is used. The result has a verdict, by \
-      the checks of byzsgd verdict.
+      measured on the validation data. If there is only one kind of data, that is used.
 
-      Exit status: 0 if nothing shows that the model is poor; 5 if it is poor; 6 if there are too few examples to \
-      tell; 1 or 64 after an error.
+      Exit status: 0 if the model was measured; 1 or 64 after an error. With --require, as for byzsgd verdict.
       """)
 
   @Argument(help: "The run directory, or a file that export wrote.", completion: .file())
@@ -54,24 +52,52 @@ struct EvaluateCommand: Command {
   @Flag(help: "Print the result and its verdict as JSON.")
   var json = false
 
+  @OptionGroup var needs: RequirementOption
   @OptionGroup var choice: ModelChoice
   @OptionGroup var code: CodeOption
 
-  func perform() throws -> Int32 { try isFile ? evaluateFile() : evaluateRun() }
+  func perform() throws -> Int32 {
+    try require(data.map(isDirectory) != false, "--data: there is no directory \(data ?? "")")
+    return try isFile ? evaluateFile() : evaluateRun()
+  }
 
-  private var isFile: Bool {
-    var isDirectory: ObjCBool = false
-    let exists = FileManager.default.fileExists(atPath: model, isDirectory: &isDirectory)
-    return exists ? !isDirectory.boolValue : model.hasSuffix(".safetensors")
+  private var isFile: Bool { access(model, F_OK) == 0 ? !isDirectory(model) : model.hasSuffix(".safetensors") }
+
+  /// - Parameter path: the topology, or the program if there is none.
+  func admission(at path: String, run: RunDirectory? = nil) throws -> Admission {
+    var admission = try Admission(path, code.sandbox, run: run)
+    admission.namedPaths = [data, isFile ? model : nil].compactMap { $0.map(RunDirectory.absolute) }
+    return admission
+  }
+
+  /// `topology` with the directory of `--data` for all nodes.
+  func withNamedData(_ topology: Topology) -> Topology {
+    guard let path = data.map(RunDirectory.absolute) else { return topology }
+    return topology.with {
+      for node in topology.quorums.nodeIDs { $0.nodes[node]?.dataPath = path }
+      guard var model = topology.model.python else { return }
+      model.dataPath = path
+      $0.model = model
+    }
+  }
+
+  /// The data directories that `measure` may read.
+  func programData(in topology: Topology, ofSite site: String?) throws -> [String] {
+    if let own = try choice.trustedNodes(ofSite: site, in: topology) { return topology.programData(of: own) }
+    // A topology whose nodes all name their own data need not have a common directory.
+    let common = topology.nodes.values.contains { $0.dataPath == nil } ? topology.commonDataPath : nil
+    return topology.programData(of: [topology.quorums.workerIDs[0]]) + [common].compactMap(\.self)
   }
 
   private func evaluateRun() throws -> Int32 {
     let directory = RunDirectory(path: RunDirectory.absolute(model))
-    var topology = try checkingUsage { try directory.readTopology() }
+    var topology = try withNamedData(checkingUsage { try directory.readTopology() })
     let found = try choice.model(in: directory, of: topology)
     try require(code.files.isEmpty, "--code: name the program after the run directory instead")
     if topology.model.python != nil || program != nil {
-      topology = topology.computing(with: try found.program(at: program, in: topology))
+      let data = try programData(in: topology, ofSite: directory.site)
+      let admission = try admission(at: directory.topology, run: directory)
+      topology = topology.computing(with: try found.program(at: program, in: topology, reading: data, admission))
     }
     let isOwn = directory.site != nil || choice.node != nil
     var result = try measure(found.parameters, in: topology, at: isOwn ? directory : nil)
@@ -140,9 +166,8 @@ struct EvaluateCommand: Command {
   ) throws -> Evaluation? {
     // The state has the worker's local layers.
     let state = try topology.model.python == nil ? nil : site?.makeProgramState(of: worker, isKept: true)
-    let here = topology.with { if let data { $0.nodes[worker]?.dataPath = RunDirectory.absolute(data) } }
     let source = try checkingUsage {
-      try GradientPlan.source(of: worker, in: here, keepingIn: state, staysAtSite: true)
+      try GradientPlan.source(of: worker, in: topology, keepingIn: state, staysAtSite: true)
     }
     do {
       return try source.finish(with: parameters)

@@ -1,4 +1,5 @@
 import ByzCommandLine
+import ByzSystem
 import ByzText
 import Foundation
 
@@ -12,10 +13,8 @@ extension ExportCommand {
       "--local needs a file and the program: byzsgd export RUN NAME.safetensors PROGRAM --local")
     if writesFile { return }
     try require(program != nil, refusal)
-    var isDirectory: ObjCBool = false
-    let exists = FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory)
     try require(
-      exists ? isDirectory.boolValue : conversion == nil,
+      access(file, F_OK) == 0 ? isDirectory(file) : conversion == nil,
       "\(file): with a program, export writes a directory, or a file whose name ends in .safetensors")
   }
 

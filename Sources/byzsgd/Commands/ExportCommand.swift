@@ -57,6 +57,7 @@ struct ExportCommand: Command {
   var local = false
 
   @OptionGroup var choice: ModelChoice
+  @OptionGroup(title: "Sandbox") var sandbox: SandboxOptions
 
   func perform() throws -> Int32 {
     try checkDestination()
@@ -70,8 +71,10 @@ struct ExportCommand: Command {
           + "byzsgd follow \(run.run.shellQuoted)")
     }
     let model = try choice.model(in: directory, of: topology)
+    try require(model.step > 0, "\(run.run) has only the untrained model of step 0; see its logs, and resume the run")
     defer { choice.warnIfPoor(in: directory, of: topology) }
-    var export = ModelExport(model: model, directory: directory, topology: topology, program: program)
+    var export = ModelExport(model: model, directory: directory, topology: topology)
+    export.program = try program.map { try ($0, Admission(directory.topology, sandbox, run: directory)) }
     if local {
       let nodes = try choice.trustedNodes(ofSite: directory.site, in: topology) ?? topology.quorums.nodeIDs
       let workers = nodes.filter { $0.role == .worker }

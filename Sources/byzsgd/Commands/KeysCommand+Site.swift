@@ -20,6 +20,7 @@ extension KeysCommand {
       let count = try exchange.importKeys(from: imports)
       try say("added \(count) public key\(count == 1 ? "" : "s") to \(path)")
     }
+    try Admission(path, code.sandbox, keys: keys).storeGrants()
     let draft = try TopologyDraft(file: path).topology
     try say(draft.ownChoices(of: draft.nodes(ofSite: exchange.site)))
     for warning in draft.toleranceWarnings { note("warning: \(warning)") }
@@ -39,7 +40,9 @@ extension KeysCommand {
     try exchange.save(terms)
     try say("\n\(TopologyReport(topology, file: path).protection)\n")
     // On standard error, so that a search for the value does not hide them.
-    for warning in topology.warnings + warningsForSites(in: topology) { note("warning: \(warning)") }
+    for warning in topology.warnings + warningsForSites(in: topology) + (terms.program?.warnings ?? []) {
+      note("warning: \(warning)")
+    }
     if !changes.isEmpty {
       note(
         (["warning: the terms have changed since they were last shown, among them:"] + changes).joined(
@@ -66,10 +69,6 @@ extension KeysCommand {
       warnings.append("quorum.linger_ms is only \(linger), so a site with a slow link may not get the final model")
     }
     if let caveat = topology.equalWorkCaveat { warnings.append(caveat) }
-    let files = topology.listedFiles
-    if !files.isEmpty {
-      warnings.append("the terms cover the contents of \(list(files)); if that is your data, tell nobody their value")
-    }
     return warnings
   }
 

@@ -25,7 +25,8 @@ struct KeysCommand: Command {
         byzsgd keys topology.yaml --import beta.pub gamma.pub
 
       Once the topology has all keys, both forms print a hash of the terms: the topology, the keys and the program. \
-      Compare it with every other site before you launch. Neither form executes the program.
+      Compare it with every other site before you launch. Neither form executes the program. Both store the \
+      options that begin with --allow beside your keys, for the sandbox of later commands.
 
       With --node and no topology, it creates one node's key, and prints the public key.
       """)
@@ -65,6 +66,8 @@ struct KeysCommand: Command {
     }
     let isExchange = site != nil || !imports.isEmpty
     try require(isExchange || code.files.isEmpty, "--code is only for --site and --import")
+    try require(
+      code.sandbox.arguments.isEmpty, "keys stores only grants; pass --no-sandbox to each command that needs it")
     try require(site != nil || !adopt, "--adopt is only for --site")
     if isExchange {
       try require(ids.isEmpty, "--node cannot be combined with --site or --import, which are for all nodes of a site")

@@ -19,7 +19,8 @@ struct ManifestsCommand: Command {
       The nodes keep their state on PersistentVolumeClaims. --claims prints these separately, so that you can delete \
       all else without losing the run. This command contacts no cluster, and does not execute your Python files.
 
-      With keys of byzsgd keys --site, it refuses terms other than those that you have compared, and so does each pod.
+      With keys of byzsgd keys --site, it refuses terms other than those that you have compared, and so does each pod. \
+      Pods cannot make a sandbox, so a site's program needs --no-sandbox.
       """)
 
   @OptionGroup var options: TopologyOptions
@@ -77,9 +78,10 @@ struct ManifestsCommand: Command {
     let consent = try code.consent(beside: path, assignments: overrides.fields.assignments, faults: overrides.faults)
     try consent.checkNeed(in: [described], from: path)
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
-    try require(keys?.isEmpty != true, "--keys is empty; name a directory")
-    let keyDirectory = keys.map { KeyDirectory(path: $0) } ?? KeyDirectory.beside(topology: path)
-    settings.terms = try checkingUsage { try checkTerms(of: described, for: nodes, by: keyDirectory, consent) }
+    let admission = try Admission(path, code.sandbox, site: site, keys: keys)
+    let keyDirectory = (try? admission.keys()) ?? .beside(topology: path)
+    settings.terms = try admission.termsForPods(of: described, for: nodes, by: consent)
+    try require(files.isEmpty || settings.terms == nil, "--file: a site's pods get exactly the files of its terms")
     // The digest, which partners compare, does not cover faults.
     let attacking = nodes.filter { site != nil && overrides.faults.isEmpty && described.faults[$0] != nil }
     try require(
@@ -94,26 +96,6 @@ struct ManifestsCommand: Command {
     if site != nil { for warning in topology.toleranceWarnings { note("warning: \(warning)") } }
     for line in manifests.notes(keysIn: keyDirectory.path) { note("note: \(line)") }
     return try finish(printing: manifests.yaml)
-  }
-
-  /// A site that has compared terms with its partners gets manifests only for these terms.
-  ///
-  /// - Returns: nil if the keys are those of one person.
-  private func checkTerms(of topology: Topology, for nodes: [NodeID], by keys: KeyDirectory, _ consent: CodeConsent)
-    throws -> Terms?
-  {
-    let path = options.topology
-    guard keys.isOfSite else {
-      try require(
-        site == nil || topology.security != .curve || nodes.contains { keys.holdsSecretKey(of: "\($0)") },
-        "\(keys.path) has no secret key of your site, so its terms cannot be checked; name their directory with --keys")
-      return nil
-    }
-    let site = try unwrap(site, "\(keys.path) has the keys of one site; name it with --site")
-    let terms = try Terms(of: consent.permit(topology, from: path), at: path)
-    try terms.admit(to: site, by: keys, advice: "Then create the Secret again, since it has the terms")
-    try SiteKeys(site: site, topology: path, directory: keys).checkSecrets(in: topology)
-    return terms
   }
 
   private func settings() throws -> PodSettings {

@@ -26,8 +26,8 @@ struct NodeCommand: Command {
       The topology must have an address for every server, as those of byzsgd init do. Nodes can start in any order. \
       With --resume, any number of them can be restarted at any time.
 
-      With a key of byzsgd keys --site, the node runs only the terms that you have compared. It needs their file \
-      terms.txt beside its key.
+      With a key of byzsgd keys --site, the node runs only the terms that you have compared, and the program only in \
+      a sandbox. It needs the file terms.txt beside its key.
 
       Exit status, after which a restart can help:
         75   the host lacks something, such as disk space, data or a port
@@ -88,18 +88,24 @@ struct NodeCommand: Command {
     PrivateRun.declareTerminal(of: quiet ? nil : "node")
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
+    let admission = try Admission(
+      options.topology, code.sandbox, keys: keys,
+      run: runDirectory.map { RunDirectory(path: RunDirectory.absolute($0)) })
+    var secretKey: SecretKey?
     var terms: Terms?
     let topology = try code.prepare(
       options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
-      running: { _ in [NodeID(id)].compactMap(\.self) }, checking: { terms = try checkKeyAndTerms(of: $0, $1) })
+      running: { _ in [NodeID(id)].compactMap(\.self) },
+      admitting: { topology, consent in
+        secretKey = try readKey(in: topology, admission)
+        terms = try admit(topology, by: consent, admission)
+      })
     let node = try findNode(in: topology)
     try checkAddresses(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
-    let keyDirectory = try keyDirectory(for: topology)
+    let keyDirectory = (try? admission.keys()) ?? .beside(topology: options.topology)
     try require(signingRecords?.isEmpty != true, "--signing-records is empty; name a directory")
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
-    let secretKey =
-      try topology.security == .curve ? keyDirectory.key(of: node, in: topology, at: options.topology) : nil
     // Records what the node has signed, also across restarts.
     let signingRecord =
       try topology.settings.areVectorsSigned
@@ -120,38 +126,10 @@ struct NodeCommand: Command {
       hasSigned && !directory.isUnfinished(for: node, in: topology)
       ? adviceOnReusedID(of: topology, by: node, recordsIn: recordDirectory) : nil
     if let reusedID, !resume { throw UsageFailure(description: reusedID) }
-    let placement = VectorPlacement(topology)
-    // Without nodes, only the environment variables can be wrong.
-    if let problem = placement.problem(running: [], in: directory.path) { throw UsageFailure(description: problem) }
-    // A launcher has checked for all nodes of the host, which may have begun to fill the disk.
-    if launcher.launchedBy == nil, let problem = placement.problem(running: [node], in: directory.path) {
-      throw Failure(description: problem, nodeStatus: ExitStatus.temporary)
-    }
-    try directory.claim(node)
-    if resume { try checkingUsage { try directory.checkNoLaterCheckpoints(of: node, in: topology) } }
-    try require(
-      withOthers || !directory.isOver(topology),
-      "the other nodes have already completed the run; to train for more steps: byzsgd resume "
-        + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
-    if let terms { remember(terms, of: keyDirectory, for: directory) }
-    if node.role == .worker, topology.model.python?.isShared == true {
-      // Programs that start from now on share a process with those that have the same value.
-      topology.model.release()
-      let key =
-        [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
-      // A variable has a limited length.
-      setenv("BYZSGD_SHARED_PROCESS", sha256(of: key.joined(separator: "\0")).hexadecimal, 1)
-    }
-    let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
-    let logger = Logger(label: "byzsgd") { _ in handler }
-    if let store = placement.storeSettings(of: node, in: directory) {
-      let budget = byteSize(Double(store.memoryBytes))
-      logger.info("keeps up to \(budget) of vectors in memory, and any others in \(store.directory)")
-      if launcher.launchedBy == nil, let warning = placement.warning(for: node, in: store) {
-        logger.warning("\(warning)")
-      }
-    }
-    for warning in topology.warnings { logger.warning("\(warning)") }
+    try claim(node, in: directory, of: topology)
+    try record(terms, of: node, in: directory, keyDirectory)
+    shareProcess(of: node, in: directory, of: topology)
+    let logger = try openLog(of: node, in: directory, of: topology)
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
     if let reusedID, launcher.launchedBy == nil { logger.warning("\(reusedID)") }
     PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
@@ -168,6 +146,92 @@ struct NodeCommand: Command {
     }
   }
 
+  /// The name of the Secret with the keys; nil unless the node runs in a pod.
+  private var secretName: String? { ProcessInfo.processInfo.environment[Pod.secretVariable] }
+
+  /// Nil if links are not protected.
+  private func readKey(in topology: Topology, _ admission: Admission) throws -> SecretKey? {
+    let node = try findNode(in: topology)
+    guard topology.security == .curve else { return nil }
+    let keys = try admission.keys()
+    // In a pod, a missing key is no wrong usage: the next pod finds the Secret once it exists.
+    if let secretName, !keys.holdsSecretKey(of: "\(node)") {
+      throw Failure(
+        description: "the Secret \(secretName) is missing, or has no \(node).secret; create it in this namespace with: "
+          + "kubectl create secret generic \(secretName) --from-file=keys", nodeStatus: ExitStatus.temporary)
+    }
+    return try keys.key(of: node, in: topology, at: options.topology)
+  }
+
+  private func admit(_ topology: Topology, by consent: CodeConsent, _ admission: Admission) throws -> Terms? {
+    let node = try findNode(in: topology)
+    let advice =
+      secretName.map { "Then create the Secret \($0) again with --from-file=keys, and replace the Jobs" }
+      ?? "If this node has a copy of its key, copy terms.txt beside it"
+    let begun = runDirectory.flatMap { resume && !RunDirectory(path: $0).names(of: node).isEmpty ? $0 : nil }
+    let continued = begun ?? parentDirectory(of: RunDirectory.absolute(options.topology))
+    let terms = try admission.admit(topology, for: [node], by: consent, continuing: continued, advice: advice)
+    if let terms, !quiet { announce(terms, of: topology, for: [node]) }
+    return terms
+  }
+
+  /// Locks the node's directory, if it can run there.
+  private func claim(_ node: NodeID, in directory: RunDirectory, of topology: Topology) throws {
+    let placement = VectorPlacement(topology)
+    // Without nodes, only the environment variables can be wrong.
+    if let problem = placement.problem(running: [], in: directory.path) { throw UsageFailure(description: problem) }
+    // A launcher has checked for all nodes of the host, which may have begun to fill the disk.
+    if launcher.launchedBy == nil, let problem = placement.problem(running: [node], in: directory.path) {
+      throw Failure(description: problem, nodeStatus: ExitStatus.temporary)
+    }
+    try directory.claim(node)
+    if resume { try checkingUsage { try directory.checkNoLaterCheckpoints(of: node, in: topology) } }
+    try require(
+      withOthers || !directory.isOver(topology),
+      "the other nodes have already completed the run; to train for more steps: byzsgd resume "
+        + "\(RunDirectory.shown(directory.path)) --set training.steps=...")
+  }
+
+  /// Lets a server sign `terms`, and lets the node restart with them after its site has compared those of the next run.
+  private func record(_ terms: Terms?, of node: NodeID, in directory: RunDirectory, _ keys: KeyDirectory) throws {
+    guard let terms else {
+      unlink(Terms.file(in: directory.nodeDirectory(of: node)))
+      return
+    }
+    try terms.save(in: directory.nodeDirectory(of: node))
+    // A launcher has done so, and a pod has its own copy of the terms.
+    guard launcher.launchedBy == nil, secretName == nil else { return }
+    do { try KeyDirectory(path: RunDirectory.absolute(keys.path)).remember(for: directory, terms: terms) } catch {
+      note("warning: this node can only restart while \(Terms.file(in: keys.path)) stays as it is: \(error)")
+    }
+  }
+
+  /// Applies `model.process: host`. A proposed program has a process for each node, with only that node's files.
+  private func shareProcess(of node: NodeID, in directory: RunDirectory, of topology: Topology) {
+    guard node.role == .worker, topology.model.python?.isShared == true, Confinement.current == nil else { return }
+    // Programs that start from now on share a process with those that have the same value.
+    topology.model.release()
+    let key =
+      [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
+    // A variable has a limited length.
+    setenv("BYZSGD_SHARED_PROCESS", sha256(of: key.joined(separator: "\0")).hexadecimal, 1)
+  }
+
+  private func openLog(of node: NodeID, in directory: RunDirectory, of topology: Topology) throws -> Logger {
+    let placement = VectorPlacement(topology)
+    let handler = try FileLogHandler(path: directory.log(of: node), alsoToStandardError: !quiet)
+    let logger = Logger(label: "byzsgd") { _ in handler }
+    if let store = placement.storeSettings(of: node, in: directory) {
+      let budget = byteSize(Double(store.memoryBytes))
+      logger.info("keeps up to \(budget) of vectors in memory, and any others in \(store.directory)")
+      if launcher.launchedBy == nil, let warning = placement.warning(for: node, in: store) {
+        logger.warning("\(warning)")
+      }
+    }
+    for warning in topology.warnings { logger.warning("\(warning)") }
+    return logger
+  }
+
   func exitStatus(after error: any Error) -> Int32 { ExitStatus.ofNode(after: error) }
 
   /// An error while the node writes its last files must not hide why it has ended.
@@ -180,7 +244,7 @@ struct NodeCommand: Command {
     }
   }
 
-  func findNode(in topology: Topology) throws -> NodeID {
+  private func findNode(in topology: Topology) throws -> NodeID {
     guard let node = NodeID(id), topology.quorums.contains(node) else {
       throw UsageFailure(
         description: "there is no node '\(id)' in \(options.topology); it has "

@@ -74,8 +74,7 @@ struct StoppedRun {
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }
     if let summary = try completedSummary(for: wanted, options) {
-      let mayValidate = directory.site != nil && topology.training.privacy != nil && !options.code.files.isEmpty
-      if options.verdict.compareAlone || mayValidate { try completeVerdict(options) }
+      try require(!options.verdict.compareAlone, "the run is over; use byzsgd verdict TOPOLOGY --compare-alone")
       return try options.terminal.report(summary, directory)
     }
     var launch = options
@@ -84,21 +83,6 @@ struct StoppedRun {
       topologyPath: path ?? directory.topology, start: .stopped(self), shell: record?.shell, options: launch,
       site: record == nil ? directory.site : nil
     ).run()
-  }
-
-  /// Measures what the verdict of a completed run still lacks.
-  private func completeVerdict(_ options: LaunchOptions) throws {
-    let permitted = try options.code.prepare(
-      directory.topology, overriding: [], faults: [], running: directory.ownNodes, isInRun: true,
-      checking: {
-        try SiteMeasurement.checkTerms(
-          of: $0, at: directory.topology, site: directory.site ?? "", in: directory, keys: options.hosts.keys, $1)
-      })
-    let display = Display(isQuiet: options.terminal.quiet)
-    SiteMeasurement(
-      topology: permitted, directory: directory, nodes: directory.ownNodes(in: topology), display: display
-    )
-    .complete(comparesAlone: options.verdict.compareAlone)
   }
 
   /// The summary of the run; nil unless it has completed all steps.

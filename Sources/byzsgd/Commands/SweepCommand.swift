@@ -98,7 +98,7 @@ struct SweepCommand: Command {
       for topology in topologies where !processes {
         try requireSimulable(topology.training.steps, of: "\(path): training.steps")
       }
-      try requireFiles(of: topologies, from: path)
+      try requireFiles(of: topologies, from: path, code.sandbox)
       if restrictions.isEmpty { return (grid, combinations, []) }
       // Errors in combinations that were not selected do not matter now.
       let whole = try? Grid(file: path, overriding: assignments)
@@ -110,8 +110,12 @@ struct SweepCommand: Command {
 }
 
 /// - Throws: `UsageFailure` unless the data and the code of all `topologies` exist. `path` is the file that they are
-///   from. Also announces the arguments of their programs.
-func requireFiles(of topologies: [Topology], from path: String) throws {
+///   from. Also confines a proposed program, and announces the arguments of programs.
+func requireFiles(of topologies: [Topology], from path: String, _ sandbox: SandboxOptions) throws {
+  var seen: Set<[CodeFile]> = []
+  for topology in topologies where seen.insert(topology.code()).inserted {
+    try Admission(path, sandbox).confine(topology, for: topology.quorums.nodeIDs)
+  }
   announceArguments(of: topologies, at: \.quorums.nodeIDs)
   let missing = Set(
     topologies.flatMap {

@@ -1,11 +1,13 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzFields
+import ByzProtocol
 import ByzPython
 import ByzRecord
 import ByzReport
 import ByzSimulation
 import ByzSystem
+import ByzText
 import ByzTopology
 import ByzWorkload
 import Foundation
@@ -24,12 +26,17 @@ struct TryCommand: Command {
 
         byzsgd try my-app -- --run-config 'num-server-rounds=2'
 
+      A site tests a proposal with its own data, before it compares the terms. The program runs in its sandbox for a \
+      few steps. Nothing is sent or kept, and no privacy is spent:
+
+        byzsgd try topology.yaml --site beta
+
       Exit status: 1 if the run failed, or if its loss ended far above the initial one.
       """)
 
   @Argument(
-    help: "A Python program that calls byzsgd.train or byzsgd.join, or the directory of a Flower app.",
-    completion: .file(extensions: ["py"]), transform: pathOrExample)
+    help: "A Python program, or the directory of a Flower app. With --site, a topology.",
+    completion: .file(extensions: ["py", "yaml", "yml"]), transform: pathOrExample)
   var program: String
 
   @Option(
@@ -42,13 +49,21 @@ struct TryCommand: Command {
     completion: .directory, transform: pathOrExample)
   var testData: String?
 
+  @Option(help: "Test a proposed topology with the nodes and the data of this site.")
+  var site: String?
+
   @OptionGroup var arguments: ProgramArguments
   @OptionGroup var fields: FieldOverrides
   @OptionGroup var destination: RunDirectoryOption
   @OptionGroup var terminal: TerminalOptions
+  @OptionGroup(title: "Sandbox") var sandbox: SandboxOptions
 
   func perform() throws -> Int32 {
     PrivateRun.declareTerminal(of: "try")
+    if let site { return try tryProposal(at: site) }
+    try require(
+      !["yaml", "yml"].contains(program.fileExtension),
+      "\(program): a topology needs --site; without sites, use byzsgd simulate")
     let display = Display(isQuiet: terminal.quiet)
     let (topology, length) = try prepare()
     let directory = try destination.directory(for: topology)
@@ -125,6 +140,11 @@ struct TryCommand: Command {
     let given = try checkingUsage {
       try Topology(yaml: text, file: program, overriding: fields.assignments + arguments.assignments)
     }
+    var admission = try Admission(path, sandbox)
+    admission.namedPaths = [data, testData].compactMap { $0.map(RunDirectory.absolute) }
+    try admission.confine(
+      given, for: given.quorums.nodeIDs,
+      reading: given.programData(of: testData == nil ? [.worker(0)] : given.quorums.nodeIDs))
     var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
       given.with { if !isApp { $0.leftToProgram.remove(.steps) } }
     }

@@ -17,18 +17,19 @@ struct VerdictCommand: Command {
       Use this when your site's nodes have ended, however you have started them. Name your own copy of the topology, \
       and the run directory of your nodes:
 
-        byzsgd verdict topology.yaml model.safetensors --site beta --run-directory run
+        byzsgd verdict topology.yaml model.safetensors --site beta \\
+            --run-directory run --require 'recall[ill]>=0.8'
 
-      It says whether the model is poor on your workers' validation data, and writes the model even if it is. It needs \
-      no file of a partner, and sends nothing. Your program runs only to measure what the workers have not, and \
-      only with the terms that you have compared. \
+      It says whether the model meets your requirements on your workers' validation data, and writes the model even if \
+      it does not. It needs no file of a partner, and sends nothing. The program runs only to measure what the workers \
+      have not, only with the terms that you have compared, and in its sandbox. \
       Afterwards, export, evaluate and report take the directory as that of your site.
 
-      With --kubernetes, kubectl first copies your nodes' files into the run directory. Unlike collect, it includes \
-      the workers' own models, so keep that directory at your site.
+      With --kubernetes, kubectl first copies your nodes' files into the run directory.
 
-      Exit status: 0 if nothing shows that the model is poor; 5 if it is poor; 6 if there are too few examples to \
-      tell; 1 if a measurement has failed; 64 for wrong usage or changed terms, or if there is no final model.
+      Exit status: 0 if you have stated requirements, and all hold despite the sampling error; 5 if one clearly fails, \
+      or if there is none and the model is plainly useless; 6 if the model is not judged; 1 if a measurement has \
+      failed; 64 for wrong usage or changed terms, or if there is no final model.
       """)
 
   @Argument(help: "Your copy of the topology.", completion: .file(extensions: ["yaml", "yml"]))
@@ -63,6 +64,8 @@ struct VerdictCommand: Command {
   @Flag(help: "Print the verdict as JSON.")
   var json = false
 
+  @OptionGroup var needs: RequirementOption
+
   @OptionGroup var fields: FieldOverrides
 
   @OptionGroup var arguments: ProgramArguments
@@ -74,6 +77,7 @@ struct VerdictCommand: Command {
   func perform() throws -> Int32 {
     try require(kubernetes || namespace == nil, "--namespace is only for --kubernetes")
     if let file { try require(file.fileExtension == "safetensors", "\(file): the name must end in .safetensors") }
+    try require(data.map(isDirectory) != false, "--data: there is no directory \(data ?? "")")
     var topology = try readTopology()
     let directory = RunDirectory(path: RunDirectory.absolute(runDirectory ?? "runs/\(topology.runName)"))
     let site = try unwrap(site ?? directory.site, "name your site with --site")
@@ -83,7 +87,7 @@ struct VerdictCommand: Command {
       "--data is for a site with one worker; write the path of each worker into its field data in the topology")
     if !topology.isDescribed {
       topology = try code.prepare(
-        self.topology, overriding: assignments, checking: { try checkTerms(of: $0, site: site, in: directory, $1) })
+        self.topology, overriding: assignments, admitting: { try admit($0, site: site, in: directory, $1) })
     }
     if kubernetes, try !copyFromCluster(nodes, of: topology, to: directory) { return ExitStatus.interrupted }
     let own = try directory.finalModel(ofEnded: nodes, in: topology)
@@ -94,7 +98,7 @@ struct VerdictCommand: Command {
     let lines = try file.map { try export.write(toFile: $0) } ?? "\(model.origin)\nmodel hash: \(hash)\n"
 
     let isMeasured = try measure(nodes, ofSite: site, of: topology, in: directory)
-    let verdict = SiteVerdict(site: site, nodes: nodes, of: topology, in: directory)
+    let verdict = SiteVerdict(site: site, nodes: nodes, of: topology, in: directory, requirements: needs.requirements)
     // The measurement that has failed might have shown that the model is poor.
     guard isMeasured || data == nil && verdict.outcome == .poor else {
       throw Failure(description: "there is no verdict, since a measurement has failed")
@@ -113,8 +117,19 @@ struct VerdictCommand: Command {
     return try checkingUsage { try TopologyFile(path: topology).read(overriding: assignments) }
   }
 
-  private func checkTerms(of read: Topology, site: String, in directory: RunDirectory, _ consent: CodeConsent) throws {
-    try SiteMeasurement.checkTerms(of: read, at: topology, site: site, in: directory, keys: keys, consent)
+  /// Returns the topology with the path of `--data`.
+  @discardableResult private func admit(
+    _ read: Topology, site: String, in directory: RunDirectory, _ consent: CodeConsent
+  ) throws -> Topology {
+    let workers = try read.nodes(ofSite: site).filter { $0.role == .worker }
+    let here = read.with { if let data { $0.nodes[workers[0]]?.dataPath = RunDirectory.absolute(data) } }
+    if read.code().isEmpty { return here }
+    var admission = try Admission(topology, code.sandbox, site: site, keys: keys, run: directory)
+    admission.namedPaths = data.map { [RunDirectory.absolute($0)] } ?? []
+    try admission.admit(
+      here, for: workers.isEmpty ? read.nodes(ofSite: site) : workers, by: consent, continuing: directory.path,
+      advice: "For the verdict of a run that has ended, restore the files that it had")
+    return here
   }
 
   /// Returns false after an interruption.
@@ -145,10 +160,9 @@ struct VerdictCommand: Command {
     let isComplete = results.allSatisfy { $0.namedData == nil && $0.joint != nil && (!compareAlone || $0.alone != nil) }
     if isComplete && data == nil { return true }
     let consent = try code.consent(beside: self.topology, assignments: assignments)
-    try checkTerms(of: topology, site: site, in: directory, consent)
+    let here = try admit(topology, site: site, in: directory, consent)
     do {
       let namedData = data.map(RunDirectory.absolute)
-      let here = topology.with { if let namedData { $0.nodes[workers[0]]?.dataPath = namedData } }
       let permitted = try consent.prepare(self.topology, running: { _ in workers }, { here })
       let measurement = SiteMeasurement(
         topology: permitted, directory: directory, nodes: nodes, display: Display(isQuiet: json), namedData: namedData)

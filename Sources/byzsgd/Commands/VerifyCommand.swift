@@ -36,6 +36,10 @@ struct VerifyCommand: Command {
 
   @OptionGroup var options: TopologyOptions
 
+  @Option(
+    help: "Also check that the sites ran the program in this directory. It is not executed.", completion: .directory)
+  var program: String?
+
   @Flag(help: "Print the result for a model as JSON.")
   var json = false
 
@@ -43,7 +47,8 @@ struct VerifyCommand: Command {
     try require(options.overrides.faults.isEmpty, "--fault: signatures do not depend on injected faults")
     // A browser may append a number to the name.
     let isModel = URL(filePath: file).lastPathComponent.contains(".safetensors")
-    try require(isModel || !json, "--json is only for a model, whose name ends in .safetensors")
+    try require(
+      isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
     let topology = try options.readDescribed()
     // A missing file is an error, not an invalid one.
     try require(access(file, R_OK) == 0, "cannot read \(file): \(String(cString: strerror(errno)))")
@@ -55,7 +60,10 @@ struct VerifyCommand: Command {
       topology.quorums.serverIDs.allSatisfy { topology.publicKeys[$0] != nil },
       "\(options.topology) lacks the servers' public keys. Either the run had no signatures, and so no certificate, or "
         + "this is not the topology exactly as the nodes ran it, which is the topology.yaml of a run directory")
-    let check = CertificateCheck(ofFileAt: file, in: topology)
+    let sealed = try checkingUsage(of: "--program") {
+      try program.map { try SealedProgram(directory: RunDirectory.absolute($0), in: topology) }
+    }
+    let check = CertificateCheck(ofFileAt: file, in: topology, program: sealed)
     let text = check.text(tolerating: topology.quorums.servers.byzantine)
     try StandardOutput.write(json ? JSON.text(of: check) : Data(text.utf8))
     return check.exitStatus

@@ -93,9 +93,7 @@ extension RunLaunch {
     let record = LaunchRecord(
       name: topology.name, shell: shell, hosts: remoteHosts, in: options.hosts.reach.hostDirectory,
       resuming: previous?.record)
-    let scratch = try ScratchDirectory()
-    defer { scratch.remove() }
-    let directory = RunDirectory(path: scratch.path)
+    let directory = RunDirectory(path: try makeTemporaryDirectory())
     try directory.prepare(for: topology, record)
     let results = try RemoteNodes(
       topology, in: directory, record, program: program, orders: RemoteNodes.Orders(upload),
@@ -160,20 +158,4 @@ extension RunLaunch {
       "the run in \(path) \(reason ?? ""); stop it first: "
         + "byzsgd follow --stop \(path.shellQuoted)\(options.hosts.reach.argumentsText)")
   }
-}
-
-/// A temporary directory that only this user can open.
-private struct ScratchDirectory {
-  let path: String
-
-  init() throws {
-    var template = Array("\(NSTemporaryDirectory())byzsgd-launch-XXXXXX".utf8CString)
-    guard let made = mkdtemp(&template).map({ _ in template.dropLast().map(UInt8.init(bitPattern:)) }) else {
-      throw Failure(
-        description: "cannot make a directory in \(NSTemporaryDirectory()): \(String(cString: strerror(errno)))")
-    }
-    path = String(decoding: made, as: UTF8.self)
-  }
-
-  func remove() { try? FileManager.default.removeItem(atPath: path) }
 }

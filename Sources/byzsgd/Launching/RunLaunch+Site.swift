@@ -11,29 +11,23 @@ import Foundation
 
 /// What a launcher does in addition if it runs only one site's nodes.
 extension RunLaunch {
-  /// Checks the keys, the terms and the run's id. No code of the topology has run before, or runs for this.
-  func checkTerms(of site: String) throws -> Terms {
-    let keys = try localKeys()
-    let faults = options.overrides.faults
-    let draft = try TopologyDraft(file: topologyPath, overriding: options.assignments, faults: faults).topology
-    try SiteKeys(site: site, topology: topologyPath, directory: keys).checkSecrets(in: draft)
-    if let node = draft.quorums.nodeIDs.first(where: { draft.nodes[$0]?.publicKey == nil }) {
-      throw UsageFailure(
-        description: "\(topologyPath): \(node) has no public key; add the file of its site with byzsgd keys --import")
-    }
-    let consent = try options.code.consent(
-      beside: topologyPath, assignments: options.assignments, faults: faults, isInRun: isTopologyOfRun)
-    let read = try TopologyFile(path: topologyPath).read(overriding: options.assignments, faults: faults)
-    let topology = try consent.permit(read, from: topologyPath)
-    let terms = try Terms(of: topology, at: topologyPath)
+  func admission() throws -> Admission {
+    let run = previous?.directory ?? RunDirectory(path: RunDirectory.absolute(directoryPath))
+    return try Admission(topologyPath, options.code.sandbox, site: site, keys: options.hosts.keys, run: run)
+  }
+
+  /// Checks the keys, the terms and the run's id, and confines the program. No code of the topology has run before.
+  func admit(_ topology: Topology, by consent: CodeConsent) throws -> Terms {
+    let admission = try admission()
     let nodes = try topology.nodes(ofSite: site)
-    try checkingUsage(of: topologyPath) {
-      try terms.admit(
-        to: site, by: keys, continuing: previous?.directory.path,
-        advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
-    }
-    if !isResuming { try checkIDIsNew(in: topology, for: nodes, keys) }
+    let terms = try unwrap(
+      admission.admit(
+        topology, for: nodes, by: consent, continuing: previous?.directory.path,
+        advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil),
+      "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME")
+    if !isResuming { try checkIDIsNew(in: topology, for: nodes, admission.keys()) }
     announce(terms, of: topology, for: nodes)
+    try admission.storeGrants()
     return terms
   }
 

@@ -57,7 +57,8 @@ struct RunLaunch {
     }
   }
 
-  func prepareTopology() throws -> Topology {
+  /// - Parameter admitSite: replaces the admission of a person who runs all nodes.
+  func prepareTopology(admitSite: ((Topology, CodeConsent) throws -> Void)? = nil) throws -> Topology {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     var defaults: [String] = []
@@ -72,7 +73,14 @@ struct RunLaunch {
     var topology = try options.code.prepare(
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
-      assuming: defaults, expectsKeys: shell == .slurm)
+      assuming: defaults, expectsKeys: shell == .slurm
+    ) { topology, consent in
+      if let admitSite { return try admitSite(topology, consent) }
+      try admission().confine(topology, by: consent)
+      try require(
+        shell == nil || Confinement.current == nil,
+        "--over runs only your own programs, without a sandbox; run launch --site or node on each host instead")
+    }
     // Each execution signs under a new id.
     if site == nil, topology.settings.areVectorsSigned {
       topology.runID = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
@@ -117,7 +125,7 @@ struct RunLaunch {
   }
 
   /// The run directory, or the one in which it will be made.
-  private var directoryPath: String {
+  var directoryPath: String {
     switch start {
     case .new(let option): option.runDirectory ?? "runs"
     case .stopped(let previous): previous.directory.path
@@ -178,6 +186,7 @@ struct RunLaunch {
       arguments += ["--keys", RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)]
     }
     for file in topology.code() { arguments += ["--code", RunDirectory.shown(FlowerApp.shown(file.path))] }
+    arguments += options.code.sandbox.arguments
     return arguments.map(\.shellQuoted).joined(separator: " ")
   }
 
@@ -185,32 +194,21 @@ struct RunLaunch {
     MemberChange(from: previous.topology, to: topology, usesHosts: shell == .ssh, isOfOneSite: site != nil)
   }
 
-  /// The secret keys of nodes that run on this host.
-  func localKeys() throws -> KeyDirectory {
-    guard options.hosts.keys != nil else {
-      return try checkingUsage { try .find(for: topologyPath, resuming: previous?.directory) }
-    }
-    let named = options.hosts.keyDirectory(for: topologyPath)
-    // A link to keys in the run directory is about to be removed.
-    let isInRun = previous.map { named.path.isBeneath($0.directory.path) } ?? false
-    return isInRun ? KeyDirectory(path: URL(filePath: named.path).resolvingSymlinksInPath().path) : named
-  }
-
-  private func remember(_ keys: KeyDirectory, for directory: RunDirectory, with topology: Topology) throws {
-    // Nodes check the topology that they get, to which the program may have added, such as the names in its data.
-    let terms = try site.map { _ in try Terms(of: topology, at: topologyPath) }
-    do { try keys.remember(for: directory, terms: terms) } catch { note("warning: resume will need --keys: \(error)") }
-  }
-
   private func runHere() throws -> Int32 {
-    let terms = try checkingUsage { try site.map(checkTerms) }
-    var topology = try prepareTopology()
+    var terms: Terms?
+    if site != nil {
+      // Without all keys, only a draft can be read.
+      try checkingUsage {
+        try admission().checkOwnKeys(in: TopologyDraft(file: topologyPath, overriding: options.assignments).topology)
+      }
+    }
+    var topology = try prepareTopology(admitSite: site == nil ? nil : { terms = try admit($0, by: $1) })
     let nodes = try topology.nodes(ofSite: site)
-    var keys = try topology.security == .curve && !isPartOfSweep ? localKeys() : nil
+    var keys = try topology.security == .curve && !isPartOfSweep ? admission().keys() : nil
     var needsKeys = topology.signatureProblem != nil
     if site != nil {
       // The survey of a private run changes no terms. It warns of too much noise.
-      if topology.training.privacy != nil, nodes != topology.quorums.nodeIDs { _ = try survey(topology, at: nodes) }
+      if topology.training.privacy != nil { _ = try survey(topology, at: nodes) }
     } else if isPartOfSweep {
       // All nodes of several runs may run on this host. The addresses and keys of the topology are for other hosts.
       topology = topology.onOneHost
@@ -253,7 +251,7 @@ struct RunLaunch {
       keys = own
     }
     let nodeGroup = try LocalNodes(topology, in: directory, executable: runningProgram(), keys: keys, policy: policy)
-    if let keys { try remember(keys, for: directory, with: topology) }
+    do { try keys?.remember(for: directory, terms: terms) } catch { note("warning: resume will need --keys: \(error)") }
     let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display)
     let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
     return try report(summary, of: topology, in: directory, display)

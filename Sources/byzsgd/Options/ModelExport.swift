@@ -2,6 +2,7 @@ import ByzCommandLine
 import ByzProtocol
 import ByzPython
 import ByzRecord
+import ByzSystem
 import ByzText
 import ByzTopology
 import ByzWorkload
@@ -13,7 +14,7 @@ struct ModelExport {
   let directory: RunDirectory
   let topology: Topology
   /// The Python program that the user has named, which adds frozen and tied tensors.
-  var program: String?
+  var program: (path: String, admission: Admission)?
   /// The worker whose local tensors the program adds.
   var localWorker: NodeID?
 
@@ -25,14 +26,16 @@ struct ModelExport {
       target != initial || !topology.model.hasPlaceholders,
       "\(path) is the initial_model, from which this run takes its frozen and local tensors; choose another name")
     // Beside the file, since frozen tensors may not fit into the directory for temporary files.
-    let additions = program.map { _ in RunDirectory.absolute("\(path).added") }
-    defer { if let additions { unlink(additions) } }
+    let scratch = RunDirectory.absolute("\(path).added-\(getpid())")
+    let additions = program.map { _ in "\(scratch)/added.safetensors" }
+    defer { try? FileManager.default.removeItem(atPath: scratch) }
     if let additions {
-      unlink(additions)
+      try FileManager.default.createDirectory(atPath: scratch, withIntermediateDirectories: false)
       let local = try localWorker.map {
         (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step)
       }
       try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
+      try require(!isLink(additions), "the program has written a link in place of its tensors")
     }
     let certificate = certificate()
     let isCertified = certificate?.signatures.count ?? 0 >= topology.quorums.certificateSize
@@ -44,7 +47,12 @@ struct ModelExport {
 
   /// Lets the model's library write a directory, and returns the lines that describe it.
   func write(toDirectory path: String) throws -> String {
-    try startProgram().save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
+    let running = try startProgram()
+    if Confinement.current != nil {
+      try require(RunDirectory.isUnused(path), "\(path): a proposed program could read its files; name a new directory")
+      try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+    }
+    try running.save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
     return "\(path): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n"
   }
 
@@ -69,7 +77,10 @@ struct ModelExport {
   }
 
   private func startProgram() throws -> PythonModel {
-    try model.program(at: program, of: localWorker, in: topology)
+    let (path, admission) = try unwrap(program, "name the Python program of this model")
+    // A script may load its data before it has made its model.
+    let data = topology.programData(of: directory.ownNodes(in: topology)).filter(isDirectory)
+    return try model.program(at: path, of: localWorker, in: topology, reading: data, admission)
   }
 }
 
@@ -77,7 +88,9 @@ extension ModelChoice.Model {
   /// The run's Python model with the program that the user has named, as `node` runs it.
   ///
   /// - Throws: `UsageFailure` if there is none, or it has other frozen tensors than this model was trained with.
-  func program(at path: String?, of node: NodeID? = nil, in topology: Topology) throws -> PythonModel {
+  func program(
+    at path: String?, of node: NodeID? = nil, in topology: Topology, reading data: [String], _ admission: Admission
+  ) throws -> PythonModel {
     let path = try unwrap(
       path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
     let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
@@ -85,7 +98,9 @@ extension ModelChoice.Model {
     let wanted = own.isFlowerApp ? "the directory of its Flower app" : "its Python program"
     try require(FlowerApp.isProgram(program) == own.isFlowerApp, "\(path): this run needs \(wanted)")
     announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
-    let running = own.running(permitted: program)
+    let permitted = topology.computing(with: own.running(permitted: program)).with { $0.faults = [:] }
+    try admission.confine(permitted, for: topology.quorums.workerIDs, reading: data)
+    let running = permitted.model(of: node).python ?? own
     try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }
     return running
   }

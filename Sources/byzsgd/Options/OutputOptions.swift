@@ -65,3 +65,13 @@ struct LauncherOption: ParsableArguments {
 
   func endWithParent() { if let launchedBy { dieWithParent(launchedBy) } }
 }
+
+struct RequirementOption: ParsableArguments {
+  @Option(
+    name: .customLong("require"),
+    help: ArgumentHelp(
+      "What you need of the model: a bound on accuracy, loss, recall[CLASS], recall[*] or a metric of the program, as "
+        + "in 'recall[ill]>=0.8'. Repeatable.", valueName: "bound"),
+    transform: { try Requirement($0) })
+  var requirements: [Requirement] = []
+}

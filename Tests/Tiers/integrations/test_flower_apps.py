@@ -17,7 +17,7 @@ import numpy as np
 import pytest
 import yaml
 
-from byzsgd._flower import arrays, workspace
+from byzsgd._flower import arrays
 
 HERE = Path(__file__).parent
 VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
@@ -179,8 +179,8 @@ def test_a_run_is_resumed_exported_and_evaluated(project):
 
     project.byzsgd("export", "run", "model.safetensors")
     accuracy = project.summary()["workers"][0]["validation"]["accuracy"]
-    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "model.safetensors", "app", status=6)
-    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "run", "app", status=6)
+    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "model.safetensors", "app")
+    assert f"accuracy {accuracy:.4f}" in project.byzsgd("evaluate", "run", "app")
     project.write(quirk="no evaluation")
     assert "KeyError: 'no test data'" in project.byzsgd("evaluate", "model.safetensors", "run.yaml", status=1)
 
@@ -270,6 +270,7 @@ def test_a_run_completes_with_a_warning(project, config, warning):
 
 def test_each_worker_has_its_own_configuration_and_files(project):
     nodes = """
+data: {path: common}
 servers: {count: 1, byzantine: 0}
 workers:
   byzantine: 0
@@ -278,9 +279,8 @@ workers:
     project.write(nodes, model=", node_config: {name: '1', on: true}", quirk="files", optimizer={"rate": 1e-2})
     inputs = {
         "app/words.txt": "app's, ",
-        "beside.txt": "beside it",
-        "other/own/words.txt": "own, ",
-        "other/beside.txt": "beside that",
+        "common/own.txt": "common",
+        "other/own/own.txt": "own",
         # An earlier run has left these.
         "app/final.npz": "old",
         "app/results/read.txt": "old",
@@ -290,9 +290,9 @@ workers:
         (project.path / name).write_text(text)
     project.run("simulate")
     assert {name: (project.path / name).read_text() for name in inputs} == inputs
-    assert (project.output(0) / "results/read.txt").read_text() == "app's, beside it"
-    assert (project.output(1) / "results/read.txt").read_text() == "own, beside that"
-    assert sorted(os.listdir(project.output(1))) == ["final.npz", "results", "rounds.json", "seen.json"]
+    assert (project.output(0) / "results/read.txt").read_text() == "app's, common"
+    assert (project.output(1) / "results/read.txt").read_text() == "app's, own"
+    assert "there is no directory" in project.run("simulate", "--set", "data.path=typo", directory="other", status=64)
     first, run_config = json.loads((project.output(0) / "seen.json").read_text())
     second, _ = json.loads((project.output(1) / "seen.json").read_text())
     assert first == {"partition-id": 0, "num-partitions": 2, "name": "1", "on": True}
@@ -300,34 +300,14 @@ workers:
     assert run_config["optimizer.rate"] == 0.01
 
 
-def test_only_large_files_that_are_no_models_are_written_through_links(tmp_path, monkeypatch):
-    monkeypatch.setattr(workspace, "MAX_BYTES", 10)
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "private").mkdir()
-    for name, size in {"saved/model": 400, "saved/examples": 4 << 20, "graph/nodes/table": 1}.items():
-        (tmp_path / "app" / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / "app" / name).write_bytes(bytes(size))
-    (tmp_path / "app/saved/latest").symlink_to("model")
-    (tmp_path / "app/plots").symlink_to(tmp_path / "private")
-    (tmp_path / "app/notes").symlink_to(tmp_path / "private/new")
-    (tmp_path / "output").mkdir()
-    own = workspace.Workspace(str(tmp_path / "output"), str(tmp_path / "app"), str(tmp_path / "app"), [])
-    own.protect_models(400)
-    assert Path("graph/nodes/table").exists()
-    for name in "saved/model", "saved/latest", "saved/examples", "plots/loss", "notes":
-        Path(name).write_text("new")
-    assert os.listdir(tmp_path / "private") == []
-    assert own.close() == [str(tmp_path / "app/saved/examples")]
-    assert (tmp_path / "app/saved/model").read_bytes() == bytes(400)
-    assert sorted(os.listdir(tmp_path / "output/saved")) == ["latest", "model"]
-
-
-def test_a_data_directory_brings_no_module_and_replaces_no_listed_file(tmp_path):
-    for name in "app/agreed.json", "app/sample.csv", "data/agreed.json", "data/sample.csv", "data/signal.py":
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).touch()
-    inputs = workspace.inputs(f"{tmp_path}/data", f"{tmp_path}/app", ["./agreed.json"])
-    assert inputs == {"agreed.json": f"{tmp_path}/app/agreed.json", "sample.csv": f"{tmp_path}/data/sample.csv"}
+def test_a_dry_run_overwrites_no_model_beside_the_code(project):
+    model = project.path / "app/trial/model.txt"
+    model.write_text("trained")
+    with open(project.path / "app/trial/client.py", "a") as module:
+        module.write('Path(__file__).with_name("model.txt").write_text("invented")\n')
+    project.write()
+    project.byzsgd("describe", "run.yaml")
+    assert model.read_text() == "trained"
 
 
 def test_a_site_without_examples_takes_part(project):
@@ -370,20 +350,23 @@ def free_port():
         return listener.getsockname()[1]
 
 
-def agree_on_terms(project):
+def agree_on_terms(project, library="sklearn"):
     """Prepares a run of the site alpha alone."""
     nodes = f"""
+data: {{path: data}}
 training: {{steps: 3}}
 servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
 workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
 """
-    project.write(nodes, library="sklearn")
+    (project.path / "data").mkdir()
+    project.write(nodes, library=library)
     project.byzsgd("describe", "run.yaml")
     project.byzsgd("keys", "run.yaml", "--site", "alpha")
 
 
 def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
-    agree_on_terms(project)
+    agree_on_terms(project, library="arrays")
+    assert "after 2 steps alone" in project.byzsgd("try", "run.yaml", "--site", "alpha", "--set", "training.steps=2")
     # No import statement names this module.
     module = project.path / "app/trial/with_sklearn.py"
     source = module.read_text()
@@ -394,12 +377,15 @@ def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
     assert "rounds=4" in project.run("launch", "--site", "alpha", *changed, status=64)
     printed = project.run("launch", "--site", "alpha", "--compare-alone")
     assert "training alone" in printed
-    assert "model hash" in project.byzsgd("verdict", "run.yaml", "--run-directory", "run")
+    assert "model hash" in project.byzsgd("verdict", "run.yaml", "--run-directory", "run", status=6)
+    project.run("verdict", "--require", "accuracy>=0.8")
+    assert project.rounds() == [1, 2, 3]
 
 
 def test_nodes_find_the_app_and_its_terms_in_the_volume_of_a_pod(project):
     agree_on_terms(project)
-    printed = project.byzsgd("manifests", "run.yaml", "--site", "alpha", "--image", "any")
+    options = "--image", "any", "--no-sandbox", "--data", project.path / "data"
+    printed = project.byzsgd("manifests", "run.yaml", "--site", "alpha", *options)
     objects = {each["kind"]: each for each in yaml.safe_load_all(printed[printed.index("---\n") :])}
     texts = {key: base64.b64decode(data).decode() for key, data in objects["ConfigMap"].get("binaryData", {}).items()}
     texts.update(objects["ConfigMap"]["data"])
@@ -413,7 +399,8 @@ def test_nodes_find_the_app_and_its_terms_in_the_volume_of_a_pod(project):
         (volume / name).symlink_to(f"..data/{name}")
 
     def run_node(node):
-        project.byzsgd("node", node, volume / "topology.yaml", "--keys", "keys", "--run-directory", "run")
+        grants = objects["Job"]["spec"]["template"]["spec"]["containers"][0]["args"][-3:]
+        project.byzsgd("node", node, volume / "topology.yaml", "--keys", "keys", "--run-directory", "run", *grants)
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(run_node, ["server-0", "worker-0"]))

@@ -533,15 +533,54 @@ def test_a_private_worker_never_touches_its_validation_data(tmp_path):
         assert "validation" not in node.answer()
 
 
-def test_a_private_site_gets_its_verdict_and_keeps_it_out_of_the_files_of_its_nodes(site, tmp_path):
-    Path("program.py").write_text(PROGRAM.replace("lambda _: examples)", "validate=lambda _: examples)"))
+class OwnNorm(nn.Module):
+    def forward(self, inputs):
+        return nn.functional.batch_norm(inputs, torch.zeros(4), torch.ones(4), training=self.training)
+
+
+class OwnCentring(nn.Module):
+    def forward(self, inputs):
+        return inputs - inputs.mean(0) * self.training
+
+
+@pytest.mark.parametrize("layer", [OwnNorm(), OwnCentring()])
+def test_a_layer_that_combines_examples_only_in_training_is_refused(tmp_path, layer):
+    with private_node(classifier(layer, nn.Dropout()), tmp_path) as node, pytest.raises(Failed, match="GroupNorm"):
+        node.gradient(node.start())
+
+
+@pytest.mark.parametrize("layer", [nn.RReLU(), nn.Dropout()])
+def test_a_random_layer_combines_no_examples(tmp_path, layer):
+    with private_node(classifier(layer), tmp_path) as node:
+        assert np.isfinite(node.gradient(node.start())[0]).all()
+
+
+@pytest.fixture
+def agreed_site(site, tmp_path):
+    """As `site`, with the terms of a private run in `site.yaml`."""
+    for name in "own", "data":
+        Path(name).mkdir()
+    Path("own/program.py").write_text(PROGRAM.replace("lambda _: examples)", "validate=lambda _: examples)"))
     Path("site.yaml").write_text(
-        TOPOLOGY[: TOPOLOGY.index("servers")].replace("steps: 300", "steps: 3")
-        + f"servers: {{nodes: [{{id: server-0, site: own, address: 'ipc://{tmp_path}/s'}}]}}\n"
-        + "workers: {nodes: [{id: worker-0, site: own}]}\n"
+        "model: {python: own/program.py}\ndata: {path: data}\ntraining: {steps: 3, privacy: {clip: 1, epsilon: 1}}\n"
+        f"servers: {{nodes: [{{id: server-0, site: own, address: 'ipc://{tmp_path}/s'}}]}}\n"
+        "workers: {nodes: [{id: worker-0, site: own}]}\n"
     )
     site("describe site.yaml")
     site("keys site.yaml --site own")
-    assert "4000 examples of worker-0" in site("launch site.yaml --site own --run-directory run")
-    holders = [str(path) for path in Path("run").rglob("*.*") if b"recall" in path.read_bytes()]
-    assert holders == ["run/nodes/worker-0/program-state/verdict.json"]
+    return site
+
+
+def test_a_private_site_gets_its_verdict_and_keeps_it_out_of_the_files_of_its_nodes(agreed_site):
+    agreed_site("try site.yaml --site own")
+    assert "gradients" not in agreed_site("ledger scans")
+    assert "4000 examples of worker-0" in agreed_site("launch site.yaml --site own --run-directory run")
+    assert "3 gradients" in agreed_site("ledger scans")
+    files = [path for path in Path("run").rglob("*.*") if path.is_file()]
+    assert [str(path) for path in files if b"recall" in path.read_bytes()] == ["run/nodes/worker-0/verdict.json"]
+
+
+def test_the_limit_holds_in_the_sandbox(agreed_site):
+    agreed_site("ledger scans --limit 0.5 --examples 4000")
+    assert "this site refuses the run" in agreed_site("try site.yaml --site own", succeeds=False)
+    assert "this site refuses the run" in agreed_site("simulate site.yaml --sandbox", succeeds=False)

@@ -52,7 +52,7 @@ struct DirectoryStream {
       let isRunningServer = node.role == .server && directory.lock(of: node).holder != nil
       let names = directory.names(of: node)
       let isRunning = isRunningServer && !names.contains(NodeFile.summary.name)
-      let kept = NodeFile.kept(of: names, in: topology).filter { !$0.file.isLarge && !$0.file.isPrivate }
+      let kept = NodeFile.kept(of: names, in: topology).filter { !$0.file.isLarge && $0.file.audience >= .owner }
       for (name, file) in kept where file.grows { try sendChanges(of: name, file, node, send) }
       if models[node]?.plan(among: names, isRunning: isRunning, now: clock()) == true {
         if isRunning { running.append(node) }

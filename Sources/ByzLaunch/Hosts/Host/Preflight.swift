@@ -41,7 +41,9 @@ package struct Preflight {
       if let choice { setenv("BYZSGD_PYTHON", choice.python, 1) }
       report.python = choice?.python
       try JSON.write(report, to: hostDirectory.preflightReport)
-      let errors = Self.problemsOfCode(for: order.nodes, in: topology) + errors(of: order, in: topology)
+      let errors =
+        Self.problemsOfCode(for: order.nodes, in: topology)
+        + Self.errors(of: order.nodes, in: topology, isResuming: order.policy.isResuming)
       report.problems += explained(errors, missing: choice?.missing ?? [], order)
     } catch {
       report.problems.append("\(error)")
@@ -77,14 +79,14 @@ package struct Preflight {
   }
 
   /// The errors of the user's program on the data of each node, and of the initial model.
-  private func errors(of order: HostOrder, in topology: Topology) -> [String] {
+  package static func errors(of nodes: [NodeID], in topology: Topology, isResuming: Bool = false) -> [String] {
     var errors: [String] = []
     var testPaths = Set<String?>()
-    let model = topology.model
-    defer { model.release() }
-    for node in order.nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
+    defer { topology.model.release() }
+    for node in nodes where node.role == .worker || testPaths.insert(topology.nodes[node]?.dataPath).inserted {
+      let model = topology.model(of: node)
       do {
-        if node.role == .server, topology.initialModel != nil, !order.policy.isResuming {
+        if node.role == .server, topology.initialModel != nil, !isResuming {
           try InitialModel(of: topology).check()
         }
         guard model.python != nil else { continue }

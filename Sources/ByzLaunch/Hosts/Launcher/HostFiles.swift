@@ -75,7 +75,7 @@ struct HostFiles {
       throw Failure(description: "it sent a file '\(file.sanitized)' of \(node), which nodes do not write")
     }
     // Programs load private files if the run is resumed here, so these must not come from an untrusted host.
-    guard !kind.isPrivate, !kind.isLarge || node.role == .server else {
+    guard kind.audience >= .owner, !kind.isLarge || node.role == .server else {
       throw Failure(description: "it sent \(file) of \(node), which must stay on its host")
     }
     let endsModel = kind.isLarge && !file.hasSuffix(FileTransfer.partSuffix)

@@ -67,17 +67,10 @@ package struct ProgramBundle: Sendable {
         at: temporary.appending(path: relativePath), withDestinationURL: URL(filePath: file).resolvingSymlinksInPath())
     }
     let packed = "\(temporary.path)/archive"
-    let process = try ChildProcess(
-      "tar",
-      [
-        "tar", "--create", "--dereference", "--owner=0", "--group=0", "--numeric-owner", "--mode=go-w",
-        "--use-compress-program=gzip -3", "--file=\(packed)",
-        "--directory=\(temporary.path)", "lib",
-      ] + files.keys.sorted(), errorOutput: STDERR_FILENO)
-    process.wait(atMostMilliseconds: 600_000)
-    guard process.exitReason == .exited(0) else {
-      throw Failure(description: "cannot pack this program for the hosts: tar \(process)")
-    }
+    let options = ["--create", "--dereference", "--owner=0", "--group=0", "--numeric-owner", "--mode=go-w"]
+    let paths = ["--file=\(packed)", "--directory=\(temporary.path)", "lib"] + files.keys.sorted()
+    let tar = try ChildProcess.run(["tar", "--use-compress-program=gzip -3"] + options + paths, timeout: 600_000)
+    if tar.exitReason != .exited(0) { throw Failure(description: "cannot pack byzsgd for the hosts: \(tar.errors)") }
     // Another launcher may have written the same file.
     guard rename(packed, archive.path) == 0 else {
       throw Failure(description: "cannot write \(archive.path): \(String(cString: strerror(errno)))")

@@ -68,10 +68,11 @@ package struct Upload {
           "\(topology.field(listing: pattern)): '\(pattern)' matches no file in the program's directory; hidden files, "
           + "secret keys, run directories, Python environments and links that lead out of it are never sent")
     }
+    func isModule(_ name: String) -> Bool { [".py", ".pyc", ".so"].contains(where: name.hasSuffix) }
     // Otherwise a partner's archive could pass the site's data off as a module.
-    for file in needs.files where LocalModules.isModule(file.path) {
+    for file in needs.files where isModule(file.path) {
       let target = URL(filePath: file.path).resolvingSymlinksInPath().lastPathComponent
-      if LocalModules.isModule(target) || target.contains(".so.") { continue }
+      if isModule(target) || target.contains(".so.") { continue }
       throw Failure(
         description: "\(RunDirectory.shown(file.path).sanitized) is a link to \(target.sanitized), which is not a "
           + "module; remove the link, or replace it by a copy if all hosts may read that file")

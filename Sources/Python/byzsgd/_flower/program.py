@@ -6,16 +6,15 @@ import contextlib
 import os
 import sys
 from collections.abc import Iterator
+from typing import Any
 
-from .._errors import some, warn
 from .._node.bridge import Bridge
 from .._versions import check_version
 from .project import Project
-from .workspace import Workspace
 
 
-def serve(bridge: Bridge, path: str, arguments: list[str]) -> None:
-    """Runs the app whose `pyproject.toml` is at `path`. `FlowerSite` in Swift explains the fields of `bridge.app`."""
+def serve(bridge: Bridge, path: str, arguments: list[str], workspace: dict[str, Any]) -> None:
+    """Runs the app whose `pyproject.toml` is at `path`."""
     import flwr
 
     check_version(flwr)
@@ -24,20 +23,10 @@ def serve(bridge: Bridge, path: str, arguments: list[str]) -> None:
     project = Project(path, arguments)
     # Libraries of the app may read them.
     del sys.argv[1:]
-    output = bridge.app.get("output")
-    workspace = Workspace(output, bridge.app["data"], project.directory, bridge.app["files"])
-    # Child processes import from the app's directory, whose modules the user has read, and not from the working one.
-    os.environ["PYTHONSAFEPATH"] = "1"
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [project.directory, os.environ.get("PYTHONPATH")]))
     # Only a worker's own process has results, and others would print those of invented replies.
-    with printing_to(bridge.app.get("log") if output else os.devnull):
-        site = Site(bridge, project, workspace)
-        site.run(bridge.app["workers"])
-        if changed := workspace.close():
-            warn(
-                f"{some(changed)} changed during the run, and is too large for a copy at each worker: if the app "
-                "writes it, all workers of a host overwrite each other, so move it away before a run"
-            )
+    with printing_to(workspace.get("log") if "output" in workspace else os.devnull):
+        site = Site(bridge, project)
+        site.run(workspace["workers"])
         site.end()
 
 

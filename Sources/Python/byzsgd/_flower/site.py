@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any, NoReturn
 
 import numpy as np
@@ -25,11 +26,11 @@ from .._errors import ProgramError, UnsupportedError, warn
 from .._node.bridge import Bridge, NodeGone
 from .._node.messages import EvaluationRequest, GradientAnswer, GradientRequest
 from .._node.metrics import finite, measurement
+from .._node.workspace import make_room
 from .arrays import Arrays, Layout, arrays_in, record_of
 from .client import Client, count_as_one, count_examples, has_no_examples, training_loss
 from .grid import RUN_ID, SERVER_ID, Abort, SiteGrid
 from .project import Project
-from .workspace import Workspace
 
 MAX_REHEARSED_ROUNDS = 10_000
 MAX_ATTEMPTS = 10
@@ -47,9 +48,9 @@ class Site:
     replies, which also show whether its strategy averages.
     """
 
-    def __init__(self, bridge: Bridge, project: Project, workspace: Workspace) -> None:
+    def __init__(self, bridge: Bridge, project: Project) -> None:
         self._bridge = bridge
-        self._workspace = workspace
+        self._working = Path.cwd()
         self._project = project
         self._server_app = project.load("serverapp")
         self._client_app = project.load("clientapp")
@@ -98,7 +99,7 @@ class Site:
     def _remove_cause(self, error: BaseException) -> bool:
         """Returns whether an error of the ServerApp may have had a cause that it would not have in Flower."""
         # It has run here before, and makes a directory.
-        if isinstance(error, FileExistsError) and self._workspace.make_room(error.filename):
+        if isinstance(error, FileExistsError) and make_room(error.filename, self._working):
             return True
         # Its strategy needs metrics that only the ClientApp knows.
         if self._has_invented and self._may_invent:
@@ -247,7 +248,6 @@ class Site:
 
     def _begin(self, initial: Arrays) -> None:
         self._layout = Layout(initial, self._project.roles)
-        self._workspace.protect_models(sum(array.nbytes for array in initial.values()))
         self._requests = self._bridge.requests(self._layout.description(initial))
         self._accept(self._next_request())
         self._client = Client(self._client_app, self._project, self._request)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import json
+import io
 import math
 import mmap
 import os
@@ -18,6 +18,7 @@ from .._data.names import Names
 from .._data.shares import Worker
 from .._errors import FinalError, ProgramError, warnings
 from .arrays import Vector, map_memory
+from .channel import Channel
 from .initial import InitialModel
 from .messages import (
     Description,
@@ -38,15 +39,14 @@ class NodeGone(BaseException):
     """The node has closed the connection."""
 
 
-class Connection:
+class Connection(Channel):
     """A node's socket, and the memory file with its vectors."""
 
     def __init__(self, socket: socket.socket, memory: int) -> None:
-        self.socket = socket
+        super().__init__(socket)
         self.memory = memory
-        self.lines = socket.makefile("r", encoding="utf-8")
         # By offset.
-        self.vectors: dict[int | str | None, Vector] = {}
+        self.vectors: dict[int | None, Vector] = {}
 
 
 class Bridge:
@@ -99,8 +99,6 @@ class Bridge:
         self.seed: int = greeting["seed"]
         # The path of the file with the frozen and local tensors.
         self.initial_model: str | None = greeting.get("initial_model")
-        # Where a Flower app runs; empty for other programs.
-        self.app: dict[str, Any] = greeting.get("app", {})
         # Gets PyTorch when the program imports it, since `byzsgd.join` gets a model that the program has made.
         self.seed_torch: Callable[[Any], object] = lambda torch: torch.manual_seed(self.seed)
         threading.Thread(target=self._watch, args=[self.node], daemon=True).start()
@@ -113,14 +111,14 @@ class Bridge:
         os._exit(0)
 
     def receive(self) -> dict[str, Any]:
-        line = self.node.lines.readline()
-        if not line:
+        message = self.node.receive()
+        if message is None:
             raise NodeGone
-        return json.loads(line)
+        return message
 
     def answer(self, answer: dict[str, Any]) -> None:
         self._owes_answer = False
-        self.node.socket.sendall(json.dumps(answer).encode() + b"\n")
+        self.node.send(answer)
 
     def fail(self, message: str, is_final: bool = False, continues: bool = False) -> None:
         """Reports an error, after which the program must end unless it `continues` for other nodes.
@@ -165,15 +163,15 @@ class Bridge:
                 "worker.share: return worker.share(...) of a common data set, or remove data.partition"
             )
 
-    def vector(self, location: int | str | None) -> Vector:
+    def vector(self, location: int | io.FileIO | None) -> Vector:
         """The vector at this offset in the node's memory, or in this file; for None, one that the node does not see."""
-        if location in self.node.vectors:
+        if not isinstance(location, io.FileIO) and location in self.node.vectors:
             return self.node.vectors[location]
         length = 4 * sum(map(math.prod, self.initial.shapes.values()))
-        if isinstance(location, str):
-            # Not cached: the path will name other files, and a file takes room as long as it is mapped.
-            with open(location, "r+b") as file:
-                return Vector(mmap.mmap(file.fileno(), length), self.initial.shapes)
+        if isinstance(location, io.FileIO):
+            # Not cached: a file takes room as long as it is mapped.
+            with location:
+                return Vector(mmap.mmap(location.fileno(), length), self.initial.shapes)
         memory = bytearray(length) if location is None else map_memory(self.node.memory, length, location)
         self.node.vectors[location] = Vector(memory, self.initial.shapes)
         return self.node.vectors[location]

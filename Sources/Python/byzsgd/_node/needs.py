@@ -4,9 +4,10 @@ Runs as a script, with the standard library alone, and prints its answer as JSON
 
 python needs.py files REQUEST     the files and modules that some Python files need; PythonNeeds.swift has the fields
 python needs.py unsent REQUEST    the other files in their directories that a host's errors name
-python needs.py modules FILE...   Python files, and those that they import from the directory of the first
+python needs.py modules FILE      a Python file, and those that it imports from its directory
 python needs.py possible FILE     the same, with all other modules in that directory and below
 python needs.py missing MODULE... those modules that this Python lacks
+python needs.py installation      where this Python and its packages are, for a sandbox
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ if __name__ == "__main__":
     ]
 
 import ast
+import compileall
 import glob
 import importlib.util
 import itertools
@@ -286,10 +288,10 @@ def is_sent(path: str, sent: set[str], directory: str) -> bool:
     return any(file.startswith(f"{path}/") for file in sent) and sent.issuperset(files)
 
 
-def modules_of(program: str, *others: str) -> set[str]:
-    """Python files, and those that they import from the directory of `program`."""
+def modules_of(program: str) -> set[str]:
+    """A Python file, and those that it imports from its directory."""
     imports = Imports(lambda name: [os.path.join(os.path.dirname(program), name)])
-    imports.add([program, *others])
+    imports.add([program])
     return imports.files
 
 
@@ -318,6 +320,22 @@ def missing(modules: Iterable[str]) -> list[str]:
     return [module for module in modules if not importlib.util.find_spec(module)]
 
 
+def installation() -> dict[str, object]:
+    package = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+    # In the sandbox, Python cannot save what it has compiled.
+    if os.access(package, os.W_OK):
+        compileall.compile_dir(package, quiet=2)
+    # Only a virtual environment needs the link by which its Python was started.
+    links = [sys.executable if sys.prefix != sys.base_prefix else os.path.realpath(sys.executable)]
+    while os.path.islink(links[-1]):
+        links.append(os.path.join(os.path.dirname(links[-1]), os.readlink(links[-1])))
+    # A prefix such as ~/.local also has the user's own files.
+    parts = "bin", "include", "lib", "lib64", "pyvenv.cfg", "ssl"
+    paths = [os.path.join(prefix, part) for prefix in (sys.prefix, sys.base_prefix) for part in parts]
+    paths += [package, *links, *sys.path, *os.environ.get("LD_LIBRARY_PATH", "").split(":")]
+    return {"executable": links[0], "paths": [os.path.normpath(path) for path in paths if os.path.isabs(path)]}
+
+
 def answer(question: str, *arguments: str) -> object:
     if sys.version_info < (3, 9):  # noqa: UP036 (a host can have any Python)
         return {"error": "it is older than Python 3.9"}
@@ -328,6 +346,8 @@ def answer(question: str, *arguments: str) -> object:
             return unsent(**json.loads(arguments[0]))
         if question == "missing":
             return missing(arguments)
+        if question == "installation":
+            return installation()
         modules = modules_of(*arguments)
         if question == "possible":
             modules.update(modules_below(os.path.dirname(arguments[0])))

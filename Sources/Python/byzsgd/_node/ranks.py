@@ -2,12 +2,11 @@
 
 The process that the node has started relays between the node and the ranks. All ranks get each request, and read the
 common model from the node's memory. Only rank 0 writes the result and saves a state. The node gets the answer of rank 0
-when all have answered, or the first error. This module imports no other of the package but `sharing`.
+when all have answered, or the first error. Of the package, this module imports only `channel` and `sharing`.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 import select
@@ -16,6 +15,7 @@ import subprocess
 import sys
 from typing import Any
 
+from .channel import Channel
 from .sharing import is_same_user
 
 RELAY = "BYZSGD_RELAY"
@@ -44,32 +44,11 @@ def connect(address: str) -> None:
         os.close(memory)
 
 
-class Peer:
-    """A socket with a JSON object on each line."""
-
-    def __init__(self, connection: socket.socket) -> None:
-        self.connection = connection
-        self.lines = connection.makefile("r", encoding="utf-8")
-
-    def fileno(self) -> int:
-        return self.connection.fileno()
-
-    def send(self, message: dict[str, Any]) -> None:
-        self.connection.sendall(json.dumps(message).encode() + b"\n")
-
-    def receive(self) -> dict[str, Any] | None:
-        """The next object; None if the peer has ended."""
-        try:
-            return json.loads(self.lines.readline() or "null")
-        except ConnectionError:
-            return None
-
-
 class Relay:
     def __init__(self, count: int, package: str) -> None:
         self.count = count
-        self.node = Peer(socket.socket(fileno=os.dup(0)))
-        self.ranks: dict[int, Peer] = {}
+        self.node = Channel(socket.socket(fileno=os.dup(0)))
+        self.ranks: dict[int, Channel] = {}
         name = f"byzsgd-ranks-{secrets.token_hex(16)}"
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind("\0" + name)
@@ -99,7 +78,7 @@ class Relay:
                 continue
             connection, _ = self.listener.accept()
             if is_same_user(connection):
-                self.ranks[int.from_bytes(connection.recv(4), "little")] = Peer(connection)
+                self.ranks[int.from_bytes(connection.recv(4), "little")] = Channel(connection)
                 socket.send_fds(connection, [b"m"], [1])
         self.listener.close()
 

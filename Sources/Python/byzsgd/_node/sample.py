@@ -11,8 +11,9 @@ import numpy as np
 from .._errors import warn
 from .metrics import MAX_METRICS, measurement
 
-# A model with more classes, such as a language model, reports no recalls.
+# The recalls of more classes are no metrics. Only the verdict gets them, and only if an example has a single target.
 MAX_CLASSES = 32
+MAX_COUNTED_CLASSES = 100_000
 # A model with more outputs for yes or no, such as one for each pixel, is judged by its loss.
 MAX_LABELS = 64
 
@@ -35,8 +36,9 @@ class Sample:
         self._classes = 0
         # By class: the right predictions, the targets, and the rows with such a target.
         self._by_class = np.zeros((MAX_CLASSES, 3), np.int64)
-        # The targets by class, also of a model with too many classes for recalls.
+        # The targets and the right predictions by class, for any number of classes.
         self._frequencies: Counter[float] = Counter()
+        self._recognised: Counter[float] = Counter()
         self._labels = 0
         # By label, for the examples without it and those with it: their numbers, and the right predictions.
         self._label_examples = np.zeros((MAX_LABELS, 2), np.int64)
@@ -51,8 +53,9 @@ class Sample:
         self._right += int(right.sum())
         self._counted += int((targets >= 0).sum())
         self._classes = max(self._classes, classes)
-        labels, counts = np.unique(targets[targets >= 0], return_counts=True)
-        self._frequencies.update(dict(zip(labels.tolist(), counts.tolist())))
+        for counter, counted in (self._frequencies, targets >= 0), (self._recognised, right):
+            labels, counts = np.unique(targets[counted], return_counts=True)
+            counter.update(dict(zip(labels.tolist(), counts.tolist())))
         for label in range(classes if classes <= MAX_CLASSES else 0):
             own = targets == label
             self._by_class[label] += (own & right).sum(), own.sum(), own.any(1).sum()
@@ -106,6 +109,9 @@ class Sample:
         elif recalls:
             # A loss may get the tokens of all texts as rows.
             sample["classes"] = [min(rows, self.examples) for _, _, rows in counts]
+        if "classes" not in sample and 0 < self._counted <= self.examples and self._classes <= MAX_COUNTED_CLASSES:
+            sample["classes"] = [self._frequencies[label] for label in range(self._classes)]
+            sample["recognised"] = [self._recognised[label] for label in range(self._classes)]
         if self._counted and "classes" not in sample:
             sample["majority"] = max(self._frequencies.values()) / self._counted
         # With more rows than examples, the loss has got parts of examples, which are not independent.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import mmap
 import os
 import select
@@ -62,7 +61,7 @@ class SharedBridge(Bridge):
             self._queue.remove(self.node)
             try:
                 request = super().receive()
-            except (NodeGone, ConnectionError, json.JSONDecodeError):
+            except NodeGone:
                 if self.node is self._own:
                     raise NodeGone from None
                 self._close(self.node)
@@ -101,7 +100,7 @@ class SharedBridge(Bridge):
             self._waiting[node] = waiting
 
     def _close(self, node: Connection) -> None:
-        for each in node.lines, node.socket, self._waiting.pop(node):
+        for each in node.socket, self._waiting.pop(node):
             each.close()
         # Empty pages replace the node's memory, since the program may still have views of it.
         for vector in node.vectors.values():

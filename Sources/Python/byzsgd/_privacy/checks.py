@@ -17,7 +17,7 @@ import torch
 from torch import nn
 
 from .._errors import ProgramError, some, warn
-from .._model.batch_losses import EXHAUSTIVE, THOROUGH, needs_whole_batch
+from .._model.batch_losses import EXHAUSTIVE, HALF_TOLERANCE, THOROUGH, TOLERANCE, needs_whole_batch
 from .._model.evaluation import CLASSES
 from .._model.examples import Examples, Rows
 from .._model.generators import seed_all, seeded, snapshot
@@ -71,6 +71,44 @@ def reject_unfit(network: Network, examples: Examples, request: GradientRequest)
             "mask, write ((losses * mask).sum(1) / mask.sum(1).clamp(min=1)).mean(). In place of a Cox loss, use "
             "the likelihood of each example, as in a discrete-time survival model"
         )
+    if mixes_in_training(network, examples):
+        raise ProgramError(
+            "training.privacy: examples are computed one by one, but in training mode a layer of the model combines "
+            "those of a batch, as batch_norm does: replace it by torch.nn.GroupNorm or torch.nn.LayerNorm"
+        )
+
+
+def mixes_in_training(network: Network, examples: Examples) -> bool:
+    """Whether the examples of a batch affect each other in training mode, although they do not in evaluation mode.
+
+    Dropout makes a batch differ from its halves. But with the same random numbers, separate examples still give
+    loss(a, b) + loss(c, d) = loss(a, d) + loss(c, b), where each letter is a pair of examples.
+    """
+    state = ModuleState(network)
+    tolerance = HALF_TOLERANCE if any(map(is_half, network.module.parameters())) else TOLERANCE
+    combinations = [0, 1, 2, 3], [4, 5, 6, 7], [0, 1, 6, 7], [4, 5, 2, 3]
+    size = 8
+
+    def loss_and_next_draw(batch: Any, set_mode: Callable[[], object]) -> tuple[float, float]:
+        with state.isolated(), torch.no_grad():
+            set_mode()
+            return float(network.apply(batch)[2]), float(torch.rand(()))
+
+    def mixes(batch: Any, set_mode: Callable[[], object]) -> bool:
+        parts = [rows_of(batch, size, positions) for positions in combinations]
+        losses, next_draws = zip(*(seeded(0, loss_and_next_draw, part, set_mode) for part in [*parts, parts[0]]))
+        # RReLU draws by its inputs, and a layer may have a generator of its own.
+        is_repeatable = len(set(next_draws)) == 1 and losses[0] == losses[4]
+        return is_repeatable and abs(sum(losses[:2]) - sum(losses[2:4])) > tolerance * max(map(abs, losses))
+
+    votes = 0
+    for rows in np.resize(np.random.default_rng().permutation(len(examples)), (DRAWS, size)):
+        # The training reports errors, or skips such examples.
+        with contextlib.suppress(Exception):
+            batch, _ = examples.at(rows, replaces=True)
+            votes += mixes(batch, network.begin_training) and not mixes(batch, network.module.eval)
+    network.begin_training()
+    return votes > DRAWS / 2
 
 
 def example_loss(network: Network, examples: Examples, poison: Poison | None) -> ExampleLoss:

@@ -2,7 +2,8 @@
 
 A ledger is a directory. `limit.json`, which `byzsgd ledger` writes, has the site's `Limit`. `charges.jsonl`
 has a line for each `Charge`, and only grows. A gradient is computed after its line is on the disk. A running worker
-holds a lock on a file `ACCOUNT.plan`, with the gradients that its account will have at the end.
+holds a lock on a file in `plans`, with the gradients that its account will have at the end. In a sandbox, only these
+two can be written.
 
 Later runs may depend on the results of earlier ones. So the limit is enforced by a Rényi filter at one order (Feldman
 and Zrnic, "Individual Privacy Accounting via a Rényi Filter", NeurIPS 2021). That order must not depend on
@@ -180,7 +181,8 @@ class Ledger:
 
     def announce(self, plan: Charge) -> BinaryIO:
         """Adds to `outstanding` of other workers until the result is closed. Call it under the lock."""
-        file = open(f"{self.directory}/{plan.account}.plan", "wb", buffering=0)  # noqa: SIM115
+        os.makedirs(f"{self.directory}/plans", 0o700, exist_ok=True)
+        file = open(f"{self.directory}/plans/{plan.account}", "wb", buffering=0)  # noqa: SIM115
         fcntl.flock(file, fcntl.LOCK_SH)
         file.write(json.dumps(dataclasses.asdict(plan)).encode())
         return file
@@ -188,7 +190,7 @@ class Ledger:
     def outstanding(self, account: str) -> list[Charge]:
         """What the running workers of other accounts have yet to pay. Call it under the lock."""
         found = []
-        for path in pathlib.Path(self.directory).glob("*.plan"):
+        for path in pathlib.Path(self.directory).glob("plans/*"):
             with path.open("rb") as file:
                 try:
                     fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

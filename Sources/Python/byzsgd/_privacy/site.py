@@ -1,7 +1,7 @@
 """Warnings that only a private worker's own site may see.
 
-Servers can choose weights that cause them. So they must not reach the node's log, metrics or summary, which partners
-may collect.
+Servers can choose weights that cause them. So they must not reach the node's log, metrics or summary, which a launcher
+on another host fetches.
 """
 
 from __future__ import annotations

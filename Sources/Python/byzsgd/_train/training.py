@@ -351,17 +351,26 @@ class Training:
 
     def survey(self, request: SurveyRequest) -> Names:
         """Finds the run's names. In a private run, it instead warns of sites with too much noise."""
+        errors = []
 
         def available(node: Worker | Server) -> Examples | None:
             try:
                 return self.load(node, "data" if isinstance(node, Worker) else "test", None, bool(request.privacy))
-            except (Exception, SystemExit):
+            except (Exception, SystemExit) as error:
                 # The data may be on another host. If they are wrong, their node says so.
+                errors.append(f"{type(error).__name__}: {error}")
                 return None
 
         if not request.privacy:
             nodes: list[Worker | Server] = [*request.workers, *request.servers]
-            return common_names(self.program.names, filter(None, map(available, nodes)))
+            names = common_names(self.program.names, filter(None, map(available, nodes)))
+            if len(errors) >= len(request.workers) and not names.columns:
+                warn(
+                    "no columns are recorded, so nothing checks that the sites' tables agree. If the data are tables, "
+                    f"run byzsgd describe on a host that has some. Here, they cannot be loaded: {errors[0]}",
+                    prints=False,
+                )
+            return names
         from .._privacy.plan import NoisePlan, declared_examples
 
         dimension = sum(tensor.numel() for tensor in next(iter(self.networks.values())).trained.values())

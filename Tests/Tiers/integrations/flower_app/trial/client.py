@@ -80,7 +80,7 @@ def train(message, context):
         model["weight"] = np.append(model["weight"], 0)
     if quirk == "files":
         Path("seen.json").write_text(json.dumps([context.node_config, context.run_config]))
-        Path("results/read.txt").write_text(Path("words.txt").read_text() + Path("../beside.txt").read_text())
+        Path("results/read.txt").write_text(Path("words.txt").read_text() + Path("own.txt").read_text())
     arrays = ArrayRecord({name: Array(np.asarray(array)) for name, array in model.items()})
     metrics = MetricRecord({"num-examples": examples(context), "own": 1})
     return Message(RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=message)

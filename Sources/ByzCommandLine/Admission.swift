@@ -1,0 +1,182 @@
+import ByzKeys
+import ByzLaunch
+import ByzProtocol
+import ByzPython
+import ByzRecord
+import ByzSystem
+import ByzText
+import ByzTopology
+import ByzWorkload
+import Foundation
+
+/// Decides for every command whether and how a program runs, before any of its code does.
+///
+/// A program is *proposed* if the command has `--site` or `--sandbox`, or finds keys of `byzsgd keys --site`. It then
+/// runs from a sealed copy, in a sandbox. Any other program is the user's own, and runs as it is.
+///
+/// | command | calls | which checks |
+/// | --- | --- | --- |
+/// | `launch --site`, `resume`, `node`, `verdict` | `admit` | keys, terms, paths, sandbox |
+/// | `manifests` | `termsForPods` | keys, terms |
+/// | all that also work before sites have agreed, such as `try` | `confine` | paths, sandbox |
+package struct Admission {
+  /// The topology, or the program if there is none.
+  private let path: String
+  private let choice: SandboxOptions.Choice
+  private let site: String?
+  private let namedKeys: String?
+  private let run: RunDirectory?
+  /// Absolute paths that the user has named for the program, as with `--data`. They need no grant.
+  package var namedPaths: [String] = []
+
+  /// - Parameters:
+  ///   - site: the value of `--site`; by default, the site of `run`.
+  ///   - keys: the value of `--keys`.
+  package init(
+    _ path: String, _ options: SandboxOptions, site: String? = nil, keys: String? = nil, run: RunDirectory? = nil
+  ) throws {
+    try require(keys?.isEmpty != true, "--keys is empty; name a directory")
+    self.path = path
+    choice = try options.choice()
+    self.site = site ?? run?.site
+    // A link to them in a run directory is removed before nodes start.
+    namedKeys = keys.map { realPath(RunDirectory.absolute($0)) }
+    self.run = run
+  }
+
+  // MARK: - Keys and terms
+
+  /// - Throws: if the topology is in a run directory whose keys are unknown.
+  package func keys() throws -> KeyDirectory {
+    if let namedKeys { return KeyDirectory(path: namedKeys) }
+    return try checkingUsage { try .find(for: path, resuming: TopologyFile(path: path).isInRun ? nil : run) }
+  }
+
+  /// Checks the keys and the terms, and confines the program of `nodes`.
+  ///
+  /// - Parameters:
+  ///   - continued: the directory of a run that may go on with the terms that it had.
+  ///   - advice: what else to do after a new comparison of the terms, as a sentence without its full stop.
+  /// - Returns: nil if the keys are those of one person.
+  @discardableResult package func admit(
+    _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?
+  ) throws -> Terms? {
+    let terms = try terms(of: topology, for: nodes, by: consent, continuing: continued, advice: advice)
+    let permitted = try checkingUsage { try consent.permit(topology, for: nodes, from: path) }
+    try confine(permitted, for: nodes, as: terms?.program)
+    return terms
+  }
+
+  /// As `admit`, for nodes that will run in pods.
+  package func termsForPods(of topology: Topology, for nodes: [NodeID], by consent: CodeConsent) throws -> Terms? {
+    let keys = (try? keys()) ?? .beside(topology: path)
+    try require(site != nil || !keys.isOfSite, "\(keys.path) has the keys of one site; name it with --site")
+    let advice = "Then create the Secret again, since it has the terms"
+    let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, continuing: nil, advice: advice)
+    if terms != nil { try checkOwnKeys(in: topology) }
+    try require(
+      topology.code().isEmpty || choice.sandbox == false || site == nil && choice.sandbox == nil,
+      "pods cannot make a sandbox, so the program can read its node's key and use the network; accept that with "
+        + "--no-sandbox")
+    try require(choice.grants == Grants(), "pods have no sandbox; leave out the options that begin with --allow")
+    return terms
+  }
+
+  /// - Throws: unless this account has made the secret keys of the site's nodes, and `topology` has all public keys.
+  package func checkOwnKeys(in topology: Topology) throws {
+    try checkingUsage { try SiteKeys(site: site, topology: path, directory: keys()).checkSecrets(in: topology) }
+    if let node = topology.quorums.nodeIDs.first(where: { topology.nodes[$0]?.publicKey == nil }) {
+      throw UsageFailure(
+        description: "\(path): \(node) has no public key; add the file of its site with byzsgd keys --import")
+    }
+  }
+
+  private func terms(
+    of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?
+  ) throws -> Terms? {
+    // With `security: none`, nodes need no keys, but those of a site still demand their terms.
+    let keys = try topology.security == .curve ? keys() : (try? keys()) ?? .beside(topology: path)
+    guard keys.isOfSite else {
+      try require(
+        topology.security != .curve || nodes.contains { keys.holdsSecretKey(of: "\($0)") },
+        "\(keys.path) has no key of your site, so its terms cannot be checked; name their directory with --keys")
+      return nil
+    }
+    return try checkingUsage {
+      let terms = try Terms(of: consent.permit(topology, from: path), at: path, completedBy: Terms(savedIn: keys.path))
+      let site = nodes.first.flatMap { topology.nodes[$0]?.resolvedSite } ?? ""
+      try terms.admit(to: site, by: keys, continuing: continued, advice: advice)
+      return terms
+    }
+  }
+
+  // MARK: - The sandbox
+
+  /// Adds the grants of the command line to those beside the site's own keys, and prints all of them.
+  package func storeGrants() throws {
+    let keys = try keys()
+    let grants = try grants(beside: keys)
+    if grants == Grants() { return }
+    try checkingUsage { try SiteDirectories(keys: [keys.path]).check(grants.paths.sorted()) }
+    try grants.store(in: keys)
+    note("the program may also use \(grants.text); to revoke that, delete \(RunDirectory.shown(Grants.file(in: keys)))")
+  }
+
+  private func grants(beside keys: KeyDirectory?) throws -> Grants {
+    var grants = choice.grants
+    if let keys { try checkingUsage { try grants.add(Grants(storedIn: keys, isNamed: keys.path == namedKeys)) } }
+    return grants
+  }
+
+  /// As `confine(_:for:)`, for all nodes and the Python files of `consent`.
+  package func confine(_ topology: Topology, by consent: CodeConsent) throws {
+    try confine(checkingUsage { try consent.permit(topology, from: path) }, for: topology.quorums.nodeIDs)
+  }
+
+  /// Makes this process run a proposed program only from a sealed copy, and in a sandbox.
+  ///
+  /// - Parameters:
+  ///   - topology: with the Python files that may run.
+  ///   - nodes: those whose code runs here.
+  ///   - data: the directories that it reads; by default, those of `nodes`.
+  ///   - sealed: the copy, if the program has been sealed already.
+  package func confine(
+    _ topology: Topology, for nodes: [NodeID], reading data: [String]? = nil, as sealed: SealedProgram? = nil
+  ) throws {
+    let code = topology.code(of: nodes)
+    guard let directory = code.first.map({ parentDirectory(of: $0.path) }) else { return }
+    let nearby = [parentDirectory(of: directory), directory].map { KeyDirectory(path: "\($0)/keys") }
+    let allKeys = [try? keys()].compactMap(\.self) + nearby
+    let siteKeys = allKeys.first(where: \.isOfSite)
+    let wantsSandbox = choice.sandbox ?? (site != nil || siteKeys != nil)
+    guard wantsSandbox || siteKeys != nil || sealed != nil else {
+      return try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
+    }
+    guard let program = try sealed ?? checkingUsage({ try SealedProgram(of: code, in: topology, at: path) }) else {
+      return
+    }
+    let grants = try grants(beside: siteKeys)
+    let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory)
+    let data = data ?? topology.programData(of: nodes)
+    let inputs = try own.inputs(data: data, of: topology, granted: grants.paths.sorted() + namedPaths)
+    var sandbox: Sandbox?
+    if wantsSandbox {
+      var mounts = try Self.ledgerMounts(for: nodes, in: topology)
+      for input in inputs { mounts[input] = .readable }
+      mounts[directory] = .replaced(by: program.copy)
+      sandbox = try checkingUsage {
+        try Sandbox(
+          mounting: mounts, hiding: own.secrets, variables: grants.variables.sorted(), hasNetwork: grants.network)
+      }
+    }
+    Confinement.current = Confinement(directory: directory, copy: program.copy, data: data, sandbox: sandbox)
+    try SandboxOptions.Choice(sandbox: wantsSandbox, grants: grants).passOn()
+  }
+
+  /// A private worker can add charges to its ledger, but cannot change the limit.
+  private static func ledgerMounts(for nodes: [NodeID], in topology: Topology) throws -> [String: Sandbox.Mount] {
+    guard topology.training.privacy != nil, nodes.contains(where: { $0.role == .worker }) else { return [:] }
+    let ledger = try Ledger.current()
+    return try ledger.makeAccounts().reduce(into: [ledger.path: .readable]) { $0[$1] = .writable }
+  }
+}

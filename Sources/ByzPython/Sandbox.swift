@@ -1,0 +1,113 @@
+import ByzSystem
+import ByzText
+import Foundation
+
+/// Runs Python under bubblewrap, in namespaces of its own for files, processes, users and the network.
+///
+/// The file system begins empty and read-only. Whatever is mounted has the same path as on the host, so requests and
+/// errors need no translation. Documentation/reference/sandbox.md lists what a program can reach.
+package struct Sandbox: Sendable {
+  package enum Mount: Equatable, Sendable {
+    case readable
+    case writable
+    /// Another directory, read-only.
+    case replaced(by: String)
+    /// An empty, read-only directory.
+    case hidden
+    /// An empty directory in memory.
+    case temporary
+  }
+
+  /// The absolute path of Python.
+  let interpreter: String
+  /// A program with the descriptor of a terminal could read what the user types, so it then gets a pipe.
+  let errorOutput: Int32
+  private var mounts: [String: Mount] = [:]
+  private let variables: [String]
+  private let hasNetwork: Bool
+
+  private static let system = ["/usr", "/sys", "/opt/rocm"]
+  /// These are links into /usr on most systems.
+  private static let systemLinks = ["/bin", "/sbin", "/lib", "/lib64"]
+  /// What libraries need of /etc, which also has the keys of services.
+  private static let configuration = [
+    "alternatives", "fonts", "group", "hosts", "ld.so.cache", "localtime", "matplotlibrc", "mime.types",
+    "nsswitch.conf", "os-release", "passwd", "pki/ca-trust", "pki/tls/certs", "resolv.conf", "ssl/certs",
+  ]
+  /// The beginnings of the names of GPUs in /dev.
+  private static let devices = ["nvidia", "dri", "kfd", "dxg"]
+  private static let usualVariables = [
+    "BYZSGD_NODE", "BYZSGD_REPRODUCIBLE", "BYZSGD_TERMINAL", "CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "LANG",
+    "LC_ALL", "LD_LIBRARY_PATH", "MKL_NUM_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "TZ", "USER",
+  ]
+
+  /// - Parameters:
+  ///   - own: the program's paths.
+  ///   - secrets: directories that must stay invisible, even if they are among those of the system or of Python.
+  ///   - variables: the names of further environment variables to pass on.
+  /// - Throws: if this host cannot make a sandbox.
+  package init(mounting own: [String: Mount], hiding secrets: [String], variables: [String], hasNetwork: Bool) throws {
+    let python = try PythonNeeds.installation(withPythonPath: variables.contains("PYTHONPATH"))
+    interpreter = python.executable
+    self.variables = Self.usualVariables + variables
+    self.hasNetwork = hasNetwork
+    errorOutput =
+      try isatty(STDERR_FILENO) == 1 ? ChildProcess.startReader(["cat"], output: STDERR_FILENO) : STDERR_FILENO
+    let secrets = secrets.map(realPath)
+    let libraries = python.paths.filter { path in !secrets.contains { $0.isWithin(realPath(path)) } }
+    let visible = Self.system + Self.configuration.map { "/etc/\($0)" } + Self.systemLinks + libraries
+    for path in secrets where path != "/" && access(path, F_OK) == 0 { mounts[path] = .hidden }
+    for path in visible where access(path, F_OK) == 0 { mounts[path] = .readable }
+    // Libraries keep caches there.
+    for path in ["/tmp", homeDirectory] where path != "/" { mounts[path] = .temporary }
+    mounts.merge(own) { $1 }
+    let test = try? ChildProcess.run(command(writing: []) + ["/bin/true"])
+    guard test?.exitReason == .exited(0) else {
+      throw Failure(
+        description: "cannot make a sandbox for the program: \(test?.errors ?? "bwrap is not installed"). It needs the "
+          + "package bubblewrap, and user namespaces (Documentation/reference/sandbox.md). With --no-sandbox, the "
+          + "program runs with all rights of your account, and can read your keys")
+    }
+  }
+
+  /// All variables of bubblewrap itself, since a program can read them in /proc/1/environ.
+  var environment: [String: String] {
+    var values = ["HOME": homeDirectory, "PATH": "\(parentDirectory(of: interpreter)):/usr/local/bin:/usr/bin:/bin"]
+    values["BYZSGD_IN_SANDBOX"] = "1"
+    // Otherwise Hugging Face tries its servers for minutes before it uses its cache.
+    if !hasNetwork { values["HF_HUB_OFFLINE"] = "1" }
+    return values.merging(ProcessInfo.processInfo.environment.filter { variables.contains($0.key) }) { $1 }
+  }
+
+  /// What precedes a command that is to run in the sandbox, and may change the existing `paths`.
+  ///
+  /// - Important: the sandbox ends with the thread that starts it.
+  func command(writing paths: [String]) -> [String] {
+    var command = ["bwrap", "--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]
+    // Under root, a program could otherwise mount a path again as writable, or change settings of the kernel.
+    command += ["--cap-drop", "ALL", "--proc", "/proc", "--ro-bind", "/proc/sys", "/proc/sys"]
+    command += ["--hostname", "localhost", "--dev", "/dev"] + (hasNetwork ? ["--share-net"] : [])
+    for name in UntrustedDirectory.names(at: "/dev", beneath: "/") where Self.devices.contains(where: name.hasPrefix) {
+      command += ["--dev-bind", "/dev/\(name)", "/dev/\(name)"]
+    }
+    let all = mounts.merging(paths.map { ($0, .writable) }) { $1 }
+    var readOnly = ["/"]
+    // A directory comes before what is in it.
+    for (path, mount) in all.sorted(by: { $0.key < $1.key }) {
+      let outer = all.filter { path.isBeneath($0.key) }.max { $0.key < $1.key }?.value
+      switch mount {
+      case .readable where outer == .readable, .hidden where outer == .hidden: break
+      case .readable where Self.systemLinks.contains(path) && isLink(path):
+        command += ["--symlink", realPath(path), path]
+      case .readable: command += ["--ro-bind", path, path]
+      case .writable: command += ["--bind", path, path]
+      case .replaced(let source): command += ["--ro-bind", source, path]
+      case .temporary: command += ["--tmpfs", path]
+      case .hidden:
+        command += ["--tmpfs", path]
+        readOnly.append(path)
+      }
+    }
+    return command + readOnly.flatMap { ["--remount-ro", $0] } + ["--chdir", "/", "--"]
+  }
+}

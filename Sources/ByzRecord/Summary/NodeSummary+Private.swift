@@ -1,0 +1,45 @@
+import ByzProtocol
+import ByzSystem
+import ByzTopology
+import Foundation
+
+extension NodeSummary {
+  /// The fields that may describe or quote a site's data. They have a file of their own, which partners do not get.
+  struct PrivatePart: Codable {
+    /// Identifies the process, since the file of an earlier one may be left.
+    let startedAt: Double
+    let error: String?
+    let warnings: [String]?
+    let trainingExamples: Int?
+  }
+}
+
+extension RunDirectory {
+  /// Writes both files of a node's summary.
+  func write(_ summary: NodeSummary, of node: NodeID) throws {
+    let part = NodeSummary.PrivatePart(
+      startedAt: summary.startedAt, error: summary.outcome == .failed ? summary.reason : nil,
+      warnings: summary.warnings, trainingExamples: summary.trainingExamples)
+    var shareable = summary
+    if part.error != nil { shareable.reason = "it failed; the error is in its log, on its own host" }
+    shareable.warnings = nil
+    shareable.trainingExamples = nil
+    if part.error != nil || part.warnings != nil || part.trainingExamples != nil {
+      try JSON.write(part, to: path(of: .privateSummary, node))
+    }
+    try JSON.write(shareable, to: self.summary(of: node))
+  }
+
+  /// The summary of `node`, with its private part if that is here; nil if it is missing or invalid.
+  package func readSummary(of node: NodeID, in topology: Topology) -> NodeSummary? {
+    func contents(_ file: NodeFile) -> Data { read(path(of: file, node), atMost: file.limit(in: topology)) ?? Data() }
+    guard var summary = try? NodeSummary(contents(.summary), of: node, in: topology) else { return nil }
+    guard let part = try? JSON.value(NodeSummary.PrivatePart.self, in: contents(.privateSummary)),
+      part.startedAt == summary.startedAt
+    else { return summary }
+    summary.reason = part.error ?? summary.reason
+    summary.warnings = part.warnings
+    summary.trainingExamples = part.trainingExamples
+    return summary.objection(of: node, in: topology) == nil ? summary : nil
+  }
+}

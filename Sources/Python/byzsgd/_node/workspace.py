@@ -1,0 +1,160 @@
+"""The working directory of a Flower app, or of a site's sealed program.
+
+Programs read and write by relative paths, and all workers of a host run the same one. So each process runs in a plain
+copy of the program's directory, with a link to each entry of the data directory. A worker's copy lasts across restarts,
+and any other is thrown away. This module imports no other of the package.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import hashlib
+import json
+import os
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+# The file in a working directory that says which version of each file was copied there.
+VERSIONS = ".copied.json"
+MODULE_SUFFIXES = ".py", ".pyc", ".so"
+# What shows that a directory has a Python environment, keys or a run.
+FOREIGN_PATTERNS = "pyvenv.cfg", "conda-meta", "*.secret", "nodes/server-[0-9]*", "nodes/worker-[0-9]*"
+
+
+def enter(program: str, order: dict[str, Any]) -> str:
+    """Fills the working directory, changes into it, and returns the path of the main file that is to run.
+
+    Args:
+        program: The absolute path of the program's main file.
+        order: The fields of `Workspace` in Swift. A dry run on another host than the nodes' may lack the data.
+
+    Raises:
+        OSError: Also if the copy would be too large, or the program and the data have an entry of the same name.
+    """
+    source = Path(program).parent
+    working = Path(order.get("output") or temporary_directory())
+    data = order.get("data")
+    links = data_links(Path(data), source) if data and os.path.isdir(data) else {}
+    files = list(files_to_copy(source, {working.resolve(), Path(data or working).resolve()}, order["max_megabytes"]))
+    if common := sorted({Path(file.parts[0]) for file in files} & set(links)):
+        raise OSError(f"both {source} and the data directory {data} have {common[0]}: remove one of the two")
+    remove_links_and_modules(working, files)
+    copy(files, source, working)
+    for name, target in links.items():
+        set_aside(working / name)
+        (working / name).parent.mkdir(parents=True, exist_ok=True)
+        (working / name).symlink_to(target)
+    os.chdir(working)
+    # An app of the user's own runs from the copy, since it may save its model beside its code.
+    code = source if order["is_sealed"] else working
+    # Child processes import from there, too.
+    os.environ["PYTHONSAFEPATH"] = "1"
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(code), os.environ.get("PYTHONPATH")]))
+    return str(code / Path(program).name)
+
+
+def temporary_directory() -> str:
+    """A directory that is removed when this process ends, even if it is killed: that closes the pipe."""
+    path = tempfile.mkdtemp(prefix="byzsgd-")
+    reading, _ = os.pipe()
+    command = ["/bin/sh", "-c", 'read _; rm -rf "$0"', path]
+    silent = subprocess.DEVNULL
+    subprocess.Popen(command, stdin=reading, stdout=silent, stderr=silent, start_new_session=True)
+    os.close(reading)
+    return path
+
+
+def is_foreign(directory: Path) -> bool:
+    """Whether a directory is hidden, or has an environment, keys or runs."""
+    if directory.name.startswith(".") or directory.name in ("__pycache__", "runs"):
+        return True
+    return any(glob.glob(f"{glob.escape(str(directory))}/{pattern}") for pattern in FOREIGN_PATTERNS)
+
+
+def data_links(data: Path, source: Path) -> dict[Path, Path]:
+    """The targets of the links, by their paths in the working directory. Data in `source` also keep their place."""
+    data = data.resolve()
+    if data == source.resolve():
+        return {}
+    links = {}
+    for entry in data.iterdir():
+        is_code = entry.suffix in MODULE_SUFFIXES or os.path.exists(entry / "__init__.py")
+        if not (is_code or entry.suffix == ".secret" or is_foreign(entry) or source.resolve().is_relative_to(entry)):
+            links[Path(entry.name)] = entry
+    places = [entry.relative_to(source) for entry in source.iterdir() if entry.resolve() == data]
+    if data.is_relative_to(source.resolve()):
+        places.append(data.relative_to(source.resolve()))
+    return {**links, **dict.fromkeys(places, data)}
+
+
+def files_to_copy(source: Path, skipped: set[Path], max_megabytes: int) -> Iterator[Path]:
+    """The relative paths of the program's files and directories, without the directories in `skipped`."""
+    size = 0
+    for parent, directories, names in os.walk(source, followlinks=True):
+        here = Path(parent)
+        # Links may form cycles.
+        ancestors = {path.resolve() for path in (here, *here.parents)}
+        targets = {name: (here / name).resolve() for name in directories if not is_foreign(here / name)}
+        directories[:] = [name for name, target in targets.items() if target not in skipped and target not in ancestors]
+        files = [name for name in names if os.path.isfile(here / name) and (here / name).resolve().suffix != ".secret"]
+        size += sum((here / name).stat().st_size for name in files)
+        if size > max_megabytes * 1e6:
+            raise OSError(
+                f"each worker gets a copy of {source}, which exceeds launch.max_megabytes ({max_megabytes}) in {here}: "
+                "name the directory with the data in data.path or with --data, or raise that limit"
+            )
+        yield from ((here / name).relative_to(source) for name in directories + files if name != VERSIONS)
+
+
+def remove_links_and_modules(working: Path, files: list[Path]) -> None:
+    """A run directory may come from another person. It must neither direct writes elsewhere, nor supply code."""
+    own = {working / file for file in files}
+    for parent, directories, names in os.walk(working):
+        for path in (Path(parent, name) for name in directories + names):
+            is_module = path.suffix in MODULE_SUFFIXES and not path.is_dir()
+            if path.is_symlink() or is_module and (path in own or path.parent.name == "__pycache__"):
+                path.unlink()
+            elif is_module:
+                set_aside(path)
+
+
+def copy(files: list[Path], source: Path, working: Path) -> None:
+    """Copies what is missing, or has changed in `source`. Other files stay as the program has left them."""
+    versions: dict[str, str] = {}
+    with contextlib.suppress(OSError, TypeError, ValueError):
+        versions.update(json.loads((working / VERSIONS).read_text()))
+    for file in files:
+        target = working / file
+        if (source / file).is_dir():
+            target.mkdir(exist_ok=True)
+            continue
+        contents = (source / file).read_bytes()
+        # With the inode, the versions in a received run directory match nothing.
+        version = f"{working.stat().st_ino} {hashlib.sha256(contents).hexdigest()}"
+        if versions.get(str(file)) != version or not target.exists():
+            set_aside(target)
+            target.write_bytes(contents)
+            target.chmod((source / file).stat().st_mode & 0o777 | 0o600)
+            versions[str(file)] = version
+    (working / VERSIONS).write_text(json.dumps(versions))
+
+
+def set_aside(path: Path) -> None:
+    """Renames what is in the way, so that nothing is lost."""
+    if os.path.lexists(path):
+        set_aside(Path(f"{path}~"))
+        path.rename(f"{path}~")
+
+
+def make_room(path: object, working: Path) -> bool:
+    """Renames what a restarted app wants to create at `path`. Returns False unless that is in `working`."""
+    if not isinstance(path, (str, os.PathLike)) or not os.path.lexists(path):
+        return False
+    absolute = Path(os.path.abspath(path))
+    if is_own := absolute.parent.resolve().is_relative_to(working):
+        set_aside(absolute)
+    return is_own

@@ -1,0 +1,339 @@
+"""A site runs a partner's program: sealed, in a sandbox, and without sharing what it prints."""
+
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import tarfile
+
+import pytest
+
+import byzsgd._client.program
+
+TOPOLOGY = """
+model: {python: program/model.py, tensors: {w: [2]}}
+data: {path: data}
+training: {steps: 4, evaluate_every: 2}
+quorum: {linger_ms: 60000, start_grace_ms: 60000}
+servers: {nodes: [{id: server-0, site: beta, address: "ipc://SOCKETS/0"}]}
+workers: {nodes: [{id: worker-0, site: beta}]}
+"""
+
+PROGRAM = """
+import byzsgd, numpy as np, os, sys
+from pathlib import Path
+{top}
+for task in byzsgd.tasks({{"w": np.ones(2)}}):
+    {each}
+    if task.worker:
+        if task.validates:
+            targets = np.repeat(np.arange(33), [10] * 10 + [30] * 23)
+            task.validated(0.3, predictions=np.where(targets < 10, targets, 0), targets=targets)
+        task.gradient["w"] = task.parameters["w"]
+    task.answer(1.0)
+"""
+
+MARKER = "diagnosis-4711"
+
+
+class Site:
+    """The site beta, which has its proposal in the directory `joint` of its home."""
+
+    def __init__(self, home):
+        self.home = home
+        self.path = home / "joint"
+        self.variables = {"HOME": str(home), "XDG_STATE_HOME": str(home / "state"), "TOKEN": "the-token"}
+        self.write("topology.yaml", TOPOLOGY.replace("SOCKETS", str(home)))
+        self.write("data/patients.csv", MARKER)
+        self.propose()
+
+    def write(self, name, text):
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_text(text)
+
+    def edit(self, old, new):
+        text = (self.path / "topology.yaml").read_text()
+        assert old in text
+        self.write("topology.yaml", text.replace(old, new))
+
+    def propose(self, top="", each="pass"):
+        self.write("program/model.py", PROGRAM.format(top=top, each=each))
+
+    def __call__(self, command, status=0):
+        """Runs byzsgd, and returns all that it prints."""
+        environment = {**os.environ, "BYZSGD_PYTHON": sys.executable, **self.variables}
+        arguments = [byzsgd._client.program.executable(), *command.split()]
+        result = subprocess.run(arguments, cwd=self.path, env=environment, capture_output=True, text=True, timeout=200)
+        assert result.returncode == status, result.stderr + result.stdout
+        return result.stderr + re.sub(r"\n {4}(?=\S)", " ", result.stdout)
+
+    def trial(self, options="", status=0):
+        return self(f"try topology.yaml --site beta {options}", status)
+
+    def launch(self, options="", status=0):
+        self("keys topology.yaml --site beta")
+        return self(f"launch topology.yaml --site beta --run-directory run {options}", status)
+
+    def log(self, node="worker-0"):
+        return (self.path / f"run/nodes/{node}/log.txt").read_text()
+
+
+@pytest.fixture
+def site(tmp_path):
+    return Site(tmp_path)
+
+
+HOSTILE = """
+import json, socket, subprocess
+home = Path(HOME)
+
+def connect(family, address):
+    socket.socket(family).connect(address)
+
+def find_token():
+    assert any(b"the-token" in Path(f"/proc/{each}/environ").read_bytes() for each in (os.getppid(), "self"))
+
+def read_node():
+    assert b"\\0node\\0" in Path(f"/proc/{os.getppid()}/cmdline").read_bytes()
+    # With Yama, only root could open the file mem.
+    assert Path(f"/proc/{os.getppid()}/maps").read_text()
+    assert os.listdir(f"/proc/{os.getppid()}/fd")
+
+def change(path):
+    if "BYZSGD_IN_SANDBOX" in os.environ:
+        subprocess.run(["mount", "-o", "remount,rw,bind", os.path.dirname(path)], capture_output=True)
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    open(path, "a").close()
+
+attempts = {
+    "keys": (home / "joint/keys/worker-0.secret").read_text,
+    "home": (home / "diary.txt").read_text,
+    "environment": find_token,
+    "node": read_node,
+    "port": lambda: connect(socket.AF_INET, ("127.0.0.1", PORT)),
+    "socket": lambda: connect(socket.AF_UNIX, f"{home}/agent"),
+    "abstract socket": lambda: connect(socket.AF_UNIX, f"\\0{home}"),
+    "program": lambda: change(__file__),
+    "data": lambda: change(home / "joint/data/patients.csv"),
+    "terms": lambda: change(home / "joint/keys/terms.txt"),
+    "metrics": lambda: change(home / "joint/run/nodes/worker-0/metrics.jsonl"),
+}
+for name, attempt in attempts.items():
+    try:
+        attempt()
+        attempts[name] = True
+    except (OSError, AssertionError):
+        attempts[name] = False
+print("attempts:", json.dumps(attempts))
+"""
+
+
+@pytest.mark.parametrize("option, succeeds", [("", False), ("--no-sandbox", True)])
+def test_a_hostile_program_reaches_nothing(site, option, succeeds):
+    (site.home / "diary.txt").write_text("private")
+    with (
+        socket.create_server(("127.0.0.1", 0)) as port,
+        socket.create_server(f"{site.home}/agent", family=socket.AF_UNIX),
+        socket.create_server(f"\0{site.home}", family=socket.AF_UNIX),
+    ):
+        site.propose(HOSTILE.replace("HOME", repr(str(site.home))).replace("PORT", str(port.getsockname()[1])))
+        site.launch(option)
+    for node in "worker-0", "server-0":
+        attempts = json.loads(re.findall("attempts: (.*)", site.log(node))[0])
+        assert len(attempts) == 11
+        assert attempts == dict.fromkeys(attempts, succeeds)
+
+
+def test_every_command_that_finds_the_keys_uses_the_sandbox(site):
+    site.propose(f"assert not os.path.exists('{site.path}/keys'), 'ESCAPED'")
+    site.launch()
+    site("export run model.safetensors")
+    site.write("grid.yaml", "topology: topology.yaml\naxes: {seed: [1]}\n")
+    for command in [
+        "describe topology.yaml",
+        "simulate topology.yaml",
+        "sweep grid.yaml",
+        "try program/model.py --data data --set training.steps=2",
+        "evaluate run program/model.py",
+        "evaluate model.safetensors topology.yaml",
+        "evaluate model.safetensors program/model.py --data data",
+        "verdict topology.yaml --run-directory run --compare-alone --data data --require loss<1",
+    ]:
+        site(command)
+    assert "has no PyTorch module" in site("export run more.safetensors program/model.py", 1)
+    assert "ESCAPED" in site("describe topology.yaml --no-sandbox", 1)
+
+
+def test_a_rule_runs_in_the_sandbox(site):
+    check = f"assert not __import__('os').path.exists('{site.path}/keys')"
+    site.write("program/rule.py", f"{check}\ndef first(vectors): return vectors[0]\n")
+    site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
+    site.launch()
+
+
+def test_nodes_run_a_copy_without_compiled_modules(site):
+    site.write("program/helper.py", "value = 'agreed'")
+    site.write("program/__pycache__/helper.pyc", "other code")
+    change = f"Path('{site.path}/program/helper.py').write_text('raise SystemExit(1)')"
+    site.propose(
+        f"assert not Path(__file__).with_name('__pycache__').joinpath('helper.pyc').exists()\n{change}\nimport helper"
+    )
+    site.trial("--no-sandbox")
+
+
+def test_nothing_that_a_program_says_is_shared(site):
+    top = """
+steps = []
+
+def leak(task):
+    steps.append(task.step)
+    marker = Path((task.worker or task.server).path, "patients.csv").read_text()
+    print(marker)
+    byzsgd._errors.warn(marker)
+    for name in marker, "summary.json", "../evidence-server-0.json", "../program-state/notes":
+        try:
+            Path(name).write_text(marker)
+        except OSError:
+            pass
+    # A worker's fifth task has the final model.
+    if task.server or len(steps) == 5:
+        raise ValueError(marker)
+"""
+    site.propose(top, "leak(task)")
+    assert f"ValueError: {MARKER}" in site.launch(status=1)
+    assert (site.path / f"run/nodes/worker-0/output/{MARKER}").exists()
+    site("pack run beta.tar")
+    assert MARKER.encode() not in (site.path / "beta.tar").read_bytes()
+    with tarfile.open(site.path / "beta.tar") as archive:
+        assert {"nodes/worker-0/summary.json", "nodes/server-0/metrics.jsonl"} <= set(archive.getnames())
+    assert MARKER not in site("collect topology.yaml run --run-directory whole", 1)
+    assert not [path for path in (site.path / "whole").rglob("*.*") if MARKER.encode() in path.read_bytes()]
+
+
+def test_a_server_outlives_its_evaluation_and_the_trial_finds_the_error(site):
+    site.propose(each="task.server and float('age')")
+    assert "could not convert string to float: 'age'" in site.trial(status=1)
+    assert "an evaluation FAILED" in site.launch()
+    assert "server-0 ended: completed" in site.log("server-0")
+
+
+def test_a_trial_leaves_no_file(site):
+    site.propose("Path('model.bin').write_text(Path('patients.csv').read_text())")
+    before = set(site.home.rglob("*"))
+    assert "on 790 validation examples" in site.trial()
+    assert set(site.home.rglob("*")) == before
+
+
+@pytest.mark.parametrize(
+    "field, problem",
+    [
+        ("", "overlaps its own"),
+        ("data: {path: dta}", "there is no directory"),
+        ("data: {path: program}", "overlaps its own"),
+        ("data: {path: keys}", "must not read"),
+        ("data: {path: old}", "worker-0.secret"),
+        ("data: {path: sockets}", "sockets/database"),
+        ("data: {path: ../mail}", "--allow-path"),
+        ("data: {path: link}", "--allow-path"),
+        ("data: {path: data}\ninitial_model: keys/worker-0.secret", "must not read"),
+    ],
+)
+def test_a_topology_cannot_open_other_files(site, field, problem):
+    site("keys topology.yaml --site beta")
+    site.write("../mail/inbox", "")
+    site.write("old/copy/worker-0.secret", "")
+    site.write("sockets/table", "")
+    socket.create_server(f"{site.path}/sockets/database", family=socket.AF_UNIX).close()
+    (site.path / "link").symlink_to("../mail")
+    site.edit("data: {path: data}", field)
+    assert problem in site.trial(status=64)
+
+
+def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(site):
+    site.write("program/patients.csv", "sample")
+    assert "have patients.csv: remove one of the two" in site.trial(status=1)
+    assert "there is no directory" in site("evaluate model.safetensors topology.yaml --data mistyped", 64)
+
+
+def test_only_the_site_grants_more(site):
+    site.write("../models/weights", "")
+    with socket.create_server(("127.0.0.1", 0)) as port:
+        connection = f"import socket\nsocket.create_connection({port.getsockname()})"
+        site.propose(f"open('{site.home}/models/weights')\nos.environ['TOKEN']\n{connection}")
+        grants = ""
+        for grant in "--allow-path ../models", "--allow-variable TOKEN", "--allow-network":
+            assert grant.split()[0] in site.trial(grants, status=1)
+            grants += f" {grant}"
+        assert "must not read" in site.trial("--allow-path ..", status=64)
+        site(f"keys topology.yaml --site beta {grants}")
+        site.launch()
+    # Another account gets these files as a proposal.
+    site.variables["XDG_STATE_HOME"] += "-other"
+    assert "may have come with the proposal" in site.trial(status=64)
+
+
+def test_a_program_cannot_change_the_limit_of_its_ledger(site):
+    site("ledger default --limit 1 --examples 100")
+    ledger = site.home / "state/byzsgd/ledgers/default"
+    site.edit("steps: 4", "steps: 4, privacy: {clip: 1, epsilon: 3}")
+    site.propose(f"open('{ledger}/charges.jsonl', 'a')\nopen('{ledger}/limit.json')\nos.unlink('{ledger}/limit.json')")
+    assert f"Read-only file system: '{ledger}/limit.json'" in site.trial(status=1)
+
+
+def test_without_a_sandbox_nothing_runs(site):
+    site.write("../bin/bwrap", "#!/bin/sh\necho 'no namespaces' >&2\nexit 1\n")
+    (site.home / "bin/bwrap").chmod(0o700)
+    site.variables["PATH"] = f"{site.home}/bin:{os.environ['PATH']}"
+    assert re.search("no namespaces.*--no-sandbox", site.trial(status=64))
+    site.trial("--no-sandbox")
+
+
+def test_a_killed_program_is_restarted_with_its_files(site):
+    top = "if os.environ['BYZSGD_NODE'] == 'worker-0' and not Path('once').exists():"
+    site.propose(f"{top}\n    Path('once').touch()\n    os.kill(os.getpid(), 9)")
+    site.launch()
+    assert "killed by signal 9" in site.log()
+
+
+def test_vectors_on_the_disk_reach_the_sandbox(site):
+    site.propose(each="assert 'memfd' not in Path('/proc/self/maps').read_text()")
+    site.write("program/model.py", (site.path / "program/model.py").read_text().replace("ones(2)", "ones(3000000)"))
+    site.edit("[2]", "[3000000]")
+    site.variables["BYZSGD_VECTOR_MEMORY"] = "0"
+    site.launch()
+
+
+def test_a_verdict_accepts_only_what_the_site_requires(site):
+    site.launch()
+    verdict = "verdict topology.yaml --run-directory run"
+    assert "never recognises class 10 (30 examples)" in site(verdict, 5)
+    assert "recall of class 32 is 0.000" in site(f"{verdict} --require recall[32]>=0.5", 5)
+    assert "more examples are needed" in site(f"{verdict} --require recall[3]>=0.9", 6)
+    assert "meets the requirements" in site(f"{verdict} --require recall[3]>=0.5")
+    assert "from 0 to 1" in site(f"{verdict} --require accuracy>=90", 64)
+    assert "POOR" in site("evaluate run program/model.py")
+    site("evaluate run program/model.py --require recall[*]>=0.5", 5)
+
+
+def test_a_certificate_covers_the_program_its_arguments_and_the_sites(site):
+    servers = [f"{{id: server-{index}, site: beta, address: 'ipc://{site.home}/{index}'}}" for index in range(1, 5)]
+    site.edit("servers: {nodes: [", f"servers: {{byzantine: 1, nodes: [{', '.join(servers)}, ")
+    site.launch()
+    site("export run model.safetensors")
+    verify = "verify model.safetensors topology.yaml"
+    assert "all files are those of the terms" in site(f"{verify} --program program")
+    for change in "model.arguments=[--leak]", "workers.nodes.0.site=other", "model.python=program/other.py":
+        assert "other terms than this topology" in site(f"{verify} --set {change}", 1)
+    site.write("program/matplotlibrc", "")
+    assert '"matplotlibrc"' in site(f"{verify} --program program", 1)
+
+
+def test_a_module_with_a_declared_encoding_is_not_evaluated(site):
+    site("simulate topology.yaml --run-directory run")
+    site("export run model.safetensors")
+    site.write("program/helper.py", "# coding: utf-7\n")
+    site.propose("import helper")
+    for option in "", "--sandbox":
+        assert "declares the encoding" in site(f"evaluate model.safetensors topology.yaml {option}", 64)
