@@ -53,11 +53,16 @@ def simulate(program):
         ("", "assert task.server or task.worker.index != 0", "worker-0"),
         ("", "if task.gradient and task.worker.index == 1: os._exit(3)", "worker-1"),
         ("assert 'west' not in sys.argv", "", "worker-3"),
-        ("", "assert task.gradient or os.listdir(task.server.path)", "server-0"),
     ],
 )
 def test_an_error_ends_only_its_node(start, task, lost):
     assert simulate(COUNTING.format(start=start, task=task, moves=False))["lost"] == [lost]
+
+
+def test_a_server_continues_without_its_evaluation():
+    summary = simulate(COUNTING.format(start="", task="assert task.worker or os.listdir(task.server.path)", moves=False))
+    assert summary["lost"] == []
+    assert "server-0: an evaluation FAILED" in str(summary["warnings"])
 
 
 def test_each_worker_has_its_own_optimizer():

@@ -174,8 +174,11 @@ def test_each_label_is_counted_where_it_is_known(kind):
     ]
 
 
-def test_a_model_with_too_many_classes_for_recalls_reports_the_most_frequent_one():
-    assert validation([0, 0, 0, 0], [99, 99, 99, 0], loss=1)["sample"] == {"examples": 4, "majority": 0.75}
+def test_many_classes_are_counted_unless_they_are_tokens():
+    sample = validation([0, 0, 99, 0], [99, 99, 99, 0], loss=1)["sample"]
+    assert sample["classes"] == [1, *[0] * 98, 3]
+    assert sample["recognised"] == [1, *[0] * 98, 1]
+    assert validation([[0, 0], [0, 0]], [[99, 99], [99, 0]], loss=1)["sample"] == {"examples": 2, "majority": 0.75}
 
 
 @pytest.mark.parametrize("uses_copy", [False, True])
