@@ -52,6 +52,9 @@ package struct Admission {
     return try checkingUsage { try .find(for: path, resuming: TopologyFile(path: path).isInRun ? nil : run) }
   }
 
+  /// For a run that may need no keys.
+  package var presumedKeys: KeyDirectory { (try? keys()) ?? .beside(topology: path) }
+
   /// Checks the keys and the terms, and confines the program of `nodes`.
   ///
   /// - Parameters:
@@ -69,7 +72,7 @@ package struct Admission {
 
   /// As `admit`, for nodes that will run in pods.
   package func termsForPods(of topology: Topology, for nodes: [NodeID], by consent: CodeConsent) throws -> Terms? {
-    let keys = (try? keys()) ?? .beside(topology: path)
+    let keys = presumedKeys
     try require(site != nil || !keys.isOfSite, "\(keys.path) has the keys of one site; name it with --site")
     let advice = "Then create the Secret again, since it has the terms"
     let terms = try site == nil ? nil : terms(of: topology, for: nodes, by: consent, continuing: nil, advice: advice)
@@ -95,7 +98,7 @@ package struct Admission {
     of topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?
   ) throws -> Terms? {
     // With `security: none`, nodes need no keys, but those of a site still demand their terms.
-    let keys = try topology.security == .curve ? keys() : (try? keys()) ?? .beside(topology: path)
+    let keys = try topology.security == .curve ? keys() : presumedKeys
     guard keys.isOfSite else {
       try require(
         topology.security != .curve || nodes.contains { keys.holdsSecretKey(of: "\($0)") },
@@ -145,24 +148,28 @@ package struct Admission {
   ) throws {
     let code = topology.code(of: nodes)
     guard let directory = code.first.map({ parentDirectory(of: $0.path) }) else { return }
-    let nearby = [parentDirectory(of: directory), directory].map { KeyDirectory(path: "\($0)/keys") }
-    let allKeys = [try? keys()].compactMap(\.self) + nearby
+    // The proposer decides how deep the program lies.
+    let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
+    let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }
     let siteKeys = allKeys.first(where: \.isOfSite)
-    let wantsSandbox = choice.sandbox ?? (site != nil || siteKeys != nil)
+    let wantsSandbox =
+      choice.sandbox ?? (site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true)
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
       return try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
     }
-    guard let program = try sealed ?? checkingUsage({ try SealedProgram(of: code, in: topology, at: path) }) else {
-      return
-    }
+    let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
+    for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
     let grants = try grants(beside: siteKeys)
     let own = SiteDirectories(keys: allKeys.map(\.path), run: run?.path, program: directory)
     let data = data ?? topology.programData(of: nodes)
     let inputs = try own.inputs(data: data, of: topology, granted: grants.paths.sorted() + namedPaths)
+    if namedPaths.contains(where: data.contains), !grants.paths.isEmpty {
+      note("warning: --data has no effect on a program that finds its data in \(shortList(grants.paths.sorted()))")
+    }
     var sandbox: Sandbox?
     if wantsSandbox {
       var mounts = try Self.ledgerMounts(for: nodes, in: topology)
-      for input in inputs { mounts[input] = .readable }
+      for input in inputs + inputs.map(realPath) where !input.isWithin(directory) { mounts[input] = .readable }
       mounts[directory] = .replaced(by: program.copy)
       sandbox = try checkingUsage {
         try Sandbox(

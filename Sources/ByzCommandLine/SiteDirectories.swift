@@ -1,3 +1,4 @@
+import ByzRecord
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -12,11 +13,7 @@ struct SiteDirectories {
   var program: String?
 
   /// Directories of which the program may read nothing.
-  private var closed: [String] {
-    (keys + [run, stateDirectory].compactMap(\.self)).map {
-      absolutePath($0, in: FileManager.default.currentDirectoryPath)
-    }
-  }
+  private var closed: [String] { (keys + [run, stateDirectory].compactMap(\.self)).map(RunDirectory.absolute) }
 
   /// Directories that the program must not see as a whole. The one above the program has the topology.
   var secrets: [String] { closed + [homeDirectory] + [program.map(parentDirectory)].compactMap(\.self) }
@@ -28,8 +25,8 @@ struct SiteDirectories {
     for path in data {
       try require(
         program.map(realPath).map { realPath(path).isWithin($0) || $0.isWithin(realPath(path)) } != true,
-        "data: a proposed program needs a directory with only your data, and \(path) overlaps its own. Put them into "
-          + "a new directory beside it, such as data, and name that in data.path, or with --data")
+        "data.path is missing, or \(path) overlaps the program. With a sandbox, or near a site's keys, the data need "
+          + "a directory of their own, such as data. Name it in data.path, or without a topology with --data")
       guard isDirectory(path) else {
         throw UsageFailure(description: "data: there is no directory \(path)", nodeStatus: ExitStatus.temporary)
       }
@@ -69,9 +66,7 @@ struct SiteDirectories {
   /// A secret key, the directory of a node, or a socket or pipe, which works even in a read-only mount.
   private static func firstSecret(in path: String) throws -> String? {
     let ofNode = #".*/\(nodes/\(server\|worker\)-[0-9]+\(/.*\)?\|\(server\|worker\)-[0-9]+\.\(secret\|signed\)\)"#
-    let found = try ChildProcess.run([
-      "find", path, "(", "-type", "s,p", "-o", "-regex", ofNode, ")", "-print", "-quit",
-    ])
-    return found.output.isEmpty ? nil : found.output
+    let command = ["find", path, "(", "-type", "s,p", "-o", "-regex", ofNode, ")", "-print", "-quit"]
+    return try ChildProcess.run(command).output.split(separator: "\n").first.map(String.init)
   }
 }

@@ -9,7 +9,7 @@ package struct Confinement: Sendable {
   private let copy: String
   /// The data directories that the program may read.
   let data: [String]
-  let sandbox: Sandbox?
+  package let sandbox: Sandbox?
 
   private static let shared = Mutex<Confinement?>(nil)
 

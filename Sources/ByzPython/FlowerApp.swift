@@ -1,7 +1,6 @@
 import ByzFields
 import ByzSystem
 import ByzText
-import Foundation
 
 /// A Flower app as a program. Users name its directory, and all other code knows it by its `pyproject.toml`: that file
 /// decides what runs, and has the app's modules beside it, as a Python program has.

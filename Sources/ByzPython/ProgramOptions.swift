@@ -42,7 +42,7 @@ package struct ProgramOptions: Hashable, Sendable {
 
 /// Where a Flower app or a sealed program runs. `workspace.py` makes its working directory.
 package struct Workspace: Encodable, Hashable, Sendable {
-  /// The absolute path of the directory whose entries appear there; nil if the program must not read it.
+  /// The absolute path of the directory whose entries appear there; nil if this host has no data.
   let data: String?
   /// The largest size of the program's copy.
   let maxMegabytes: Int
@@ -59,7 +59,9 @@ package struct Workspace: Encodable, Hashable, Sendable {
   var threads = 1
 
   package init(data: String, maxMegabytes: Int, workers: Int) {
-    self.data = Confinement.current?.data.contains(data) == false ? nil : data
+    // A process that belongs to no node gets the data of any node here.
+    let readable = Confinement.current?.data ?? [data]
+    self.data = readable.contains(data) ? data : readable.first
     self.maxMegabytes = maxMegabytes
     self.workers = workers
   }

@@ -20,7 +20,7 @@ package struct Sandbox: Sendable {
 
   /// The absolute path of Python.
   let interpreter: String
-  /// A program with the descriptor of a terminal could read what the user types, so it then gets a pipe.
+  /// A pipe to standard error that drops control characters. A program could read a terminal or a file.
   let errorOutput: Int32
   private var mounts: [String: Mount] = [:]
   private let variables: [String]
@@ -51,8 +51,8 @@ package struct Sandbox: Sendable {
     interpreter = python.executable
     self.variables = Self.usualVariables + variables
     self.hasNetwork = hasNetwork
-    errorOutput =
-      try isatty(STDERR_FILENO) == 1 ? ChildProcess.startReader(["cat"], output: STDERR_FILENO) : STDERR_FILENO
+    let filter = ["stdbuf", "-oL", "tr", "-d", #"\000-\010\013-\037"#]
+    errorOutput = try ChildProcess.startReader(filter, output: STDERR_FILENO)
     let secrets = secrets.map(realPath)
     let libraries = python.paths.filter { path in !secrets.contains { $0.isWithin(realPath(path)) } }
     let visible = Self.system + Self.configuration.map { "/etc/\($0)" } + Self.systemLinks + libraries

@@ -36,11 +36,11 @@ package struct SealedProgram {
     }
   }
 
-  /// Seals the directory of `code`, to which the user must have consented; nil if that is empty.
+  /// Seals the directory of `code`, which is not empty, and to which the user has consented.
   ///
   /// - Parameter path: the file of `topology`.
-  package init?(of code: [CodeFile], in topology: Topology, at path: String) throws {
-    guard let first = code.first else { return nil }
+  package init(of code: [CodeFile], in topology: Topology, at path: String) throws {
+    let first = code[0]
     let directory = parentDirectory(of: first.path)
     let file = absolutePath(path, in: FileManager.default.currentDirectoryPath)
     guard file == first.path || !file.isBeneath(directory), code.allSatisfy({ $0.path == "\(directory)/\($0.name)" })
@@ -48,6 +48,10 @@ package struct SealedProgram {
       throw Failure(
         description: "\(path): \(first.field): a proposed program needs a directory of its own beside the topology. "
           + "Move it and any Python rule into a new directory, such as program, and correct their paths here")
+    }
+    // The links of a pod stay in their directory.
+    for link in [file, directory] where isLink(link) && !realPath(link).isBeneath(realPath(parentDirectory(of: link))) {
+      throw Failure(description: "\(link.sanitized) is a link, so its sender may still change it; replace it by a copy")
     }
     try self.init(directory: directory, in: topology)
     let examples = topology.training.publicExamples?.path.map { [(field: "training.public_examples", name: $0)] } ?? []
@@ -72,6 +76,8 @@ package struct SealedProgram {
       func refusal(_ problem: String) -> Failure {
         Failure(description: "the program cannot be sealed: \("\(directory)/\(name)".sanitized): \(problem)")
       }
+      // Swift joins some letters with a following dot, which would hide an extension.
+      guard entry.utf8.allSatisfy({ 32...126 ~= $0 }) else { throw refusal("its name is not ASCII; rename it") }
       if let kind = Self.foreignKind(of: entry) { throw refusal("it is \(kind); move it out of this directory") }
       remainingEntries -= 1
       if remainingEntries < 0 { throw refusal("there are more than \(Self.maxEntries) files; move data elsewhere") }

@@ -178,7 +178,9 @@ public struct CodeConsent: Sendable {
     guard let contents = try? UntrustedFile(realPath(file.path)).read(atMost: 1 << 24) else {
       return "cannot be read, or is too large"
     }
-    return "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
+    let hash = "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
+    do { try HiddenCode.check(fileAt: file.path, isStrict: true) } catch { return "\(hash); CAN HIDE CODE: \(error)" }
+    return hash
   }
 
   private func objection(to file: CodeFile) -> String {

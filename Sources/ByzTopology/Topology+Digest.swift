@@ -20,7 +20,7 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
   var state = crypto_hash_sha256_state()
   crypto_hash_sha256_init(&state)
   do {
-    let file = try UntrustedFile(URL(filePath: path).resolvingSymlinksInPath().path)
+    let file = try UntrustedFile(realPath(path))
     let pieceBytes = 1 << 20
     for offset in stride(from: 0, to: file.size, by: pieceBytes) {
       let piece = Array(try file.part(from: offset, atMost: pieceBytes))

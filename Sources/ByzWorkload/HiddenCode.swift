@@ -19,12 +19,9 @@ package struct HiddenCode: Error, CustomStringConvertible {
   ///   such as a variable with a Greek name.
   /// - Throws: the first such place. A missing file has none.
   package static func check(fileAt path: String, isStrict: Bool) throws(HiddenCode) {
-    guard !path.hasSuffix(".pyc"), !path.hasSuffix(".so") else {
-      throw HiddenCode(line: nil, problem: "is compiled, so nobody can read it; remove it, or replace it by its source")
-    }
     let data: Data
     do {
-      data = try UntrustedFile(URL(filePath: path).resolvingSymlinksInPath().path).read(atMost: maxBytes)
+      data = try UntrustedFile(realPath(path)).read(atMost: maxBytes)
     } catch {
       if error.isMissing { return }
       throw HiddenCode(line: nil, problem: "cannot be read: \(error)")

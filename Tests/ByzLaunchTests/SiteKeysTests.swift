@@ -136,7 +136,7 @@ import Testing
 
   @Test(arguments: [
     "model.py", "data/style.py", "random.pyc", "parts/__init__.abi3.so", "libc.so.6", ".venv/pyvenv.cfg",
-    "keys/worker-0.secret", "topology.yaml",
+    "keys/worker-0.secret", "topology.yaml", "helper\u{D4E}.py",
   ])
   func whatIsNoReadableProgramGetsNoValue(file: String) throws {
     try proposeProgram()

@@ -76,7 +76,7 @@ package final class ClusterFiles {
       kubectl + ["exec", pod, "--", "sh", "-c", script, "tar"] + packing + source, output: archive,
       atMost: limit.reduce(0, +))
     try run(["tar", "--list"], input: archive, output: listing)
-    let members = try Self.text(of: listing).split(separator: "\n").map { String($0.dropFirst("./".count)) }
+    let members = try listing.wholeText().split(separator: "\n").map { String($0.dropFirst("./".count)) }
     // tar creates no file itself: it would follow links that the archives have made.
     for (name, file) in NodeFile.kept(of: Array(Set(members)), in: topology) where !withheld.contains(file.name) {
       let path = "\(directory.nodeDirectory(of: node))/\(name)"
@@ -128,7 +128,7 @@ package final class ClusterFiles {
     let output = try Self.temporaryFile()
     try input.write(contentsOf: Data(text.utf8))
     try run(kubectl + arguments, input: input, output: output)
-    return try Self.text(of: output)
+    return try output.wholeText()
   }
 
   /// Runs `command` with `input` from its beginning.
@@ -149,11 +149,6 @@ package final class ClusterFiles {
       if try output?.offset() ?? 0 > limit { throw Failure(description: "\(name) gave more than \(limit) bytes") }
     } while process.isRunning
     guard process.exitReason == .exited(0) else { throw Failure(description: "\(name) \(process)") }
-  }
-
-  private static func text(of file: FileHandle) throws -> String {
-    try file.seek(toOffset: 0)
-    return String(decoding: try file.readToEnd() ?? Data(), as: UTF8.self)
   }
 
   private static func temporaryFile(in directory: String = NSTemporaryDirectory()) throws -> FileHandle {

@@ -100,16 +100,11 @@ struct PodFiles {
       throw Failure(description: "\(path) imports \(outside), which is not in its directory; move that file there")
     }
     // The directory may be a partner's, and a link may lead to a secret.
-    if let link = modules.lazy.compactMap({ link(to: $0, below: directory) }).first {
+    let paths = modules.flatMap { sequence(first: $0, next: parentDirectory).prefix { $0.isBeneath(directory) } }
+    if let link = paths.first(where: isLink) {
       throw Failure(description: "\(path) imports \(link), which is a link; if you want that file, copy it there")
     }
     return modules
-  }
-
-  /// The file at `path`, or a directory between `directory` and it, if that is a link.
-  private static func link(to path: String, below directory: String) -> String? {
-    sequence(first: path, next: parentDirectory).prefix(path.pathNames.count - directory.pathNames.count)
-      .first(where: isLink)
   }
 
   /// The files that `launch --over ssh` would send; none unless the topology lists some.

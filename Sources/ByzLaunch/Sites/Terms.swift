@@ -5,7 +5,6 @@ import ByzReport
 import ByzSystem
 import ByzText
 import ByzTopology
-import ByzWorkload
 import Foundation
 
 /// All that sites agree on before a run, and the one value with which they compare it.
@@ -41,7 +40,7 @@ package struct Terms {
     } else {
       initial = try InitialModel(of: topology).hash().map { [Self.initialModelPrefix + $0] } ?? []
     }
-    program = try SealedProgram(of: topology.code(), in: topology, at: path)
+    program = try topology.code().isEmpty ? nil : SealedProgram(of: topology.code(), in: topology, at: path)
     lines = topology.termLines + (program?.lines ?? []) + initial
   }
 

@@ -17,7 +17,7 @@ struct CollectionGaps: Codable {
     if !nodes.isEmpty {
       warnings.append(
         "the collected run is incomplete: files of \(nodes.joined(separator: ", ")) are missing, or are from before "
-          + "the end of the run; ask their own sites for their newest directories")
+          + "the end of the run; ask their own sites for a new archive of byzsgd pack")
     }
     if let oldest = generations.min(), let newest = generations.max(), oldest < newest {
       warnings.append(

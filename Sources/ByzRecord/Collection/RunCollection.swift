@@ -41,7 +41,7 @@ public final class RunCollection {
       } catch {
         let problem = "\(host) is no run directory: its directory nodes cannot be read: \(error)"
         // A partner may have sent an empty archive. A path that does not exist is the user's own mistake.
-        guard hasKeys, access(host, F_OK) == 0 else { throw Failure(description: problem) }
+        guard hasKeys, isDirectory(host) else { throw Failure(description: "\(problem); unpack any archive first") }
         display.show("\(problem); skipped")
         continue
       }

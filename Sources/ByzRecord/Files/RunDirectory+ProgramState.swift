@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzPython
 import ByzSystem
 import ByzTopology
 import ByzWorkload
@@ -20,11 +21,17 @@ extension RunDirectory {
     of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false
   ) throws -> WorkloadRun.Output? {
     guard topology.hasWorkspace, worker.role == .worker else { return nil }
+    if Confinement.current?.sandbox != nil { _ = try FileHandle.appending(to: "\(path)/sandboxed") }
     // A sandbox can mount only a file that exists.
     if hasOwnLog { _ = try FileHandle.appending(to: log(of: worker)) }
     return WorkloadRun.Output(
       directory: try Self.makePrivateDirectory(at: output(of: worker), isKept: true),
       log: hasOwnLog ? Self.absolute(log(of: worker)) : nil)
+  }
+
+  /// Whether the program has run under terms or in a sandbox, so that later commands must use one, too.
+  package func hasProposedProgram(in topology: Topology) -> Bool {
+    access("\(path)/sandboxed", F_OK) == 0 || topology.quorums.nodeIDs.contains { terms(of: $0, in: topology) != nil }
   }
 
   private static func makePrivateDirectory(at path: String, isKept: Bool) throws -> String {

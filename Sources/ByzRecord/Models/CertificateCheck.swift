@@ -85,8 +85,7 @@ package struct CertificateCheck: Encodable {
     }
     let files = Set(signed.files.filter { $0.hasPrefix(SealedProgram.linePrefix) })
     if let program, let line = files.symmetricDifference(program.lines).min() {
-      let owner = files.contains(line) ? "the certificate" : program.directory
-      throw Failure(description: "the run had another program: only \(owner) has the \(line)")
+      throw Failure(description: "the run had another program; changed, added or missing is the \(line)")
     }
     terms = signed.hash.hexadecimal
     sites = Set(topology.nodes.values.compactMap(\.resolvedSite)).sorted()

@@ -25,12 +25,4 @@ package enum VerdictOutcome: String, Encodable {
 }
 
 /// An outcome, with its reason as a sentence without its subject, the model.
-struct Judgement {
-  let outcome: VerdictOutcome
-  let reason: String
-
-  init(_ outcome: VerdictOutcome, _ reason: String) {
-    self.outcome = outcome
-    self.reason = reason
-  }
-}
+typealias Judgement = (outcome: VerdictOutcome, reason: String)

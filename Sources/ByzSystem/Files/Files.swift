@@ -66,6 +66,11 @@ package struct WriteFailure: NodeError, CustomStringConvertible {
 }
 
 extension FileHandle {
+  package func wholeText() throws -> String {
+    try seek(toOffset: 0)
+    return String(decoding: try readToEnd() ?? Data(), as: UTF8.self)
+  }
+
   /// Several processes may append to the file, which is created if it is missing.
   package static func appending(to path: String) throws(WriteFailure) -> FileHandle {
     FileHandle(fileDescriptor: try openOrCreate(at: path, O_APPEND, mode: 0o666), closeOnDealloc: true)

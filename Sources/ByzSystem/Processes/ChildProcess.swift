@@ -134,11 +134,7 @@ extension ChildProcess {
       command[0], command, output: output.fileDescriptor, errorOutput: errors.fileDescriptor, environment: environment)
     process.wait(atMostMilliseconds: timeout)
     if process.isRunning { process.kill() }
-    func text(of file: FileHandle) throws -> String {
-      try file.seek(toOffset: 0)
-      return String(decoding: try file.readToEnd() ?? Data(), as: UTF8.self).trimmingCharacters(in: .newlines)
-    }
-    return try (process.exitReason, text(of: output), text(of: errors))
+    return try (process.exitReason, output.wholeText(), errors.wholeText().trimmingCharacters(in: .newlines))
   }
 
   /// Starts a command that reads from the returned descriptor. Its input ends when this process does, even if that is

@@ -50,8 +50,8 @@ def advice_on_access(error: BaseException) -> str:
     sounds_so = re.search(r"(?i:file|director|path|found|download|connect|environ)|^'[A-Z_]+'$", str(error))
     if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or sounds_so and not isinstance(error, _errors.ProgramError)):
         return (
-            ". The program runs in a sandbox, where it can write only its working directory. If it needs more, pass "
-            "--allow-path PATH (for reading), --allow-variable NAME or --allow-network"
+            ". Its sandbox has no network, and only the working directory is writable. Grant files, such as a model "
+            "that you have downloaded, with --allow-path PATH; see also --allow-variable NAME and --allow-network"
         )
     # All pods of `byzsgd manifests` have this variable.
     if "BYZSGD_SECRET" in os.environ and isinstance(error, (OSError, ModuleNotFoundError)):

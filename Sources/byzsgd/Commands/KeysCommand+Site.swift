@@ -69,6 +69,7 @@ extension KeysCommand {
       warnings.append("quorum.linger_ms is only \(linger), so a site with a slow link may not get the final model")
     }
     if let caveat = topology.equalWorkCaveat { warnings.append(caveat) }
+    if !topology.certifiesModel { warnings.append("no certificate: that needs signatures and agreed inputs") }
     return warnings
   }
 

@@ -79,7 +79,6 @@ struct ManifestsCommand: Command {
     try consent.checkNeed(in: [described], from: path)
     let nodes = try checkingUsage(of: path) { try described.nodes(ofSite: site) }
     let admission = try Admission(path, code.sandbox, site: site, keys: keys)
-    let keyDirectory = (try? admission.keys()) ?? .beside(topology: path)
     settings.terms = try admission.termsForPods(of: described, for: nodes, by: consent)
     try require(files.isEmpty || settings.terms == nil, "--file: a site's pods get exactly the files of its terms")
     // The digest, which partners compare, does not cover faults.
@@ -94,7 +93,7 @@ struct ManifestsCommand: Command {
     if claims { return try finish(printing: manifests.claimsYAML) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
     if site != nil { for warning in topology.toleranceWarnings { note("warning: \(warning)") } }
-    for line in manifests.notes(keysIn: keyDirectory.path) { note("note: \(line)") }
+    for line in manifests.notes(keysIn: admission.presumedKeys.path) { note("note: \(line)") }
     return try finish(printing: manifests.yaml)
   }
 

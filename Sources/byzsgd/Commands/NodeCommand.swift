@@ -103,7 +103,7 @@ struct NodeCommand: Command {
     let node = try findNode(in: topology)
     try checkAddresses(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
-    let keyDirectory = (try? admission.keys()) ?? .beside(topology: options.topology)
+    let keyDirectory = admission.presumedKeys
     try require(signingRecords?.isEmpty != true, "--signing-records is empty; name a directory")
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
     // Records what the node has signed, also across restarts.

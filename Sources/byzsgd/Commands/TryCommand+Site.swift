@@ -34,7 +34,8 @@ extension TryCommand {
       let data = result.sample.map { "\($0.examples) validation examples" } ?? "its validation data"
       return "\(worker) after \(steps) steps alone: \(result.text(naming: proposal.classNames)), on \(data)\n"
     }
-    return try finish(printing: lines.joined() + "the proposal runs at \(site.shown())\n")
+    return try finish(
+      printing: lines.joined() + "the proposal runs at \(site.shown()); pass any grants to keys --site, too\n")
   }
 
   private func readProposal(at site: String) throws -> (Topology, nodes: [NodeID]) {
@@ -43,9 +44,8 @@ extension TryCommand {
     try Terms.checkUseBySites(of: draft, at: program)
     let consent = CodeConsent(beside: program)
     let permitted = try consent.permit(draft, from: program)
-    let sealed = try SealedProgram(of: permitted.code(), in: permitted, at: program)
+    let sealed = try permitted.code().isEmpty ? nil : SealedProgram(of: permitted.code(), in: permitted, at: program)
     try Admission(program, sandbox, site: site).confine(permitted, for: nodes, as: sealed)
-    for warning in sealed?.warnings ?? [] { note("warning: \(warning)") }
     let prepared = try consent.prepare(program, running: { _ in nodes }, { draft })
     return (prepared.computing(with: prepared.model(of: nodes.last)), nodes)
   }

@@ -63,7 +63,7 @@ struct TryCommand: Command {
     if let site { return try tryProposal(at: site) }
     try require(
       !["yaml", "yml"].contains(program.fileExtension),
-      "\(program): a topology needs --site; without sites, use byzsgd simulate")
+      "\(program): a topology needs --site, with the name of your site")
     let display = Display(isQuiet: terminal.quiet)
     let (topology, length) = try prepare()
     let directory = try destination.directory(for: topology)

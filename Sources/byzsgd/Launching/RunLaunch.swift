@@ -234,7 +234,6 @@ struct RunLaunch {
     CustomFunctions.shared.release()
     let directory = try openDirectory(for: topology)
     if let site { try directory.mark(asOfSite: site) }
-    try terms?.save(in: directory.path)
     let display = options.terminal.display(for: topology)
     let hostCount = Set(nodes.compactMap { topology.nodes[$0]?.host }).count
     if hostCount > 1 {

@@ -34,8 +34,9 @@ struct ModelExport {
       let local = try localWorker.map {
         (state: try directory.makeProgramState(of: $0, isKept: true), step: model.step)
       }
-      try startProgram().writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
-      try require(!isLink(additions), "the program has written a link in place of its tensors")
+      let running = try startProgram()
+      try running.writeAdditions(for: model.parameters, seed: topology.seed, local: local, to: additions)
+      try end(running, checking: additions)
     }
     let certificate = certificate()
     let isCertified = certificate?.signatures.count ?? 0 >= topology.quorums.certificateSize
@@ -52,7 +53,9 @@ struct ModelExport {
       try require(RunDirectory.isUnused(path), "\(path): a proposed program could read its files; name a new directory")
       try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
     }
-    try running.save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path))
+    let saved = Result { try running.save(model.parameters, seed: topology.seed, to: RunDirectory.absolute(path)) }
+    try end(running, checking: realPath(RunDirectory.absolute(path)))
+    try saved.get()
     return "\(path): \(model.origin)\nmodel hash: \(topology.hash(ofModel: model.parameters))\n"
   }
 
@@ -76,6 +79,15 @@ struct ModelExport {
     return certificate
   }
 
+  /// Refuses all but plain files from a proposed program. With a link, the site might send its keys with the model.
+  private func end(_ program: PythonModel, checking path: String) throws {
+    program.release()
+    guard Confinement.current != nil else { return }
+    let isSpecial = ["(", "!", "-type", "f,d", "-o", "-type", "f", "-perm", "/6000", ")"]
+    let found = try ChildProcess.run(["find", path] + isSpecial + ["-print", "-delete"])
+    try require((found.output + found.errors).isEmpty, "the program has written links or special files into \(path)")
+  }
+
   private func startProgram() throws -> PythonModel {
     let (path, admission) = try unwrap(program, "name the Python program of this model")
     // A script may load its data before it has made its model.
@@ -95,7 +107,7 @@ extension ModelChoice.Model {
       path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
     let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
     let program = FlowerApp.program(named: RunDirectory.absolute(path))
-    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "its Python program"
+    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
     try require(FlowerApp.isProgram(program) == own.isFlowerApp, "\(path): this run needs \(wanted)")
     announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
     let permitted = topology.computing(with: own.running(permitted: program)).with { $0.faults = [:] }

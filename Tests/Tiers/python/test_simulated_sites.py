@@ -60,7 +60,9 @@ def test_an_error_ends_only_its_node(start, task, lost):
 
 
 def test_a_server_continues_without_its_evaluation():
-    summary = simulate(COUNTING.format(start="", task="assert task.worker or os.listdir(task.server.path)", moves=False))
+    summary = simulate(
+        COUNTING.format(start="", task="assert task.worker or os.listdir(task.server.path)", moves=False)
+    )
     assert summary["lost"] == []
     assert "server-0: an evaluation FAILED" in str(summary["warnings"])
 

@@ -229,9 +229,9 @@ def test_a_trial_leaves_no_file(site):
 @pytest.mark.parametrize(
     "field, problem",
     [
-        ("", "overlaps its own"),
+        ("", "overlaps the program"),
         ("data: {path: dta}", "there is no directory"),
-        ("data: {path: program}", "overlaps its own"),
+        ("data: {path: program}", "overlaps the program"),
         ("data: {path: keys}", "must not read"),
         ("data: {path: old}", "worker-0.secret"),
         ("data: {path: sockets}", "sockets/database"),
@@ -337,3 +337,68 @@ def test_a_module_with_a_declared_encoding_is_not_evaluated(site):
     site.propose("import helper")
     for option in "", "--sandbox":
         assert "declares the encoding" in site(f"evaluate model.safetensors topology.yaml {option}", 64)
+
+
+def test_a_nested_program_does_not_escape(site):
+    site("keys topology.yaml --site beta")
+    site.write("deep/below/model.py", "import os\nraise ValueError(os.environ['BYZSGD_IN_SANDBOX'])")
+    assert "ValueError: 1" in site("try deep/below/model.py --data data", 64)
+
+
+def test_a_run_keeps_its_sandbox(site):
+    site.propose("os.environ['BYZSGD_IN_SANDBOX']")
+    site("launch topology.yaml --sandbox --run-directory run")
+    site("resume run --code program/model.py --set training.steps=6")
+
+
+def test_an_export_has_no_link_to_a_key(site):
+    top = f"""
+def plant(request):
+    os.symlink("{site.path}/keys/worker-0.secret", f"{{request.path}}/vocabulary.txt")
+bridge = byzsgd._node.bridge.Bridge.opened()
+bridge.requests = lambda description, requests=bridge.requests: requests(description, plant)
+"""
+    site.propose(top)
+    site.launch()
+    assert "has written links" in site("export run tuned program/model.py", 64)
+    assert os.listdir(site.path / "tuned") == []
+
+
+@pytest.mark.parametrize("name", ["topology.yaml", "program"])
+def test_a_proposal_must_not_stay_in_the_inbox(site, name):
+    for each in {"topology.yaml", name}:
+        (site.path / each).rename(site.home / each)
+        (site.path / each).symlink_to(site.home / each)
+    assert "replace it by a copy" in site.trial(status=64)
+
+
+def test_an_initial_model_mounts_nothing_over_the_sealed_files(site):
+    site.write("program/part/helper.py", "")
+    site.write("program/part/__pycache__/helper.pyc", "")
+    site.propose("assert os.listdir(Path(__file__).with_name('part')) == ['helper.py']")
+    site.edit("data:", "initial_model: program/part\ndata:")
+    site("describe topology.yaml --sandbox")
+
+
+def test_a_program_cannot_control_the_terminal(site):
+    site.propose("print('before\\x1b[2J')")
+    assert "before[2J" in site.trial()
+
+
+def test_a_site_may_name_its_data_only_for_its_nodes(site):
+    site.propose("open('patients.csv')")
+    site.edit("data: {path: data}", "")
+    site.edit("site: beta", "site: beta, data: data")
+    site("describe topology.yaml --sandbox")
+
+
+def test_an_untrained_model_is_not_exported(site):
+    site.propose(each="assert not task.worker")
+    site("launch topology.yaml --run-directory run", 1)
+    assert "step 0" in site("export run model.safetensors --node server-0", 64)
+
+
+def test_describe_says_that_it_has_seen_no_columns(site):
+    model = "lambda: torch.nn.Linear(1, 1), torch.nn.MSELoss()"
+    site.write("program/model.py", f"import byzsgd, torch\nbyzsgd.train({model}, lambda _: open('absent.csv'))")
+    assert re.search("no columns are recorded.*absent.csv", site("describe topology.yaml --sandbox"))

@@ -27,11 +27,7 @@ package struct ProgramBundle: Sendable {
     let python = try FileManager.default.subpathsOfDirectory(atPath: resources).filter { $0.hasSuffix(".py") }.sorted()
       .map { "\(resources)/\($0)" }
     var digests: [UInt8] = []
-    for file in [path] + libraries.sorted() + python {
-      var isDirectory: ObjCBool = false
-      guard FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory), !isDirectory.boolValue else {
-        continue
-      }
+    for file in [path] + libraries.sorted() + python where access(file, F_OK) == 0 && !isDirectory(file) {
       digests += sha256(of: Array(try Data(contentsOf: URL(filePath: file), options: .alwaysMapped)))
     }
     let name = String(sha256(of: digests).hexadecimal.prefix(16))

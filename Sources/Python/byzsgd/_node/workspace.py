@@ -21,6 +21,7 @@ from typing import Any
 # The file in a working directory that says which version of each file was copied there.
 VERSIONS = ".copied.json"
 MODULE_SUFFIXES = ".py", ".pyc", ".so"
+PROJECT_FILES = "LICENSE", "README.md", "pyproject.toml"
 # What shows that a directory has a Python environment, keys or a run.
 FOREIGN_PATTERNS = "pyvenv.cfg", "conda-meta", "*.secret", "nodes/server-[0-9]*", "nodes/worker-[0-9]*"
 
@@ -70,8 +71,10 @@ def temporary_directory() -> str:
 
 def is_foreign(directory: Path) -> bool:
     """Whether a directory is hidden, or has an environment, keys or runs."""
-    if directory.name.startswith(".") or directory.name in ("__pycache__", "runs"):
+    if directory.name.startswith(".") or directory.name == "__pycache__":
         return True
+    if directory.name == "runs":
+        return any(directory.rglob("topology.yaml")) or any(directory.glob("*/nodes"))
     return any(glob.glob(f"{glob.escape(str(directory))}/{pattern}") for pattern in FOREIGN_PATTERNS)
 
 
@@ -82,7 +85,7 @@ def data_links(data: Path, source: Path) -> dict[Path, Path]:
         return {}
     links = {}
     for entry in data.iterdir():
-        is_code = entry.suffix in MODULE_SUFFIXES or os.path.exists(entry / "__init__.py")
+        is_code = entry.name.endswith((*MODULE_SUFFIXES, *PROJECT_FILES)) or os.path.exists(entry / "__init__.py")
         if not (is_code or entry.suffix == ".secret" or is_foreign(entry) or source.resolve().is_relative_to(entry)):
             links[Path(entry.name)] = entry
     places = [entry.relative_to(source) for entry in source.iterdir() if entry.resolve() == data]
@@ -105,7 +108,7 @@ def files_to_copy(source: Path, skipped: set[Path], max_megabytes: int) -> Itera
         if size > max_megabytes * 1e6:
             raise OSError(
                 f"each worker gets a copy of {source}, which exceeds launch.max_megabytes ({max_megabytes}) in {here}: "
-                "name the directory with the data in data.path or with --data, or raise that limit"
+                "move the data out of it, and name their directory in data.path or with --data"
             )
         yield from ((here / name).relative_to(source) for name in directories + files if name != VERSIONS)
 

@@ -191,6 +191,10 @@ class Ledger:
         """What the running workers of other accounts have yet to pay. Call it under the lock."""
         found = []
         for path in pathlib.Path(self.directory).glob("plans/*"):
+            # A sandboxed program may have left a link or a pipe.
+            if path.is_symlink() or not path.is_file():
+                path.unlink()
+                continue
             with path.open("rb") as file:
                 try:
                     fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
