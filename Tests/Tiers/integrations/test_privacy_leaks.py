@@ -19,7 +19,7 @@ from torch.utils.checkpoint import checkpoint
 
 import byzsgd
 from byzsgd._model.network import Network
-from byzsgd._privacy import isolation, mechanism, message, per_example, plan
+from byzsgd._privacy import checks, isolation, mechanism, message, per_example, plan
 from byzsgd._privacy.ledger import Ledger
 
 COUNT = 100
@@ -198,6 +198,8 @@ def view(name, count, directory, plant):
         mechanism.gaussian = lambda size: torch.from_numpy(noise.standard_normal(size))
         # The example that differs comes first, so that it could reach all others.
         mechanism.drawn = lambda size, rate: np.flatnonzero(np.random.default_rng(2).random(size) < rate)[::-1].copy()
+        # A hostile model can evade this check, so privacy must hold without it.
+        checks.mixes_in_training = lambda *_: False
         plant()
         byzsgd.train(**{**options, "data": lambda worker: options["data"](worker, count)})
 

@@ -399,6 +399,7 @@ def test_an_untrained_model_is_not_exported(site):
 
 
 def test_describe_says_that_it_has_seen_no_columns(site):
+    site.edit(", tensors: {w: [2]}", "")
     model = "lambda: torch.nn.Linear(1, 1), torch.nn.MSELoss()"
     site.write("program/model.py", f"import byzsgd, torch\nbyzsgd.train({model}, lambda _: open('absent.csv'))")
     assert re.search("no columns are recorded.*absent.csv", site("describe topology.yaml --sandbox"))
