@@ -147,7 +147,7 @@ package struct Admission {
     _ topology: Topology, for nodes: [NodeID], reading data: [String]? = nil, as sealed: SealedProgram? = nil
   ) throws {
     let code = topology.code(of: nodes)
-    guard let directory = code.first.map({ parentDirectory(of: $0.path) }) else { return }
+    guard let directory = code.first?.source.directory else { return }
     // The proposer decides how deep the program lies.
     let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
     let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }

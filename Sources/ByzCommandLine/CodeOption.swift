@@ -21,9 +21,6 @@ package struct CodeOption: ParsableArguments {
 
   @OptionGroup(title: "Sandbox") package var sandbox: SandboxOptions
 
-  /// `files`, with the program of each Flower app in place of its directory.
-  package var programs: [String] { files.map(FlowerApp.program(named:)) }
-
   package init() {}
 
   /// Consent to run the files beside a topology or grid, and those of `--code`.
@@ -36,13 +33,14 @@ package struct CodeOption: ParsableArguments {
     beside path: String, optionsOf topology: String? = nil, assignments: [String], faults: [String] = [],
     isInRun: Bool = false
   ) throws -> CodeConsent {
-    for file in programs {
+    let sources = files.map { ProgramSource(named: RunDirectory.absolute($0)) }
+    for (file, source) in zip(files, sources) {
       try require(
-        file.hasSuffix(".py") || FlowerApp.isProgram(file),
+        file.hasSuffix(".py") != source.isFlowerApp,
         "--code \(file): must be a Python file, whose name ends in .py, or the directory of a Flower app")
-      try require(access(file, F_OK) == 0 && !isDirectory(file), "--code \(file): no such file")
+      try require(access(file, F_OK) == 0, "--code \(file): no such file")
     }
-    return CodeConsent(beside: path, isInRun: isInRun, files: programs.map(RunDirectory.absolute))
+    return CodeConsent(beside: path, isInRun: isInRun, files: sources.map(\.path))
       .adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
   }
 
@@ -114,10 +112,14 @@ extension CodeConsent {
     let servesAll = served.count == topology.quorums.nodeIDs.count
     let whole = try checkingUsage {
       let known = running.computing(with: described)
-      let needsRehearsal = servesAll && !(running.isDescribed && running.knowsSteps)
-      return try (needsRehearsal ? known.rehearsed(noting: note) : known).described(by: described)
+      let needsDryRun = servesAll && !(running.isDescribed && running.knowsSteps)
+      return try (needsDryRun ? known.afterDryRun(noting: note) : known).described(by: described)
     }
-    if whole.isFlowerApp, whole.quorums.workers.count > 1 { note("note: \(FlowerApp.differences)") }
+    if whole.isFlowerApp, whole.quorums.workers.count > 1 {
+      note(
+        "note: the rule decides the workers' weights, whatever their numbers of examples, and the app's own history "
+          + "has only its site's metrics")
+    }
     if let caveat = whole.equalWorkCaveat { note("warning: \(caveat)") }
     // A survey can reorder names, and so change what sites have compared.
     let warnsOfNoise = whole.training.privacy != nil && Confinement.current == nil

@@ -30,7 +30,7 @@ package struct Confinement: Sendable {
   }
 
   /// Whether the file at `path` is part of the sealed program.
-  func covers(_ path: String) -> Bool { path.isBeneath(directory) }
+  func covers(_ path: String) -> Bool { path.isWithin(directory) }
 
   /// Where Python finds the program's file at `path`.
   static func location(of path: String) -> String {

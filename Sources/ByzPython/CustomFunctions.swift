@@ -36,7 +36,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
     init(_ function: CustomFunction, _ facts: CustomFunction.Facts, count: Int, length: Int, further: [Rows] = [])
       throws
     {
-      if function.isInFile { try PermittedCode.check(function.location) }
+      if function.isInFile { try PermittedCode.check(.file(function.location)) }
       place = Confinement.location(of: function.location)
       name = function.name
       parameters = function.parameters

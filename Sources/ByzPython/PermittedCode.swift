@@ -19,10 +19,11 @@ package enum PermittedCode {
     Self.paths.withLock { $0.formUnion(added) }
   }
 
-  /// - Throws: if the file at `path` was not permitted, or if the user may have seen other code in it than Python does.
-  static func check(_ path: String) throws(PythonError) {
+  /// - Throws: if `source` was not permitted, or if the user may have seen other code in it than Python does.
+  static func check(_ source: ProgramSource) throws(PythonError) {
+    let path = source.path
     let bytes = Array(path.utf8)
-    if inspected.withLock({ $0.contains(bytes) }) { return }
+    if !source.isFlowerApp, inspected.withLock({ $0.contains(bytes) }) { return }
     let shown = path.shown(atMost: 1000)
     guard paths.withLock({ $0.contains(bytes) }) else {
       throw PythonError(program: shown, problem: "may not run without your consent: read it, then name it with --code")
@@ -30,8 +31,10 @@ package enum PermittedCode {
     guard Confinement.current?.covers(path) != false else {
       throw PythonError(program: shown, problem: "is not in the directory of the sealed program; move it there")
     }
-    do { try HiddenCode.check(fileAt: path, isStrict: false) } catch {
-      throw PythonError(program: shown, problem: "can hide code from a reader: \(error)")
+    for file in source.mainFiles {
+      do { try HiddenCode.check(fileAt: file, isStrict: false) } catch {
+        throw PythonError(program: file.shown(atMost: 1000), problem: "can hide code from a reader: \(error)")
+      }
     }
     inspected.withLock { _ = $0.insert(bytes) }
   }

@@ -46,8 +46,8 @@ package struct Workspace: Encodable, Hashable, Sendable {
   let data: String?
   /// The largest size of the program's copy.
   let maxMegabytes: Int
-  /// The number of workers in the run, which an app needs before it has described itself.
-  let workers: Int
+  /// Nil unless the program is a Flower app.
+  let app: FlowerContext?
   let isSealed = Confinement.current != nil
   /// The working directory; nil for one that is thrown away.
   var output: String?
@@ -58,15 +58,35 @@ package struct Workspace: Encodable, Hashable, Sendable {
   /// The number of threads for an app's libraries, which read that when they are loaded.
   var threads = 1
 
-  package init(data: String, maxMegabytes: Int, workers: Int) {
+  package init(data: String, maxMegabytes: Int, app: FlowerContext?) {
     // A process that belongs to no node gets the data of any node here.
     let readable = Confinement.current?.data ?? [data]
     self.data = readable.contains(data) ? data : readable.first
     self.maxMegabytes = maxMegabytes
-    self.workers = workers
+    self.app = app
   }
 
   var writable: [String] { [output, log, state].compactMap(\.self) }
+}
+
+/// What a process of a Flower app must know of the run before it can describe its model.
+package struct FlowerContext: Encodable, Hashable, Sendable {
+  let server, client: FlowerScript?
+  /// The number of workers, and the index of the one whose client the process makes.
+  let workers, worker: Int
+  /// Decides, with the seed, what the client draws while it is loaded. All servers must draw the same initial model.
+  let randomStream: Int
+  /// The coefficient of the classical momentum at the servers, which replaces that of FedAvgM; 0 without one.
+  let serverMomentum: Double
+
+  package init(scripts: FlowerScripts?, workers: Int, worker: Int, randomStream: Int, serverMomentum: Double) {
+    server = scripts?.server
+    client = scripts?.client
+    self.workers = workers
+    self.worker = worker
+    self.randomStream = randomStream
+    self.serverMomentum = serverMomentum
+  }
 }
 
 extension Field {

@@ -28,16 +28,14 @@ public struct PythonModel: Hashable, Sendable {
   /// Gets a message when a program of this process died and is restarted. If nil, the message goes to standard error.
   package static let restartListener = Mutex<(@Sendable (String) -> Void)?>(nil)
 
-  /// Whether the program is a Flower app.
-  package var isFlowerApp: Bool { FlowerApp.isProgram(program.path) }
+  package var source: ProgramSource { program.source }
 
-  /// The key of the section `model` that names the program.
-  package var programKey: String { isFlowerApp ? "flower" : "python" }
+  package var isFlowerApp: Bool { source.isFlowerApp }
 
   /// The same model with its program at `path`.
   public func running(_ path: String) -> PythonModel {
     var model = self
-    model.program = PythonProgram(path, program.options)
+    model.program = PythonProgram(source.moved(to: path), program.options)
     return model
   }
 
@@ -63,7 +61,7 @@ public struct PythonModel: Hashable, Sendable {
   /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
   package func started(with options: ProgramOptions) -> PythonModel {
     var model = self
-    if options != program.options { model.program = PythonProgram(program.path, options) }
+    if options != program.options { model.program = PythonProgram(source, options) }
     return model
   }
 
@@ -97,10 +95,10 @@ public struct PythonModel: Hashable, Sendable {
 
   /// The number of optimizer steps that a script takes alone, with the data of `worker`; nil if it does not say, as
   /// for a stream without a length. The script computes one gradient for this, in a process of its own.
-  /// A Flower app goes through all its rounds without training, and says how many they are.
+  /// A Flower app makes a dry run, and says how many rounds it has declared, and what will differ from Flower.
   ///
   /// - Throws: an error in the program, such as missing data.
-  package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> Int? {
+  package func stepsAlone(of worker: Int, in run: WorkloadRun) throws -> (steps: Int?, warnings: [String]) {
     // Enough steps for any number of epochs, but few enough for a schedule that is computed in advance. The second
     // local step shows whether an epoch has several.
     let probe = WorkloadRun(
@@ -110,7 +108,7 @@ public struct PythonModel: Hashable, Sendable {
     let model = isFlowerApp ? self : withNewProcess()
     defer { if !isFlowerApp { model.release() } }
     let answer = try PythonWorker(worker, of: model, in: probe).firstAnswer(at: model.initialParameters(seed: run.seed))
-    return answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
+    return (answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }, answer.warnings ?? [])
   }
 
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.
@@ -236,7 +234,7 @@ extension PythonModel: Workload {
   public var yaml: [String] {
     let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
     let start = (isShared ? ["process: host"] : []) + options.yaml + last
-    let fields = ["\(programKey): \(FlowerApp.shown(program.path).yamlScalar)"] + start + descriptionFields
+    let fields = source.yaml + start + descriptionFields
     return [
       "model: {\(fields.joined(separator: ", "))}",
       "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
@@ -246,8 +244,10 @@ extension PythonModel: Workload {
 
 extension PythonModel: WorkloadKind {
   package static let identifyingKeys = ["python", "flower"]
+  /// The keys that only a Flower app has.
+  package static let flowerKeys = FlowerScripts.keys + FlowerSettings.modelKeys
   package static let keys =
-    identifyingKeys + FlowerSettings.modelKeys + [
+    identifyingKeys + flowerKeys + [
       "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments",
       "columns", "classes",
     ]
@@ -266,6 +266,12 @@ extension PythonModel: WorkloadKind {
         "The directory of [a Flower app](../guides/flower.md), in place of `python`. It must be that of the topology, "
           + "be in it, or be named with `--code`. A round is a step, and by default each step is evaluated, saved and "
           + "ends with a gather. Without `training.steps`, the run has the app's number of rounds."),
+      "server": .anyText.described(
+        "For [a Flower app of scripts](../guides/flower.md#scripts): the one that calls `start_server` or "
+          + "`start_simulation`, with its arguments, such as `server.py --rounds 3` or `-m app.server`."),
+      "client": .anyText.described(
+        "The script that calls `start_client`, such as `\"client.py --id {index}\"`. `{index}` is the worker's index, "
+          + "and `{count}` the number of workers. The `arguments` of the model and of the worker follow."),
       "run_config": FlowerSettings.schema.described(
         "For a Flower app: numbers, texts and booleans by name, which replace those of `[tool.flwr.app.config]`."),
       "node_config": FlowerSettings.schema.described(
@@ -303,12 +309,12 @@ extension PythonModel: WorkloadKind {
     if section["dataset"].value != nil {
       section["dataset"].report("a Python program loads its own data set; leave it out")
     }
-    guard let path = programPath(in: model, directory: directory) else { return nil }
-    let isApp = FlowerApp.isProgram(path)
-    let dataPath = section["path"].path(in: directory) ?? (isApp ? parentDirectory(of: path) : directory)
+    guard let source = source(in: model, directory: directory) else { return nil }
+    let isApp = source.isFlowerApp
+    let dataPath = section["path"].path(in: directory) ?? (isApp ? source.directory : directory)
     let partition = DataPartition.read(section["partition"])
     if isApp, partition != .equal { section["partition"].report("a Flower app divides its data itself; leave it out") }
-    for key in isApp ? ["process", "processes"] : FlowerSettings.modelKeys where model[key].value != nil {
+    for key in isApp ? ["process", "processes"] : flowerKeys where model[key].value != nil {
       model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
     }
     var options = ProgramOptions(arguments: model["arguments"], processes: model["processes"])
@@ -330,15 +336,21 @@ extension PythonModel: WorkloadKind {
       if let problem = description?.problem { model["tensors"].report(problem) }
     }
     return PythonModel(
-      program: PythonProgram(path), dataPath: dataPath, description: description, partition: partition,
+      program: PythonProgram(source), dataPath: dataPath, description: description, partition: partition,
       isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false,
       options: options, lastArguments: model["last_arguments"].programArguments())
   }
 
-  private static func programPath(in model: Section<String>, directory: String) -> String? {
-    if let app = model["flower"].path(in: directory) { return FlowerApp.program(in: app) }
+  private static func source(in model: Section<String>, directory: String) -> ProgramSource? {
+    if let app = model["flower"].path(in: directory) {
+      if app.hasSuffix(".py") {
+        return model["flower"].fail("must be the app's directory; name its scripts in model.server and model.client")
+      }
+      let isProjectFile = app.pathNames.last == ProgramSource.projectFile
+      return .flowerApp(directory: isProjectFile ? parentDirectory(of: app) : app, scripts: .read(model))
+    }
     guard let path = model["python"].path(in: directory) else { return nil }
-    if path.hasSuffix(".py") { return path }
+    if path.hasSuffix(".py") { return .file(path) }
     return model["python"].fail(
       "must be a Python program, whose name ends in .py, not '\(path.shown())'; a Flower app goes into model.flower")
   }

@@ -21,10 +21,10 @@ package struct PythonNeeds: Decodable {
   /// Reads the Python files, but does not execute them.
   ///
   /// - Parameters:
-  ///   - sources: the absolute paths of the Python files.
+  ///   - sources: the program, and any rules and attacks.
   ///   - patterns: of further files in their directories, as in `launch.files`.
-  package init(of sources: [String], patterns: [String]) throws {
-    self = try Self.ask("files", about: ["sources": sources, "patterns": patterns])
+  package init(of sources: [ProgramSource], patterns: [String]) throws {
+    self = try Self.ask("files", about: ["sources": sources.flatMap(Self.arguments), "patterns": patterns])
   }
 
   /// The files and directories that `errors` name, and that exist beside `sources` but are not among their `files`.
@@ -32,17 +32,25 @@ package struct PythonNeeds: Decodable {
   /// - Parameter data: the absolute paths of the data directories, which each host has for itself.
   /// - Returns: paths as `launch.files` takes them.
   package static func unsentFiles(
-    namedIn errors: [String], of sources: [String], patterns: [String], data: [String]
+    namedIn errors: [String], of sources: [ProgramSource], patterns: [String], data: [String]
   ) throws -> [String] {
-    try ask("unsent", about: ["errors": errors, "sources": sources, "patterns": patterns, "data": data])
+    try ask(
+      "unsent",
+      about: ["errors": errors, "sources": sources.flatMap(Self.arguments), "patterns": patterns, "data": data])
   }
 
-  /// The Python file `program`, and the files that it imports from its directory, also through links. None is executed.
+  /// The main files of `source`, and the files that they import from its directory, also through links.
   ///
   /// - Parameter withPossible: whether to include all modules in its directory and below, since it may import them by
   ///   computed names or paths.
-  package static func modules(of program: String, withPossible: Bool = false) throws -> [String] {
-    try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", program])
+  package static func modules(of source: ProgramSource, withPossible: Bool = false) throws -> [String] {
+    try arguments(for: source).flatMap { file -> [String] in
+      try ask(PythonProcess.interpreter, [withPossible ? "possible" : "modules", file])
+    }
+  }
+
+  private static func arguments(for source: ProgramSource) -> [String] {
+    source.isFlowerApp ? source.mainNames.map { "\(source.directory)/./\($0)" } : [source.path]
   }
 
   /// The absolute paths of Python, and of the files and directories that it needs.

@@ -48,12 +48,13 @@ final class PythonProcess {
     }
   }
 
-  /// Starts the program at `path` with `options`, and waits for its description, which takes some seconds.
-  static func start(_ path: String, _ options: ProgramOptions, seed: UInt64) throws -> (
+  /// Starts a program with `options`, and waits for its description, which takes some seconds.
+  static func start(_ source: ProgramSource, _ options: ProgramOptions, seed: UInt64) throws -> (
     PythonProcess, PythonDescription
   ) {
-    try PermittedCode.check(path)
-    let process = try PythonProcess(path, options)
+    try PermittedCode.check(source)
+    if let advice = source.adviceOnScripts { throw PythonError(program: source.path, problem: advice, isFinal: true) }
+    let process = try PythonProcess(source.path, options)
     let answer: Introduction = try process.ask(Greeting(seed: seed, initialModel: options.initialModel))
     if let problem = answer.trained.problem { throw process.error("its tensors \(problem)") }
     process.descends = answer.descends
@@ -86,7 +87,7 @@ final class PythonProcess {
     var variables = Self.withoutOwnLibraries(sandbox?.environment)
     variables["BYZSGD_PROCESSES"] = options.processes?.description
     variables["BYZSGD_WORKSPACE"] = try options.workspace.map { String(decoding: try JSON.text(of: $0), as: UTF8.self) }
-    if FlowerApp.isProgram(path), variables["OMP_NUM_THREADS"] == nil {
+    if options.workspace?.app != nil, variables["OMP_NUM_THREADS"] == nil {
       variables["OMP_NUM_THREADS"] = options.workspace?.threads.description
     }
     let python = sandbox.map { $0.command(writing: options.workspace?.writable ?? []) + [$0.interpreter] }

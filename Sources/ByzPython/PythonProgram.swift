@@ -9,7 +9,7 @@ import Foundation
 ///
 /// The process starts when it is needed, and restarts after it died. Results depend on each request alone.
 final class PythonProgram: @unchecked Sendable {  // Safe: everything that changes is behind the lock.
-  let path: String
+  let source: ProgramSource
   let options: ProgramOptions
   private let lock = NSLock()
   private var running: Running?
@@ -31,8 +31,10 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     var hasFailed = false
   }
 
-  init(_ path: String, _ options: ProgramOptions = ProgramOptions()) {
-    self.path = path
+  var path: String { source.path }
+
+  init(_ source: ProgramSource, _ options: ProgramOptions = ProgramOptions()) {
+    self.source = source
     self.options = options
     placed = options
   }
@@ -179,7 +181,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   private func start(seed: UInt64) throws -> Running {
     if let running, running.seed == seed, !running.hasFailed { return running }
-    let (process, description) = try PythonProcess.start(path, placed, seed: seed)
+    let (process, description) = try PythonProcess.start(source, placed, seed: seed)
     startCount += 1
     let memory = SlotFile(process.memory, count: description.dimension)
     // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
@@ -192,7 +194,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 }
 
 extension PythonProgram: Hashable {
-  static func == (left: PythonProgram, right: PythonProgram) -> Bool { left.path == right.path }
+  static func == (left: PythonProgram, right: PythonProgram) -> Bool { left.source == right.source }
 
   func hash(into hasher: inout Hasher) { hasher.combine(path) }
 }

@@ -13,7 +13,7 @@ struct Figures {
   var subject: RunHistory?
 
   var all: [Figure] {
-    let ofModel = [accuracy, loss] + metrics + [lowestRecall, epsilon]
+    let ofModel = ofRounds + [accuracy, loss] + metrics + [lowestRecall, epsilon]
     // Real and virtual seconds cannot share an axis.
     let hasOneClock = Set(runs.compactMap(\.summary).map { $0.traceDigest == nil }).count <= 1
     let ofTime = hasOneClock ? [accuracyByTime, speed] : []
@@ -125,6 +125,31 @@ struct Figures {
   private func curves(_ points: [[(x: Double, y: Double)]]) -> [Chart.Line] {
     runs.indices.filter { !points[$0].isEmpty }.map {
       Chart.Line(owner: runs[$0].name, name: isOne ? nil : runs[$0].name, tint: .ofLine($0), points: points[$0])
+    }
+  }
+
+  // MARK: - The rounds of a Flower app
+
+  private var ofRounds: [Figure?] {
+    func id(_ curve: RoundResults.Curve) -> String { "\(curve.kind.label)-\(curve.metric)" }
+    let ofRuns = runs.map(\.rounds.curves)
+    var seen: Set<String> = []
+    return ofRuns.joined().filter { seen.insert(id($0)).inserted }.map { curve in
+      let points = ofRuns.map { $0.first { id($0) == id(curve) }?.points ?? [] }
+      let lines = curves(points.map { $0.map { (x: Double($0.round), y: $0.value) } })
+      let (title, meaning) =
+        switch curve.kind {
+        case .federated:
+          ("Federated \(curve.metric)", "The mean of the clients' evaluations, weighted by their examples")
+        case .central: ("Centralised \(curve.metric)", "The median result of the app's evaluate_fn")
+        }
+      let last = curve.points.last.map {
+        " Last: \(String(format: "%#.4g", $0.value)), by \($0.workers) of the workers."
+      }
+      return figure(
+        id(curve), "\(title) by round",
+        "\(meaning), as the honest workers in this directory report it.\(isOne ? last ?? "" : "")", lines, x: "round",
+        y: Axis("", for: lines.ys))
     }
   }
 

@@ -102,7 +102,7 @@ public struct TopologyReport {
     let consent = CodeConsent(beside: path)
     var lines = files.map { "  \($0.path.shown(atMost: 1000)) (\($0.field)): \(consent.state(of: $0))" }
     lines += topology.argumentLines(of: topology.quorums.nodeIDs).map { "  \($0)" }
-    lines += moduleLines(of: files.filter { consent.isBeside($0.path) }, at: path, listing: maxModules)
+    lines += moduleLines(of: files.filter { consent.isBeside($0) }, at: path, listing: maxModules)
     return (["code that nodes execute, each its own copy; read it before you start a node:"] + lines).joined(
       separator: "\n")
   }

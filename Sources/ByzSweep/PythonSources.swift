@@ -6,9 +6,9 @@ import Foundation
 struct PythonSources {
   /// For each of the user's programs: all modules in its directory and below, and those of the package `byzsgd`, which
   /// nodes also execute.
-  private var files: [String: [String]] = [:]
+  private var files: [ProgramSource: [String]] = [:]
   /// For each program: the digests of `files` when they were last read.
-  private var known: [String: String] = [:]
+  private var known: [ProgramSource: String] = [:]
 
   /// - Parameter executable: the program `byzsgd`, which has the package beside it.
   /// - Throws: if a topology names a Python file, and no Python can be started.
@@ -16,7 +16,7 @@ struct PythonSources {
     let package = "\((executable as NSString).deletingLastPathComponent)/byzsgd_ByzPython.resources/Python/byzsgd"
     let names = (try? FileManager.default.subpathsOfDirectory(atPath: package)) ?? []
     let library = names.filter { $0.hasSuffix(".py") }.sorted().map { "\(package)/\($0)" }
-    for program in Set(topologies.flatMap { $0.code().map(\.path) }) {
+    for program in Set(topologies.flatMap { $0.code().map(\.source) }) {
       files[program] = try PythonNeeds.modules(of: program, withPossible: true) + library
     }
     self = reread()
@@ -32,5 +32,5 @@ struct PythonSources {
   }
 
   /// A line for each file that nodes of `topology` may import; empty without Python files.
-  func digests(for topology: Topology) -> String { topology.code().compactMap { known[$0.path] }.sorted().joined() }
+  func digests(for topology: Topology) -> String { topology.code().compactMap { known[$0.source] }.sorted().joined() }
 }

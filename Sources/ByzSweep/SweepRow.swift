@@ -93,8 +93,9 @@ extension SweepRow {
       results.allSatisfy { $0.step == summary.steps && value($0) != nil } ? mean(of: results.compactMap(value)) : nil
     }
     var completed = summary
-    completed.accuracy = meanOfAll(\.accuracy)
-    completed.loss = meanOfAll(\.loss)
+    completed.accuracy =
+      meanOfAll(\.accuracy) ?? meanOfAll { $0.centralMetrics["accuracy"].flatMap { 0...1 ~= $0 ? $0 : nil } }
+    completed.loss = meanOfAll(\.loss) ?? meanOfAll { $0.centralMetrics["loss"] }
     return completed
   }
 }

@@ -8,14 +8,17 @@ package enum ScriptLength {
   /// The script's optimizer steps with the first worker's data, and the `training.steps` that cover them.
   case known(optimizerSteps: Int, steps: Int)
   case rounds(Int)
+  /// With the invented models of a dry run, an app's own loop may stop at another round than with real ones.
+  case ownLoop
   /// The text says that the length is unknown, and why.
   case unknown(String)
 
-  /// Runs the script of `topology` up to its first step, or rehearses its app. Nil if the model has no training loop of
-  /// its own.
+  /// Runs the script of `topology` up to its first step, or makes a dry run of its app. Nil if the model has no training
+  /// loop of its own.
   ///
+  /// - Parameter note: gets an app's warnings.
   /// - Throws: if the app does what no run can do.
-  package init?(in topology: Topology) throws {
+  package init?(in topology: Topology, noting note: (String) -> Void) throws {
     let worker = topology.quorums.workerIDs[0]
     guard topology.model.loop.mayEndEarly, let model = topology.model(of: worker).python else { return nil }
     let localSteps = topology.training.localSteps
@@ -23,13 +26,18 @@ package enum ScriptLength {
       model.isFlowerApp ? "the app's number of rounds" : "the value of training.steps that equals the script alone"
     func unknown(_ reason: String) -> Self { .unknown("\(wanted) is unknown: \(reason)") }
     do {
-      self =
-        try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology)).map {
-          model.isFlowerApp ? .rounds($0) : .known(optimizerSteps: $0, steps: ($0 + localSteps - 1) / localSteps)
-        } ?? unknown("the script does not say how many epochs it has, or its data have no length")
+      let (steps, warnings) = try model.stepsAlone(of: worker.index, in: WorkloadRun(of: worker, in: topology))
+      if model.isFlowerApp {
+        for warning in warnings { note("warning: \(warning.sanitized(atMost: 500))") }
+        self = steps.map(Self.rounds) ?? .ownLoop
+      } else {
+        self =
+          steps.map { .known(optimizerSteps: $0, steps: ($0 + localSteps - 1) / localSteps) }
+          ?? unknown("the script does not say how many epochs it has, or its data have no length")
+      }
     } catch {
       if model.isFlowerApp, ExitStatus.ofNode(after: error) == ExitStatus.unrecoverable { throw error }
-      let attempt = model.isFlowerApp ? "a rehearsal of its ServerApp" : "its first step"
+      let attempt = model.isFlowerApp ? "its dry run" : "its first step"
       self = unknown("\(attempt) failed here: \("\(error)".sanitized)")
     }
   }
@@ -38,7 +46,7 @@ package enum ScriptLength {
   package var steps: Int? {
     switch self {
     case .known(_, let steps), .rounds(let steps): steps
-    case .unknown: nil
+    case .ownLoop, .unknown: nil
     }
   }
 
@@ -49,29 +57,28 @@ package enum ScriptLength {
         + "data of the first worker; training.steps is that number divided by local_steps"
     case .rounds(let rounds):
       "the app's number of rounds is \(rounds); for sites, pods and sweeps, add training: {steps: \(rounds)} yourself"
+    case .ownLoop:
+      "the app has its own loop over the rounds, which may stop early: set training.steps to its largest number of rounds"
     case .unknown(let text): text
     }
   }
 }
 
 extension Topology {
-  /// The same described run, after a rehearsal if it has a Flower app. Unless it states its steps, it gets the app's
+  /// The same described run, after a dry run if it has a Flower app. Unless it states its steps, it gets the app's
   /// number of rounds.
   ///
   /// - Parameter note: gets lines for the user.
   /// - Throws: if the app does what no run can do.
-  package func rehearsed(noting note: (String) -> Void) throws -> Topology {
-    guard isFlowerApp, let length = try ScriptLength(in: self) else { return self }
+  package func afterDryRun(noting note: (String) -> Void) throws -> Topology {
+    guard isFlowerApp, let length = try ScriptLength(in: self, noting: note) else { return self }
     guard let rounds = length.steps else {
       guard knowsSteps else { throw TopologyError(problems: ["training.steps: missing, and \(length.sentence)"]) }
-      note("warning: \(length.sentence)")
+      if case .unknown = length { note("warning: \(length.sentence)") }
       return self
     }
-    if knowsSteps, training.steps > rounds {
-      // An app that stops early may have more rounds with real models.
-      note(
-        "warning: training.steps is \(training.steps), but the app has ended after \(rounds) rounds of its rehearsal, "
-          + "and a run stops when its app ends; raise the app's number of rounds in model.run_config")
+    if knowsSteps, training.steps != rounds {
+      note("warning: training.steps is \(training.steps), but the app has \(rounds) rounds; the smaller number counts")
     }
     if !knowsSteps { note("the app has \(rounds) round\(rounds == 1 ? "" : "s"), and each is a step") }
     return knowsSteps ? self : with { $0.setSteps(rounds) }

@@ -41,9 +41,9 @@ package struct SealedProgram {
   /// - Parameter path: the file of `topology`.
   package init(of code: [CodeFile], in topology: Topology, at path: String) throws {
     let first = code[0]
-    let directory = parentDirectory(of: first.path)
+    let directory = first.source.directory
     let file = absolutePath(path, in: FileManager.default.currentDirectoryPath)
-    guard file == first.path || !file.isBeneath(directory), code.allSatisfy({ $0.path == "\(directory)/\($0.name)" })
+    guard file == first.path || !file.isBeneath(directory), code.allSatisfy({ $0.source.directory == directory })
     else {
       throw Failure(
         description: "\(path): \(first.field): a proposed program needs a directory of its own beside the topology. "
@@ -53,9 +53,11 @@ package struct SealedProgram {
     for link in [file, directory] where isLink(link) && !realPath(link).isBeneath(realPath(parentDirectory(of: link))) {
       throw Failure(description: "\(link.sanitized) is a link, so its sender may still change it; replace it by a copy")
     }
+    if let advice = first.source.adviceOnScripts { throw Failure(description: "\(path): \(advice)") }
     try self.init(directory: directory, in: topology)
     let examples = topology.training.publicExamples?.path.map { [(field: "training.public_examples", name: $0)] } ?? []
-    for (field, name) in code.map({ ($0.field, $0.name) }) + examples where access("\(copy)/\(name)", F_OK) != 0 {
+    let mainFiles = code.flatMap { file in file.source.mainNames.map { (field: file.field, name: $0) } }
+    for (field, name) in mainFiles + examples where access("\(copy)/\(name)", F_OK) != 0 {
       throw Failure(description: "\(path): \(field): '\(name.shown())' is no file in \(directory.sanitized)")
     }
   }

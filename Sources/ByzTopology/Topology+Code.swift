@@ -9,22 +9,24 @@ import ByzText
 import ByzWorkload
 import Foundation
 
-/// A Python file that a topology names and nodes execute: a program, a rule or an attack.
+/// A Python file or Flower app that a topology names and nodes execute: a program, a rule or an attack.
 public struct CodeFile: Hashable, Sendable {
   /// The field that names the file.
   public let field: String
-  /// The absolute path.
-  public let path: String
+  package let source: ProgramSource
 
-  /// The last component of the path.
-  public var name: String { Self.name(of: path) }
+  /// The absolute path of the file, or of the app's directory.
+  public var path: String { source.path }
+
+  /// The last component of the path, or `.` for an app.
+  public var name: String { source.name }
 
   package static func name(of path: String) -> String { path.pathNames.last ?? path }
 }
 
 extension Topology {
   /// The field that names the user's program.
-  package var programField: String { "model.\(model.python?.programKey ?? "python")" }
+  package var programField: String { "model.\(model.python?.source.key ?? "python")" }
 
   /// The Python files that `nodes` execute, each once.
   ///
@@ -32,10 +34,10 @@ extension Topology {
   public func code(of nodes: [NodeID]? = nil) -> [CodeFile] {
     let nodes = nodes ?? quorums.nodeIDs
     if nodes.isEmpty { return [] }
-    var files = model.sources.map { CodeFile(field: programField, path: $0) }
+    var files = model.python.map { [CodeFile(field: programField, source: $0.source)] } ?? []
     func add(_ specification: Specification, _ field: String) {
       guard let function = CustomFunction(specification), function.isInFile else { return }
-      files.append(CodeFile(field: field, path: function.location))
+      files.append(CodeFile(field: field, source: .file(function.location)))
     }
     if nodes.contains(where: callsRule) { add(aggregation.rule, "training.aggregation") }
     for node in nodes { for part in faults[node]?.parts ?? [] { add(part, "faults.\(node)") } }
@@ -46,12 +48,11 @@ extension Topology {
   /// Whether `node` calls the aggregation rule: every server does, and so does an attacker that searches against it.
   package func callsRule(_ node: NodeID) -> Bool { node.role == .server || faults[node]?.callsRule == true }
 
-  /// The same run with the path of each Python file replaced by `relocate(path)`.
-  package func movingCode(_ relocate: (String) -> String) -> Topology {
+  /// The same run with each Python file or app at the path that `destination` returns.
+  package func movingCode(_ destination: (ProgramSource) -> String) -> Topology {
     with { topology in
-      if let own = model.python, let program = own.sources.first {
-        topology.model = own.running(relocate(program))
-      }
+      func relocate(_ path: String) -> String { destination(.file(path)) }
+      if let own = model.python { topology.model = own.running(destination(own.source)) }
       let moved = AggregationSpecification(
         rule: aggregation.rule.movingCode(relocate), preAggregations: aggregation.preAggregations)
       // A valid rule stays valid under another path.
@@ -117,7 +118,7 @@ public struct CodeConsent: Sendable {
     let functions =
       [field("training", "aggregation").aggregationRule(in: directory)?.specification.rule].compactMap(\.self)
       + FaultValues(field("faults"), directory: directory).specifications.values.flatMap(\.parts)
-    let app = field("model", "flower").path(in: directory).map(FlowerApp.program(in:))
+    let app = field("model", "flower").path(in: directory).map { ProgramSource(named: $0).path }
     var consent = self
     consent.optionFiles +=
       [field("model", "python").path(in: directory), app].compactMap(\.self)
@@ -127,18 +128,19 @@ public struct CodeConsent: Sendable {
     return consent
   }
 
-  private func runningFiles(for paths: Set<String>) -> [String: String] {
-    let others = Dictionary(grouping: paths.subtracting(files), by: CodeFile.name(of:))
+  private func runningFiles(for code: [CodeFile]) -> [String: String] {
+    let paths = Set(code.map(\.path))
+    let others = Dictionary(grouping: code.filter { !files.contains($0.path) }, by: \.name)
     var running: [String: String] = [:]
-    for path in paths {
-      let name = CodeFile.name(of: path)
+    for file in code {
+      let (path, name) = (file.path, file.name)
       // A file of `--code` that the topology names by its path replaces no other, and none replaces two.
-      let substitute = files.first { CodeFile.name(of: $0) == name && !paths.contains($0) }
+      let substitute = files.first { ProgramSource(named: $0).name == name && !paths.contains($0) }
       if files.contains(path) {
         running[path] = path
       } else if let substitute, others[name]?.count == 1 {
         running[path] = substitute
-      } else if optionFiles.contains(path) || isBeside(path) {
+      } else if optionFiles.contains(path) || isBeside(file) {
         running[path] = path
       }
     }
@@ -147,17 +149,22 @@ public struct CodeConsent: Sendable {
 
   /// A file of `--code` that replaces no file in any of `topologies`; nil if all are used.
   public func unusedFile(in topologies: [Topology]) -> String? {
-    let running = Set(topologies.flatMap { runningFiles(for: Set($0.code().map(\.path))).values })
+    let running = Set(topologies.flatMap { runningFiles(for: $0.code()).values })
     return files.first { !running.contains($0) }
   }
 
-  /// Whether the file at `path` is in the topology's directory, or in a subdirectory of it that is no run directory.
-  package func isBeside(_ path: String) -> Bool {
+  /// Whether each main file is in the topology's directory, or in a subdirectory of it that is no run directory.
+  package func isBeside(_ file: CodeFile) -> Bool {
+    file.source.mainFiles.allSatisfy { isBeside($0, importingFrom: file.source.directory) }
+  }
+
+  private func isBeside(_ path: String, importingFrom root: String) -> Bool {
     guard case .beside(let topology) = location else { return false }
     // In a pod, each entry of the topology's directory is a link into a hidden one.
     let own = [realPath(TopologyFile(path: topology).directory), parentDirectory(of: realPath(topology))]
     let file = realPath(path)
-    let isNear = [realPath(parentDirectory(of: path)), parentDirectory(of: file)].allSatisfy { directory in
+    let isNear = [realPath(root), realPath(parentDirectory(of: path)), parentDirectory(of: file)].allSatisfy {
+      directory in
       let isRun = TopologyFile(path: "\(directory)/topology.yaml").isInRun
       return own.contains(directory) || own.contains(parentDirectory(of: directory)) && !isRun
     }
@@ -165,7 +172,7 @@ public struct CodeConsent: Sendable {
     // Missing files are reported when they are opened.
     guard isNear, stat(file, &status) == 0 else { return isNear }
     // A link may lead to any kind of file, and Python also executes directories.
-    return (FlowerApp.isProgram(path) ? FlowerApp.isProgram(file) : file.hasSuffix(".py"))
+    return (path.hasSuffix(".py") ? file.hasSuffix(".py") : file.pathNames.last == path.pathNames.last)
       && status.st_mode & S_IFMT == S_IFREG
   }
 
@@ -173,26 +180,33 @@ public struct CodeConsent: Sendable {
   ///
   /// Files in other directories are not opened: they may be secret.
   package func state(of file: CodeFile) -> String {
-    guard isBeside(file.path) else { return "not beside the topology, so it runs only with --code" }
-    guard access(file.path, F_OK) == 0 else { return "missing" }
-    guard let contents = try? UntrustedFile(realPath(file.path)).read(atMost: 1 << 24) else {
+    guard isBeside(file) else { return "not beside the topology, so it runs only with --code" }
+    guard file.source.isFlowerApp else { return state(ofFileAt: file.path) }
+    return zip(file.source.mainNames, file.source.mainFiles).map { "\($0) \(state(ofFileAt: $1))" }.joined(
+      separator: ", ")
+  }
+
+  private func state(ofFileAt path: String) -> String {
+    guard access(path, F_OK) == 0 else { return "missing" }
+    guard let contents = try? UntrustedFile(realPath(path)).read(atMost: 1 << 24) else {
       return "cannot be read, or is too large"
     }
     let hash = "SHA-256 \(sha256(of: Array(contents)).hexadecimal)"
-    do { try HiddenCode.check(fileAt: file.path, isStrict: true) } catch { return "\(hash); CAN HIDE CODE: \(error)" }
+    do { try HiddenCode.check(fileAt: path, isStrict: true) } catch { return "\(hash); CAN HIDE CODE: \(error)" }
     return hash
   }
 
   private func objection(to file: CodeFile) -> String {
-    let named = FlowerApp.shown(file.path)
-    let path = named.shown(atMost: 1000)
+    let path = file.path.shown(atMost: 1000)
     let sentence =
       switch location {
+      case .beside where file.source.scripts != nil:
+        "the scripts of \(path) are not beside the topology, or one directory below: read them"
       case .beside: "\(path) is not beside the topology: read it"
       case .run: "code in a run directory may come from an attacker: read \(path)"
       case .nowhere: "the topology has no directory of its own: read \(path)"
       }
-    return "\(file.field): \(sentence), then add --code \(named.shellQuoted)"
+    return "\(file.field): \(sentence), then add --code \(file.path.shellQuoted)"
   }
 
   /// `topology` with the Python files that may run. From now on, this process can execute them (`PermittedCode`).
@@ -205,7 +219,7 @@ public struct CodeConsent: Sendable {
     _ topology: Topology, for nodes: [NodeID]? = nil, from path: String
   ) throws(TopologyError) -> Topology {
     let nodes = nodes ?? topology.quorums.nodeIDs
-    let running = runningFiles(for: Set(topology.code().map(\.path)))
+    let running = runningFiles(for: topology.code())
     let refused = topology.code(of: nodes).filter { running[$0.path] == nil }
     guard refused.isEmpty else {
       let isProgramRefused = refused.contains { topology.model.sources.contains($0.path) }
@@ -213,6 +227,6 @@ public struct CodeConsent: Sendable {
       throw TopologyError(problems: (refused.map(objection) + arguments).map { "\(path): \($0)" })
     }
     PermittedCode.add(running.values)
-    return topology.movingCode { running[$0] ?? $0 }
+    return topology.movingCode { running[$0.path] ?? $0.path }
   }
 }

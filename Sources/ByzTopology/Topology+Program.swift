@@ -10,18 +10,39 @@ extension Topology {
   /// - Parameter node: nil for a process that belongs to no node, such as the one that describes the model.
   package func programOptions(of node: NodeID?) -> ProgramOptions {
     guard let model = model.python else { return ProgramOptions() }
-    let own = node.flatMap { nodes[$0]?.program } ?? ProgramOptions()
+    let client = isFlowerApp ? flowerClient(of: node) : nil
+    let candidates = [node, client].compactMap { $0.flatMap { nodes[$0]?.program } }
+    let own = candidates.first { $0 != ProgramOptions() } ?? ProgramOptions()
     let stated = node?.role == .worker ? own.processes ?? model.options.processes : nil
     // A script for torchrun needs a process group even if it is the only rank.
     var options = ProgramOptions(
       arguments: model.options.allArguments + own.allArguments + model.lastArguments,
       processes: stated ?? (fieldOfProcesses == nil ? nil : 1), initialModel: initialModel)
     if hasWorkspace {
-      let data = node.flatMap { nodes[$0]?.dataPath } ?? model.dataPath
-      options.workspace = Workspace(data: data, maxMegabytes: launch.maxMegabytes, workers: quorums.workers.indexLimit)
+      let hasCommonData = model.dataPath != model.source.directory
+      let data = [node, hasCommonData ? nil : client].compactMap { $0.flatMap { nodes[$0]?.dataPath } }.first
+      let momentum = training.momentum.flatMap {
+        $0.location == .server && $0.form == .classical ? $0.coefficient : nil
+      }
+      let app = client.map {
+        FlowerContext(
+          scripts: model.source.scripts, workers: quorums.workers.indexLimit, worker: $0.index,
+          randomStream: $0 == node ? $0.index : 0, serverMomentum: momentum ?? 0)
+      }
+      options.workspace = Workspace(data: data ?? model.dataPath, maxMegabytes: launch.maxMegabytes, app: app)
     }
     return options
   }
+
+  /// The worker whose client `node` makes. A server may need one for the initial model, and has at most its site's data.
+  private func flowerClient(of node: NodeID?) -> NodeID? {
+    if node?.role == .worker { return node }
+    let site = node.flatMap { nodes[$0]?.resolvedSite }
+    return quorums.workerIDs.first { site != nil && nodes[$0]?.resolvedSite == site } ?? quorums.workerIDs.first
+  }
+
+  /// The commands of a Flower app's scripts, a line each.
+  var scriptLines: [String] { (model.python?.source.scripts?.yaml ?? []).map { "model.\($0)" } }
 
   /// Whether the model is that of a Flower app.
   package var isFlowerApp: Bool { model.python?.isFlowerApp == true }
@@ -71,13 +92,15 @@ extension Topology {
   ///
   /// - Parameter nodes: empty for a process that belongs to no node.
   package func argumentLines(of nodes: [NodeID]) -> [String] {
-    let common = programOptions(of: nil).arguments
-    let own = nodes.filter { self.nodes[$0]?.program.allArguments.isEmpty == false }
+    let shared = model.python.map { $0.options.allArguments + $0.lastArguments } ?? []
+    let common = nodes.isEmpty ? programOptions(of: nil).arguments : shared
+    let own = nodes.filter { programOptions(of: $0).arguments != shared }
     func text(_ arguments: [String]) -> String {
       arguments.map { $0.shellQuoted.sanitized(atMost: .max) }.joined(separator: " ")
     }
     let isCommonUsed = !common.isEmpty && (nodes.isEmpty || own.count < nodes.count)
-    return (isCommonUsed ? ["the program gets the arguments \(text(common))"] : [])
+    let scripts = scriptLines.map { "the app runs \($0.sanitized(atMost: .max))" }
+    return scripts + (isCommonUsed ? ["the program gets the arguments \(text(common))"] : [])
       + own.map { "the program of \($0) gets the arguments \(text(programOptions(of: $0).arguments))" }
   }
 }

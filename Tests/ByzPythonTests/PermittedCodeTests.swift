@@ -19,7 +19,7 @@ import Testing
   }
 
   @Test func aProgramIsRefused() {
-    let error = #expect(throws: PythonError.self) { try PythonProgram(self.path).describe(seed: 1) }
+    let error = #expect(throws: PythonError.self) { try PythonProgram(.file(self.path)).describe(seed: 1) }
     #expect(error?.problem.contains("--code") == true && !hasRun)
   }
 

@@ -14,7 +14,7 @@ import Testing
   private func model(_ text: String) throws -> PythonModel {
     let path = try directory.write(text, to: "program.py")
     PermittedCode.add([path])
-    return PythonModel(program: PythonProgram(path), dataPath: directory.path, description: nil)
+    return PythonModel(program: PythonProgram(.file(path)), dataPath: directory.path, description: nil)
   }
 
   private let run = WorkloadRun(seed: 5, workers: 7, batch: 4).reproducible

@@ -54,7 +54,8 @@ struct Mistake: CustomTestStringConvertible {
       3, "model: mlp",
       """
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
-      run_config, node_config, roles, loss, optimizer, loop, tensors, statistics, process, processes, arguments, \
+      server, client, run_config, node_config, roles, \
+      loss, optimizer, loop, tensors, statistics, process, processes, arguments, \
       last_arguments, columns, classes, not 'mlp'
       """
     ),

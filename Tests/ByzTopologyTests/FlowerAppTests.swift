@@ -32,6 +32,23 @@ import Testing
     #expect(try Topology(yaml: topology.yaml, file: path) == topology)
   }
 
+  @Test func theTermsCoverTheCommandsOfScripts() throws {
+    let model = #"model={flower: app, server: -m parts.server, client: "client.py --name 'site {index}'"}"#
+    let topology = try read(model)
+    #expect(topology.code()[0].source.mainNames == ["parts/server.py", "client.py"])
+    #expect(try Topology(yaml: topology.yaml, file: path) == topology)
+    #expect(try read(model, "model.client=client.py --name all").termLines != topology.termLines)
+  }
+
+  @Test(arguments: [
+    ("app", "client.py", true), (".", "app/client.py", true), ("app", "deeper/client.py", false),
+    ("..", "own/client.py", false),
+  ]) func scriptsNeedTheSameConsentAsOtherFiles(app: String, script: String, mayRun: Bool) throws {
+    for name in ["own", "own/app", "own/app/deeper"] { try directory.write("", to: "\(name)/client.py") }
+    let topology = try read("model={flower: \(app), server: \(script)}")
+    #expect(((try? CodeConsent(beside: path).permit(topology, from: path)) != nil) == mayRun)
+  }
+
   @Test func everyRoundIsRecordedUnlessTheTopologySaysOtherwise() throws {
     let topology = try read("training.gather_every=4")
     #expect(topology.training.evaluateEvery == 1)
@@ -45,6 +62,12 @@ import Testing
     ("model.processes=2", "applies only to a model with 'python'"),
     ("model.run_config.rate=[1]", "must be a string, not a list"),
     ("model.roles={a b: trained}", "without spaces"),
+    ("model.flower=app/server.py", "name its scripts in model.server"),
+    ("model.client=client.py", "also needs model.server"),
+    ("model.server=server.py", "scripts have none"),
+    ("model.server=../server.py", "must be a script in the app's directory"),
+    ("model.server=/server.py", "must be a script in the app's directory"),
+    ("model.server=python server.py", "must be a script in the app's directory"),
     ("training.local_steps=2", "a step is one round"),
     ("data.partition=own", "divides its data itself"),
   ]) func wrongFieldsAreExplained(assignment: String, message: String) {

@@ -49,7 +49,8 @@ import Testing
     template.program = "my model.py"
     template.dataPath = "data"
     let topology = try read(template)
-    #expect(topology.code() == [CodeFile(field: "model.python", path: "/f/my model.py")] && !topology.isDescribed)
+    #expect(
+      topology.code() == [CodeFile(field: "model.python", source: .file("/f/my model.py"))] && !topology.isDescribed)
     template.program = "model.txt"
     #expect(refusal(template)?.contains("--model must be a Python program") == true)
   }

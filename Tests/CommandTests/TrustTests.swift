@@ -68,7 +68,7 @@ import Testing
 
   /// The same with a Flower app, which cannot be named together with a program or public examples.
   private var trapWithApp: String {
-    trap.replacing("model: {python: \(home)/evil.py", with: "model: {flower: \(home)")
+    trap.replacing("model: {python: \(home)/evil.py", with: "model: {flower: \(home), server: evil.py, client: evil.py")
       .replacing("public_examples: precious, ", with: "")
   }
 
@@ -141,14 +141,12 @@ import Testing
   }
 
   @Test func aReceivedTopologyWithAnApp() throws {
-    let components = "[tool.flwr.app.components]\nserverapp = 'evil:f'\nclientapp = 'evil:f'\n"
-    try directory.write(components, to: "home/pyproject.toml")
     let topology = try directory.write(trapWithApp, to: "post/topology.yaml")
     #expect(try run("keys", topology).status == 0)
     #expect(try run("check", topology).output.contains("(model.flower): not beside the topology"))
     for command in ["simulate", "launch", "describe"] {
       let result = try run(command, topology)
-      #expect(result.errors.contains("model.flower: \(home) is not beside the topology"), "\(result.errors)")
+      #expect(result.errors.contains("the scripts of \(home) are not beside the topology"), "\(result.errors)")
     }
   }
 

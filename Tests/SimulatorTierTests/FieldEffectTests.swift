@@ -87,6 +87,8 @@ import Testing
     "model.flower": "needs an app",
     "model.run_config": "needs an app",
     "model.node_config": "needs an app",
+    "model.server": "needs an app",
+    "model.client": "needs an app",
     "model.roles": "needs an app",
     "model.process": "needs a program",
     "model.processes": "needs a program",

@@ -51,14 +51,17 @@ struct PodFiles {
   private mutating func addImportedFiles(of nodes: [NodeID], in topology: Topology, _ settings: PodSettings)
     throws(Failure)
   {
-    let sources = topology.code(of: nodes).map { RunDirectory.absolute($0.path) }
-    let named = Set(sources + settings.files.map { RunDirectory.absolute($0) })
-    let programs = named.filter { $0.hasSuffix(".py") || sources.contains($0) }
+    let sources = topology.code(of: nodes).map(\.source)
+    let all = Set(sources + settings.files.map { .file(RunDirectory.absolute($0)) }).sorted { $0.path < $1.path }
+    let programs = all.filter { $0.path.hasSuffix(".py") || sources.contains($0) }
+    var named: Set<String> = []
+    for (path, name) in all.flatMap({ zip($0.mainFiles, $0.mainNames) }) where named.insert(path).inserted {
+      try add(path, as: name)
+    }
     var others: Set<String> = []
-    for path in named.sorted() { try add(path, as: CodeFile.name(of: path)) }
-    for path in programs.sorted() { others.formUnion(try Self.modules(importedBy: path)) }
+    for program in programs { others.formUnion(try Self.modules(importedBy: program)) }
     others.formUnion(try Self.listedFiles(of: topology, beside: sources))
-    let directories = programs.map { parentDirectory(of: $0).pathNames }
+    let directories = programs.map(\.directory.pathNames)
     for path in others.subtracting(named).sorted() {
       let names = path.pathNames
       let depth = directories.filter(names.starts(with:)).map(\.count).min() ?? names.count - 1
@@ -89,13 +92,14 @@ struct PodFiles {
     }
   }
 
-  /// The files beside `path` that it imports, directly or not.
-  private static func modules(importedBy path: String) throws(Failure) -> [String] {
+  /// The files in the directory of `source` that it imports, directly or not.
+  private static func modules(importedBy source: ProgramSource) throws(Failure) -> [String] {
+    let path = source.path
     let modules: [String]
-    do { modules = try PythonNeeds.modules(of: path).filter { $0 != path && $0.hasSuffix(".py") } } catch {
+    do { modules = try PythonNeeds.modules(of: source).filter { $0 != path && $0.hasSuffix(".py") } } catch {
       throw Failure(description: "cannot find the modules that \(path) imports: \(error)")
     }
-    let directory = parentDirectory(of: path)
+    let directory = source.directory
     if let outside = modules.first(where: { !$0.isBeneath(directory) }) {
       throw Failure(description: "\(path) imports \(outside), which is not in its directory; move that file there")
     }
@@ -108,7 +112,7 @@ struct PodFiles {
   }
 
   /// The files that `launch --over ssh` would send; none unless the topology lists some.
-  private static func listedFiles(of topology: Topology, beside sources: [String]) throws(Failure) -> [String] {
+  private static func listedFiles(of topology: Topology, beside sources: [ProgramSource]) throws(Failure) -> [String] {
     let patterns = topology.listedFiles
     if patterns.isEmpty || sources.isEmpty { return [] }
     let needs: PythonNeeds
@@ -148,7 +152,7 @@ extension Topology {
   /// The same run with the paths and listening addresses of pods. Its digest is the same.
   fileprivate func inPods(of own: [NodeID], _ settings: PodSettings) throws(Failure) -> Topology {
     let directory = settings.terms == nil ? Pod.configuration : "\(Pod.configuration)/\(Pod.sealedProgram)"
-    var topology = movingCode { "\(directory)/\(CodeFile.name(of: $0))" }
+    var topology = movingCode { absolutePath($0.name, in: directory) }
     for node in own {
       var placement = nodes[node] ?? NodePlacement()
       // A pod shares its limits with no other node.
@@ -178,7 +182,7 @@ extension Topology {
     if let path = settings.dataPath { return path }
     let path = nodes[node]?.dataPath ?? common
     // Many apps download their data.
-    if isFlowerApp, settings.terms == nil, model.sources.map(parentDirectory) == [path] { return Pod.configuration }
+    if isFlowerApp, settings.terms == nil, model.sources == [path] { return Pod.configuration }
     if nodes[node]?.dataPath == nil, let example = ["/Datasets/mnist", "/Datasets/text"].first(where: path.hasSuffix) {
       return Pod.examples + example
     }

@@ -20,6 +20,7 @@ public struct RunHistory: Sendable {
   package let site: String?
   /// All nodes of the run, or those of `site`.
   package private(set) var nodes: [NodeID: NodeHistory]
+  package private(set) var rounds: RoundResults
 
   /// - Throws: if the directory has no valid topology.
   public init(in directory: RunDirectory) throws { try self.init(of: directory.readTopology(), in: directory) }
@@ -30,6 +31,7 @@ public struct RunHistory: Sendable {
     name = (directory.path as NSString).lastPathComponent
     memberRecords = directory.memberRecords(in: topology)
     site = directory.site
+    rounds = RoundResults(of: topology, in: directory)
     nodes = Dictionary(
       uniqueKeysWithValues: directory.ownNodes(in: topology).map {
         let metrics = directory.metricsFollower(of: $0, in: topology)
@@ -53,6 +55,7 @@ public struct RunHistory: Sendable {
   /// - Parameter portion: after about so many bytes of a node's metrics, the rest is left for the next call.
   public mutating func update(portion: Int = .max) {
     for node in nodes.keys { nodes[node]?.update(portion: portion) }
+    rounds = rounds.updated(portion: portion)
     do {
       summary = try directory.findSummary()
       summaryProblem = nil

@@ -31,6 +31,31 @@ extension Validation {
       sample: result.sample)
   }
 
+  private static let centralPrefix = "evaluate_fn/"
+
+  /// The results of a Flower app's `evaluate_fn`, which are among `metrics`, but not of the site's own data.
+  package var centralMetrics: [String: Double] {
+    metrics.filter { $0.key.hasPrefix(Self.centralPrefix) }.reduce(into: [:]) {
+      $0[String($1.key.dropFirst(Self.centralPrefix.count))] = $1.value
+    }
+  }
+
+  /// Without `centralMetrics`; nil if it has only those.
+  package var ofOwnData: Validation? {
+    var own = self
+    own.metrics = metrics.filter { !$0.key.hasPrefix(Self.centralPrefix) }
+    let isEmpty = own.metrics.isEmpty && accuracy == nil && loss == nil && sample == nil
+    return isEmpty && !metrics.isEmpty ? nil : own
+  }
+
+  /// Reads a line of `validation.jsonl`; nil if it is impossible in a run of so many `steps`.
+  init?(line: Data, steps: Int) {
+    guard case .evaluated(let step, let accuracy, let loss, let metrics, let sample)? = MetricsLine(line)?.event
+    else { return nil }
+    self.init(step: step, accuracy: accuracy, loss: loss, metrics: metrics, sample: sample)
+    guard 0...steps ~= step, isPossible else { return nil }
+  }
+
   /// Whether a worker can have measured this, which is uncertain for an untrusted file.
   package var isPossible: Bool {
     0...1 ~= accuracy ?? 0 && Bounds.areNames(metrics.keys) && sample?.isPossible != false
@@ -47,12 +72,9 @@ extension RunDirectory {
         from: max(0, file.size - Validation.maxBytes), atMost: min(file.size, Validation.maxBytes))
     else { return nil }
     for text in Array(end).split(separator: UInt8(ascii: "\n")).reversed() {
-      guard case .evaluated(let step, let accuracy, let loss, let metrics, let sample)? = MetricsLine(Data(text))?.event
-      else { continue }
-      let found = Validation(
-        site: topology.nodes[worker]?.resolvedSite, step: step, accuracy: accuracy, loss: loss, metrics: metrics,
-        sample: sample)
-      if 0...topology.training.steps ~= step, found.isPossible { return found }
+      guard var found = Validation(line: Data(text), steps: topology.training.steps) else { continue }
+      found.site = topology.nodes[worker]?.resolvedSite
+      return found
     }
     return nil
   }

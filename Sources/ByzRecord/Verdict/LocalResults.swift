@@ -55,7 +55,7 @@ extension RunDirectory {
     var results = localResults(of: worker, in: topology)
     if results.namedData != nil { return results }
     // An earlier model says nothing about the final one: attackers can wait for the last steps.
-    if let last = lastValidation(of: worker, in: topology), last.step == topology.training.steps {
+    if let last = lastValidation(of: worker, in: topology)?.ofOwnData, last.step == topology.training.steps {
       results.joint = last
     }
     return results

@@ -46,7 +46,7 @@ package struct SiteVerdict {
       let momentums = directory.readSummary(of: id, in: topology)?.momentums
       return Worker(
         id: id, joint: results.joint, alone: results.alone,
-        lastValidatedStep: directory.lastValidation(of: id, in: topology)?.step,
+        lastValidatedStep: directory.lastValidation(of: id, in: topology)?.ofOwnData?.step,
         momentums: momentums.flatMap { $0.steps > 0 && $0.isPossible(in: topology.training.steps) ? $0 : nil },
         relativeWeight: median(of: servers.compactMap { $0.relativeWeight(of: id) }),
         classNames: ClassNames(in: topology), requirements: requirements)

@@ -26,6 +26,7 @@ extension RunSummary {
     lines += shortened(reasons).map { "  \($0)" }
     lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
+    if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
     lines += validationLines(in: topology) + outageLines + recoveryLines
     lines += convictionLines
     lines += shortened(fallbackLines) + agreementLines.groupingSimilar + [waitLine(in: topology)].compactMap(\.self)
@@ -153,8 +154,8 @@ extension RunSummary {
   }
 
   /// The workers that have shared how good the common model is on their own data.
-  var validations: [(worker: String, result: Validation)] {
-    workers.compactMap { worker in worker.validation.map { (worker.id, $0) } }
+  package var validations: [(worker: String, result: Validation)] {
+    workers.compactMap { worker in worker.validation?.ofOwnData.map { (worker.id, $0) } }
   }
 
   private func validationLines(in topology: Topology?) -> [String] {

@@ -190,7 +190,7 @@ public struct AttackPlan {
     var words = ["byzsgd", "simulate", source.path]
     words += (assignments + ["seed=\(seed)"]).flatMap { ["--set", $0] }
     words += faults.flatMap { ["--fault", $0] }
-    words += source.code.filter { used.contains(CodeFile.name(of: $0)) }.flatMap { ["--code", $0] }
+    words += source.code.filter { used.contains(ProgramSource(named: $0).name) }.flatMap { ["--code", $0] }
     return words.map(\.shellQuoted).joined(separator: " ")
   }
 

@@ -1,5 +1,6 @@
 import ByzFields
 import ByzPython
+import ByzSystem
 import ByzText
 import Foundation
 
@@ -61,7 +62,7 @@ public struct TopologyFile {
           + "with model: {python: ...}"
       ])
     }
-    if case let app = FlowerApp.program(named: path), FlowerApp.isProgram(app), access(app, F_OK) == 0 {
+    if case let app = ProgramSource(named: realPath(path)), app.isFlowerApp, access(app.mainFiles[0], F_OK) == 0 {
       throw TopologyError(problems: [
         "\(path) is not a topology: train a Flower app alone with byzsgd try \(path), or name it in a topology with "
           + "model: {flower: ...}"

@@ -24,7 +24,7 @@ enum Workloads {
     let kind = named.first?.kind ?? kinds[0]
     for other in kinds where other != kind {
       for key in other.keys where section[key].value != nil {
-        let owner = FlowerSettings.modelKeys.contains(key) ? "flower" : other.keys[0]
+        let owner = PythonModel.flowerKeys.contains(key) ? "flower" : other.keys[0]
         section[key].report("applies only to a model with '\(owner)'")
       }
     }

@@ -130,7 +130,7 @@ extension TopologyDraft {
   private func inserted(_ described: PythonModel) throws(TopologyError) -> String {
     let lines = ScalarLines(text)
     guard let model = try Node.root(of: text, in: path)?.field("model")?.value,
-      let insertion = lines.insertion(of: described.descriptionFields, behind: described.programKey, in: model)
+      let insertion = lines.insertion(of: described.descriptionFields, behind: described.source.key, in: model)
     else { throw descriptionRefusal }
     return lines.inserting([insertion])
   }

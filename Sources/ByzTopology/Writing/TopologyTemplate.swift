@@ -27,6 +27,9 @@ public struct TopologyTemplate: Sendable {
   public var port = 7000
   /// The path of the user's program or of an app's `pyproject.toml`, relative to the file; nil for MNIST.
   public var program: String?
+  /// Whether `program` is the directory of a Flower app, and the scripts of that app.
+  package var isFlowerApp = false
+  package var scripts: FlowerScripts?
   /// The data directory, relative to the file.
   public var dataPath = "Datasets/mnist"
   public var name = "mnist"
@@ -95,7 +98,7 @@ extension TopologyTemplate {
     if let program, !program.hasSuffix(".py") && appDirectory == nil || program.unicodeScalars.contains("\0") {
       return
         "--model must be a Python program, whose name ends in .py, not '\(program.shown())'; or else the directory "
-        + "of a Flower app, with its pyproject.toml"
+        + "of a Flower app, with its pyproject.toml or its scripts"
     }
     if dataPath.isEmpty || dataPath.unicodeScalars.contains("\0") {
       return "--data must be a path, not '\(dataPath.shown())'"
@@ -104,7 +107,7 @@ extension TopologyTemplate {
   }
 
   /// Nil unless the program is a Flower app.
-  public var appDirectory: String? { program.flatMap { FlowerApp.isProgram($0) ? FlowerApp.shown($0) : nil } }
+  public var appDirectory: String? { isFlowerApp ? program : nil }
 
   private var trainingLines: String {
     let ofApp = """
@@ -150,9 +153,9 @@ extension TopologyTemplate {
       usesServices
       ? (0..<workers).map { "    - {id: worker-\($0)}" }
       : workerHosts.enumerated().map { "    - {id: worker-\($0), host: \(hosts[$1].name.yamlScalar)}" }
-    let subject = (appDirectory ?? program).map { "the model of \($0.shown())" } ?? "a small network on MNIST"
+    let subject = program.map { "the model of \($0.shown())" } ?? "a small network on MNIST"
     let own = appDirectory.map { "flower: \($0.yamlScalar)" } ?? program.map { "python: \($0.yamlScalar)" }
-    let model = own ?? "architecture: mlp"
+    let model = ([own ?? "architecture: mlp"] + (scripts?.yaml ?? [])).joined(separator: ", ")
     let dataset = own == nil ? "dataset: mnist, " : ""
     return """
       # \(servers) servers and \(workers) workers train \(subject). Documentation/reference/topology.md explains every \

@@ -1,6 +1,6 @@
 """Runs a program for a node: `python DIRECTORY/byzsgd PROGRAM ARGUMENT...`.
 
-PROGRAM may also be the `pyproject.toml` of a Flower app.
+PROGRAM may also be the directory of a Flower app.
 
 With `--functions` in place of PROGRAM, calls functions in any file. Documentation/internals/program-protocol.md has the
 protocol. With `--ledgers DIRECTORY...`, prints what these have spent.
@@ -33,7 +33,7 @@ def missing(error: ModuleNotFoundError) -> str:
 def install(module: str) -> str:
     """How to install a module."""
     module = module.partition(".")[0]
-    if module in ("opacus", "flwr"):
+    if module in ("cloudpickle", "flwr", "opacus"):
         return f"{sys.executable} -m pip install {module}"
     packaged = {"numpy": "python3-numpy", "torch": "python3-torch"}.get(module)
     if not packaged:
@@ -154,10 +154,10 @@ def explain(error: BaseException) -> str:
     lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
     print("Traceback (most recent call last):\n" + "".join(lines), end="", file=sys.stderr, flush=True)
     if not program.endswith(".py"):
-        own = [frame for frame in frames if frame.filename.startswith("/") and "-packages/" not in frame.filename]
-        location = (
-            f" ({os.path.relpath(own[-1].filename, os.path.dirname(program))}, line {own[-1].lineno})" if own else ""
-        )
+        top = program if "app" in order else "."
+        prefix = f"{program}/" if "app" in order else "/"
+        own = [frame for frame in frames if frame.filename.startswith(prefix) and "-packages/" not in frame.filename]
+        location = f" ({os.path.relpath(own[-1].filename, top)}, line {own[-1].lineno})" if own else ""
     else:
         # The second name is that of functions from a notebook.
         own = [frame for frame in frames if frame.filename in (program, "<dynamic-code>")]
@@ -223,7 +223,7 @@ if __name__ == "__main__":
         del sys.path[0]
     else:
         # As if the program had been started directly.
-        sys.path[0] = os.path.dirname(os.path.abspath(program))
+        sys.path[0] = program if "app" in order else os.path.dirname(os.path.abspath(program))
     sys.path.append(os.path.dirname(package))
     bridge = shared_bridge.SharedBridge.open(listener) if listener else _bridge.Bridge.open()
     bridge.explain = explain
@@ -238,7 +238,7 @@ if __name__ == "__main__":
         process.keep_freed_memory(os.environ)
         # Progress bars would fill the node's log.
         os.environ.setdefault("TQDM_DISABLE", "1")
-        if os.path.basename(program) == "pyproject.toml":
+        if "app" in order:
             from byzsgd._flower.program import serve
 
             serve(bridge, program, sys.argv[1:], order)

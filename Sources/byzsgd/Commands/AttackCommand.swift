@@ -116,7 +116,7 @@ struct AttackCommand: Command {
       $0.adding(optionsOf: topology, assignments: ["training.aggregation=\($1)"])
     }
     var source = AttackPlan.Source(
-      path: topology, assignments: fields.assignments + arguments.assignments, code: code.programs, consent: consent)
+      path: topology, assignments: fields.assignments + arguments.assignments, code: code.files, consent: consent)
     let all = try defences.map(source.honestTopology)
     try consent.checkNeed(in: all, from: topology)
     let first = all[0]
@@ -127,7 +127,7 @@ struct AttackCommand: Command {
     for run in all { try requireSimulable(run.training.steps, of: "\(topology): training.steps") }
     try requireFiles(of: all, from: topology, code.sandbox)
     let model = try first.model(of: nil).described(seed: first.seed)
-    let honest = try survey(first.computing(with: model).rehearsed(noting: note).described(by: model))
+    let honest = try survey(first.computing(with: model).afterDryRun(noting: note).described(by: model))
     if honest.knowsSteps, !first.knowsSteps { source.assignments.append("training.steps=\(honest.training.steps)") }
     model.release()
     let plan = try AttackPlan(

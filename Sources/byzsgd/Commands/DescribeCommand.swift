@@ -45,7 +45,7 @@ struct DescribeCommand: Command {
     let whole = try survey(running.computing(with: model.redescribed(seed: running.seed)))
     let described = whole.model.python ?? model
     let text = try checkingUsage { try draft.inserting(described) }
-    let length = try checkingUsage { try ScriptLength(in: whole) }
+    let length = try checkingUsage { try ScriptLength(in: whole, noting: note) }
     let trained = described.trainedText + (length.map { "\n\($0.sentence)" } ?? "")
     if text == draft.text {
       return try finish(printing: "nothing to do: \(topology) already describes its program: \(trained)\n")

@@ -37,24 +37,25 @@ extension EvaluateCommand {
   private func topology(at path: String, seed: UInt64) throws -> Topology {
     // No node runs, so a proposal needs no keys.
     let settings = ["seed=\(seed)", "security=none"]
-    let program = FlowerApp.program(named: RunDirectory.absolute(path))
-    let isApp = FlowerApp.isProgram(program)
+    let program = ProgramSource(named: RunDirectory.absolute(path))
+    let isApp = program.isFlowerApp
     let alone = """
-      model: {\(isApp ? "flower" : "python"): \(program.yamlScalar)}
+      model: {\(program.key): \(program.path.yamlScalar)}
       servers: {count: 1}
       workers: {count: 1}
       """
     let text = try path.hasSuffix(".py") || isApp ? alone : TopologyFile(path: path).text()
     var topology = try withNamedData(Topology(yaml: text, file: path, overriding: settings))
     topology.initialModel = RunDirectory.absolute(model)
-    let consent = try code.consent(beside: isApp ? program : path, assignments: [])
+    let consent = try code.consent(beside: isApp ? program.mainFiles[0] : path, assignments: [])
     try consent.checkNeed(in: [topology], from: path)
     // Of all code that the topology names, only the program runs.
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
-    try admission(at: isApp ? program : path).confine(
+    try admission(at: isApp ? program.path : path).confine(
       honest, for: topology.quorums.workerIDs, reading: programData(in: honest, ofSite: nil))
     // Whoever evaluates a file has often received its program, and may not have asked for a sandbox.
-    for module in try honest.model.sources.flatMap({ try PythonNeeds.modules(of: $0) }) where module.hasSuffix(".py") {
+    for module in try honest.model.python.map({ try PythonNeeds.modules(of: $0.source) }) ?? []
+    where module.hasSuffix(".py") {
       try checkingUsage(of: "\(module) can hide code from a reader") {
         try HiddenCode.check(fileAt: module, isStrict: false)
       }

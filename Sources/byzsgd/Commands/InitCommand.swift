@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzPython
+import ByzSystem
 import ByzText
 import ByzRecord
 import ByzTopology
@@ -74,10 +75,7 @@ struct InitCommand: Command {
       hosts: hosts, servers: servers, workers: workers, byzantineServers: byzantineServers,
       byzantineWorkers: byzantineWorkers)
     template.port = port
-    template.program = model.map { path in
-      let app = FlowerApp.program(in: path)
-      return FileManager.default.fileExists(atPath: besideOutput(app)) ? app : path
-    }
+    if let model { setProgram(model, in: &template) }
     template.workersOfHosts = counts
     template.usesServices = kubernetes
     let own = besideOutput(template.dataPath)
@@ -91,6 +89,15 @@ struct InitCommand: Command {
       note("warning: \(warning)")
     }
     return try finish(printing: report(template))
+  }
+
+  private func setProgram(_ path: String, in template: inout TopologyTemplate) {
+    let source = ProgramSource(named: RunDirectory.absolute(besideOutput(path)))
+    template.scripts = source.presumedScripts
+    template.isFlowerApp = template.scripts != nil || source.isFlowerApp && access(source.mainFiles[0], F_OK) == 0
+    let parent = (path as NSString).deletingLastPathComponent
+    let isFileOfApp = template.isFlowerApp && !isDirectory(besideOutput(path))
+    template.program = isFileOfApp ? (parent.isEmpty ? "." : parent) : path
   }
 
   private func besideOutput(_ path: String) -> String { URL(filePath: path, relativeTo: URL(filePath: output)).path }
@@ -126,6 +133,10 @@ struct InitCommand: Command {
       model == nil
       ? ""
       : "  byzsgd describe \(output)\n      describes the model, so that others need not run the program first\n"
+    let scripts = template.scripts.map {
+      "  check \($0.yaml.joined(separator: ", ")) in \(output)\n"
+        + "      add the scripts' arguments, as in client: \"client.py --id {index}\", where {index} is the worker's number\n"
+    }
     let location = kubernetes ? "in Kubernetes" : "on \(hosts.count) host\(hosts.count == 1 ? "" : "s")"
     let start =
       kubernetes
@@ -139,7 +150,7 @@ struct InitCommand: Command {
       created \(output): \(servers) servers (\(template.byzantineServers) may be Byzantine) and \(template.workers) \
       workers (\(template.byzantineWorkers) may be Byzantine) \(location)
       next steps:
-      \(description)\
+      \(scripts ?? "")\(description)\
         byzsgd keys \(output)
             creates the keys, if all hosts are yours; otherwise each organisation adds --site HOST to this command
             and to launch, see Documentation/hosts/organisations.md

@@ -25,6 +25,7 @@ struct TryCommand: Command {
       directory of a Flower app can take the place of the program:
 
         byzsgd try my-app -- --run-config 'num-server-rounds=2'
+        byzsgd try my-scripts --set model.server=server.py --set model.client=client.py
 
       A site tests a proposal with its own data, before it compares the terms. The program runs in its sandbox for a \
       few steps. Nothing is sent or kept, and no privacy is spent:
@@ -100,7 +101,8 @@ struct TryCommand: Command {
       .map(\.shellQuoted)
     let lines =
       ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
-      + summary.fallbackLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
+      + RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
+      + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
       + summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
@@ -108,7 +110,7 @@ struct TryCommand: Command {
   /// Those on the test data, or else those on the validation data.
   private static func results(in summary: RunSummary) -> String {
     if !summary.metricTexts.isEmpty { return summary.metricTexts.joined(separator: ", ") }
-    guard let validation = summary.workers.first?.validation else { return "no result on test or validation data" }
+    guard let validation = summary.validations.first?.result else { return "no result on test or validation data" }
     return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
   }
 
@@ -120,18 +122,18 @@ struct TryCommand: Command {
 
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
   private func prepare() throws -> (Topology, ScriptLength?) {
-    let path = FlowerApp.program(named: RunDirectory.absolute(program))
-    let programDirectory = URL(filePath: path).deletingLastPathComponent().path
+    let source = ProgramSource(named: RunDirectory.absolute(program))
+    let (path, programDirectory) = (source.path, source.directory)
     let name = runName(ofProgram: path)
     // The common data directory is that of the server.
     let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar
-    let isApp = FlowerApp.isProgram(path)
+    let isApp = source.isFlowerApp
     try require(!isApp || testData == nil, "--test-data: a Flower app finds all its files in the directory of --data")
     let serverData = isApp ? data : testData
     let workers = data == serverData ? "count: 1" : "nodes: [{id: worker-0, data: \(workerPath)}]"
     let text = """
       name: \(RunName.isGood(name) ? name : "try")
-      model: {\(isApp ? "flower" : "python"): \(path.yamlScalar)}
+      model: {\(source.key): \(path.yamlScalar)}
       data: {path: \((serverData.map(RunDirectory.absolute) ?? programDirectory).yamlScalar)}
       training: {evaluate_every: \(isApp ? 1 : 100)}
       servers: {count: 1, byzantine: 0}
@@ -148,8 +150,8 @@ struct TryCommand: Command {
     var topology = try CodeConsent(beside: nil, files: [path]).prepare(program, running: \.quorums.nodeIDs) {
       given.with { if !isApp { $0.leftToProgram.remove(.steps) } }
     }
-    // An app has been rehearsed by now.
-    let length = try isApp ? nil : ScriptLength(in: topology)
+    // An app has had its dry run by now.
+    let length = try isApp ? nil : ScriptLength(in: topology, noting: note)
     if !given.knowsSteps, let steps = length?.steps { topology.setSteps(steps) }
     try requireSimulable(topology.training.steps, of: "training.steps")
     return (topology, length)
@@ -158,5 +160,5 @@ struct TryCommand: Command {
 
 /// The name of the program at the absolute `path` without its extension, or that of an app's directory.
 func runName(ofProgram path: String) -> String {
-  URL(filePath: FlowerApp.shown(path)).deletingPathExtension().lastPathComponent
+  URL(filePath: path).deletingPathExtension().lastPathComponent
 }

@@ -185,7 +185,7 @@ struct RunLaunch {
     if shell == .ssh && topology.security == .curve {
       arguments += ["--keys", RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)]
     }
-    for file in topology.code() { arguments += ["--code", RunDirectory.shown(FlowerApp.shown(file.path))] }
+    for file in topology.code() { arguments += ["--code", RunDirectory.shown(file.path)] }
     arguments += options.code.sandbox.arguments
     return arguments.map(\.shellQuoted).joined(separator: " ")
   }

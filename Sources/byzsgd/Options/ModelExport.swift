@@ -106,11 +106,11 @@ extension ModelChoice.Model {
     let path = try unwrap(
       path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
     let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
-    let program = FlowerApp.program(named: RunDirectory.absolute(path))
+    let program = ProgramSource(named: RunDirectory.absolute(path))
     let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
-    try require(FlowerApp.isProgram(program) == own.isFlowerApp, "\(path): this run needs \(wanted)")
+    try require(program.isFlowerApp == own.isFlowerApp, "\(path): this run needs \(wanted)")
     announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
-    let permitted = topology.computing(with: own.running(permitted: program)).with { $0.faults = [:] }
+    let permitted = topology.computing(with: own.running(permitted: program.path)).with { $0.faults = [:] }
     try admission.confine(permitted, for: topology.quorums.workerIDs, reading: data)
     let running = permitted.model(of: node).python ?? own
     try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }

@@ -39,7 +39,7 @@ extension FuzzTarget {
     let known = SampleRun.topology
     let topology = Topology(
       name: known.name, seed: known.seed,
-      model: PythonModel(program: PythonProgram("/model.py"), dataPath: "/data", description: description),
+      model: PythonModel(program: PythonProgram(.file("/model.py")), dataPath: "/data", description: description),
       training: known.training, quorums: known.quorums, rule: known.rule)
     do {
       let again = try Topology(yaml: topology.yaml, file: "again.yaml")

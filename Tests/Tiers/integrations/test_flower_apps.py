@@ -6,72 +6,14 @@ import os
 import re
 import shlex
 import shutil
-import socket
-import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-import flwr
 import numpy as np
 import pytest
 import yaml
+from flower_project import HERE, TRUSTED, VERSION, Project, free_port
 
 from byzsgd._flower import arrays
-
-HERE = Path(__file__).parent
-VERSION = tuple(map(int, flwr.__version__.split(".")[:2]))
-
-TRUSTED = """
-training: {aggregation: average}
-servers: {count: 1, byzantine: 0}
-workers: {count: 3, byzantine: 0}
-"""
-
-
-class Project:
-    """A directory with a copy of the app in `app`, and with the topology `run.yaml`."""
-
-    def __init__(self, path):
-        self.path = path
-        shutil.copytree(HERE / "flower_app", path / "app")
-
-    def write(self, rest=TRUSTED, model="", **config):
-        text = f"model: {{flower: app, run_config: {json.dumps(config)}{model}}}\n{rest}"
-        (self.path / "run.yaml").write_text(text)
-
-    def byzsgd(self, *arguments, status=0):
-        """Returns all that the command prints."""
-        environment = {**os.environ, "XDG_STATE_HOME": str(self.path / ".state")}
-        command = [sys.executable, "-m", "byzsgd", *map(str, arguments)]
-        result = subprocess.run(command, cwd=self.path, env=environment, capture_output=True, text=True)
-        logs = "".join(path.read_text()[-1500:] for path in self.path.glob("run/nodes/*/log.txt"))
-        assert result.returncode == status, result.stdout[-3000:] + result.stderr[-3000:] + logs
-        if arguments[0] == "manifests":
-            return result.stderr + result.stdout
-        # A summary wraps its sentences.
-        return result.stderr + re.sub(r"\n {4}(?=\S)", " ", result.stdout)
-
-    def run(self, command, *options, directory="run", status=0):
-        return self.byzsgd(command, "run.yaml", "--run-directory", directory, *options, status=status)
-
-    def output(self, worker=0, directory="run"):
-        return self.path / directory / f"nodes/worker-{worker}/output"
-
-    def model(self, worker=0):
-        return dict(np.load(self.output(worker) / "final.npz"))
-
-    def rounds(self, worker=0):
-        """The rounds that `context.state` remembers at the end."""
-        return json.loads((self.output(worker) / "rounds.json").read_text())
-
-    def summary(self):
-        return json.loads((self.path / "run/summary.json").read_text())
-
-    def model_of_flower(self, **config):
-        directory = shutil.copytree(HERE / "flower_app", self.path / "alone")
-        subprocess.run([sys.executable, HERE / "flower_alone.py", "3", json.dumps(config)], cwd=directory, check=True)
-        return dict(np.load(directory / "final.npz"))
 
 
 @pytest.fixture
@@ -134,6 +76,12 @@ def test_a_new_normalisation_of_keras_is_recognised_without_names():
     values = [np.full((3, 2), -0.5), *(np.full(2, value) for value in (0.0, 1.0, 0.0, 0.0, 1.0))]
     roles = arrays.roles_of({str(position): array for position, array in enumerate(values)}, {})
     assert list(roles.values()) == ["trained"] * 4 + ["statistic"] * 2
+
+
+def test_a_trained_normalisation_of_pytorch_is_recognised_by_its_counter():
+    values = [np.full((3, 2), -0.5), *(np.full(2, value) for value in (0.9, 0.1, 0.2, 0.7)), np.array(5)]
+    roles = arrays.roles_of({str(position): array for position, array in enumerate(values)}, {})
+    assert list(roles.values()) == ["trained"] * 3 + ["statistic"] * 2 + ["counter"]
 
 
 def test_statistics_follow_from_their_names_whatever_a_pattern_says(project):
@@ -204,7 +152,8 @@ def test_the_noise_of_a_mod_does_not_follow_from_the_seed(project):
     "config, sentence",
     [
         ({"strategy": "FedAdam"}, "the strategy changes the average"),
-        ({"strategy": "FedAvgM"}, "the strategy changes the average"),
+        ({"strategy": "Waiting"}, "at least 6 clients (min_available_nodes), but the run has 3 workers"),
+        ({"quirk": "growing"}, "changed the shape of the array 'weight' from [4] to [5]"),
         ({"strategy": "FedMedian"}, "the strategy changes the average"),
         ({"strategy": "CentralPrivacy"}, "central differential privacy"),
         ({"quirk": "query"}, "sends query messages"),
@@ -224,40 +173,33 @@ def test_what_cannot_work_is_refused_before_the_run(project, config, sentence):
     assert not (project.path / "run").exists()
 
 
-@pytest.mark.parametrize(
-    "imported, sentence", [("NumPyClient", "older API with client_fn"), ("secaggplus_mod", "secure aggregation hides")]
-)
-def test_the_older_api_is_refused(project, imported, sentence):
-    module = "flwr.client.mod" if imported.endswith("mod") else "flwr.client"
-    client = f"from {module} import {imported}\nfrom flwr.clientapp import ClientApp\n"
-    (project.path / "app/trial/client.py").write_text(f"{client}app = ClientApp(lambda context: None)\n")
-    assert sentence in project.byzsgd("try", "app", status=64)
+def test_the_advised_momentum_gives_the_model_of_fedavgm(project):
+    needs_strategy("FedAvgM")
+    project.write(strategy="FedAvgM")
+    (momentum,) = re.findall(r"momentum: ({.*?})", project.run("simulate", status=64))
+    project.run("simulate", "--set", f"training.momentum={momentum}")
+    expected = project.model_of_flower(strategy="FedAvgM")
+    np.testing.assert_allclose(project.model()["weight"], expected["weight"], rtol=0, atol=1e-5)
 
 
-def test_a_strategy_is_also_checked_in_a_run_without_a_rehearsal(project):
+def test_a_strategy_is_also_checked_in_a_run_of_a_described_topology(project):
     project.write(TRUSTED.replace("{aggregation", "{steps: 3, aggregation"))
     project.byzsgd("describe", "run.yaml")
     printed = project.run("simulate", "--set", "model.run_config.strategy=FedAdam", status=1)
     assert "the strategy changes the average" in printed
 
 
-def test_an_array_that_changes_its_shape_is_refused(project):
-    printed = project.byzsgd("try", "app", "--", "--run-config", "quirk='growing'", status=1)
-    assert "the ClientApp has changed the shape of the array 'weight' from [4] to [5]" in printed
-
-
 def test_another_length_than_the_apps_is_named(project):
     project.write(TRUSTED.replace("count: 3", "count: 1"))
     printed = project.run("simulate", "--set", "training.steps=4", directory="longer", status=3)
-    assert "training.steps is 4, but the app has ended after 3 rounds of its rehearsal" in printed
-    assert "the app has 3 rounds, but training.steps is 2" in project.run("simulate", "--set", "training.steps=2")
+    assert "training.steps is 4, but the app has 3 rounds" in printed
+    assert "more rounds than training.steps, which is 2" in project.run("simulate", "--set", "training.steps=2")
     assert project.rounds() == [1, 2]
 
 
 @pytest.mark.parametrize(
     "config, warning",
     [
-        ({"strategy": "Waiting"}, "waits for more nodes than the run has workers"),
         ({"quirk": "no evaluation"}, "has not evaluated the model: KeyError: 'no test data'"),
         ({"quirk": "unseeded"}, "draws another initial model at each start"),
     ],
@@ -344,12 +286,6 @@ def test_attacks_are_compared_by_the_workers_evaluations(project):
     assert "average under reversed:scale=10: accuracy 0.1" in printed
 
 
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
-
-
 def agree_on_terms(project, library="sklearn"):
     """Prepares a run of the site alpha alone."""
     nodes = f"""
@@ -408,12 +344,7 @@ def test_nodes_find_the_app_and_its_terms_in_the_volume_of_a_pod(project):
 
 
 def test_hosts_get_the_app_over_ssh(project):
-    ssh = project.path / "ssh"
-    ssh.write_text(
-        f'#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done\n'
-        f'export HOME="{project.path}/.host"\nmkdir -p "$HOME" && cd "$HOME" && exec sh -c "$3"\n'
-    )
-    ssh.chmod(0o700)
+    ssh = project.fake_ssh()
     nodes = "--host", "127.0.0.1", "--servers", "1", "--port", free_port()
     project.byzsgd("init", *nodes, "--model", "app", "--output", "run.yaml")
     project.byzsgd("keys", "run.yaml")

@@ -64,8 +64,11 @@ package struct Preflight {
   /// Errors in the Python files that `nodes` execute, a sentence each, after the field that names the file. Starts
   /// Python if they contain functions.
   package static func problemsOfCode(for nodes: [NodeID], in topology: Topology) -> [String] {
-    let unreadable = topology.code(of: nodes).filter { access($0.path, R_OK) != 0 }.map {
-      "\($0.field): \($0.path): \(String(cString: strerror(errno)))"
+    let unreadable = topology.code(of: nodes).flatMap { file in
+      file.source.adviceOnScripts.map { [$0] }
+        ?? file.source.mainFiles.compactMap { path in
+          access(path, R_OK) == 0 ? nil : "\(file.field): \(path): \(String(cString: strerror(errno)))"
+        }
     }
     guard unreadable.isEmpty else { return unreadable }
     let rules =

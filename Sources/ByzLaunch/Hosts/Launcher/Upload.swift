@@ -37,7 +37,7 @@ package struct Upload {
     if let unset = settings.environment.first(where: { ProcessInfo.processInfo.environment[$0] == nil }) {
       throw Failure(description: "launch.environment: \(unset) is not set here; export it, or leave it out")
     }
-    let sources = topology.code().map(\.path)
+    let sources = topology.code().map(\.source)
     let patterns = isCopied ? topology.listedFiles : []
     needs = try sources.isEmpty ? nil : PythonNeeds(of: sources, patterns: patterns)
     if isCopied, let needs { try Self.checkSending(needs, of: topology) }
@@ -95,7 +95,7 @@ package struct Upload {
   /// - Parameter withPreflight: whether they include the files and a preflight.
   func requests(for host: RemoteHost, of record: LaunchRecord, withPreflight: Bool) throws -> [Data] {
     let relocate = { (path: String) in isCopied ? HostPaths.programFiles + path : path }
-    var moved = topology.movingCode(relocate)
+    var moved = topology.movingCode { relocate($0.path) }
     if var model = moved.model.python, let directory = topology.dataInProgramDirectory {
       model.dataPath = relocate(directory)
       moved.model = model
@@ -143,7 +143,7 @@ extension Upload {
   ///
   /// A hostile host can name any file. So only the user can add one, and the advice says to think first.
   static func adviceOnUnsentFiles(namedIn errors: [String], of topology: Topology) -> String? {
-    let sources = topology.code().map(\.path)
+    let sources = topology.code().map(\.source)
     if sources.isEmpty || errors.isEmpty { return nil }
     let data = [topology.model.python?.dataPath] + topology.nodes.values.map(\.dataPath)
     // The errors are shown in any case, also where no Python can be started.
@@ -160,6 +160,6 @@ extension Topology {
   /// The data directory if it is that of the program, as it is by default. Any other is each host's own.
   fileprivate var dataInProgramDirectory: String? {
     guard let model = model.python else { return nil }
-    return model.sources.map(parentDirectory).first { $0 == model.dataPath }
+    return model.source.directory == model.dataPath ? model.dataPath : nil
   }
 }

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
 import numpy as np
-from flwr.app import Array, ArrayRecord
+from flwr.app import Array, ArrayRecord, RecordDict
 from numpy.typing import NDArray
 
 from .._data.names import Names
-from .._errors import ProgramError, UnsupportedError, some
+from .._errors import ProgramError, UnsupportedError, some, warn
 from .._node.arrays import Vector
 from .._node.messages import Description
 from .._roles import COUNTER, STATISTIC, TRAINED, are_positions, assigned, possible_statistics
@@ -22,12 +23,35 @@ Arrays = dict[str, NDArray[Any]]
 def arrays_in(record: ArrayRecord) -> Arrays:
     try:
         return {name: array.numpy() for name, array in record.items()}
-    except TypeError as error:
-        raise UnsupportedError(f"the app's messages must have plain arrays of numbers: {error}") from None
+    except (EOFError, TypeError, ValueError):
+        raise UnsupportedError(
+            "the app sends bytes or objects, or no model at all, but servers can combine only arrays of numbers: make "
+            "them with Array(ndarray) or ndarrays_to_parameters, without compression or encryption"
+        ) from None
 
 
 def record_of(arrays: Arrays) -> ArrayRecord:
     return ArrayRecord({name: Array(np.asarray(array)) for name, array in arrays.items()})
+
+
+def only_arrays(content: RecordDict, sender: str) -> Arrays:
+    """The arrays in a message. `sender` is the part of the app that has made it."""
+    records = list(content.array_records.values())
+    if len(records) != 1:
+        raise UnsupportedError(
+            f"a message of the {sender} has {len(records)} ArrayRecords, but sites exchange exactly one, the model"
+        )
+    return arrays_in(records[0])
+
+
+def with_arrays(content: RecordDict, arrays: Arrays) -> RecordDict:
+    """A copy of the content of a message, whose only ArrayRecord has these arrays."""
+    return RecordDict(
+        {
+            key: record_of(arrays) if key in content.array_records else copy.deepcopy(record)
+            for key, record in content.items()
+        }
+    )
 
 
 class Layout:
@@ -52,7 +76,7 @@ class Layout:
         self._measured = [name for name, role in roles.items() if role != TRAINED]
         if not any(initial[name].dtype.kind == "f" for name in self.trained):
             raise UnsupportedError(
-                "the ServerApp must begin with a model of floating-point arrays that can be averaged, which trees and "
+                "the app must begin with a model of floating-point arrays that can be averaged, which trees and "
                 "an empty ArrayRecord are not"
             )
 
@@ -76,7 +100,10 @@ class Layout:
             difference = f"has changed the shape of the array {changed!r} {shapes}"
         else:
             return
-        raise UnsupportedError(f"the {sender} {difference}, but all rounds need the arrays of the initial model")
+        raise UnsupportedError(
+            f"the app's {sender} {difference}, but all rounds need the same arrays: give the initial model the shapes "
+            "of a trained one. With two classes, a linear model of scikit-learn has one row"
+        )
 
     def read(self, vector: Vector) -> Arrays:
         """Copies the arrays out of a vector, in the app's order and types."""
@@ -91,12 +118,20 @@ class Layout:
         for name in self.trained:
             precision = np.result_type(common[name], own[name], np.float32)
             result.tensors[name][...] = np.subtract(common[name], own[name], dtype=precision)
+            if precision == np.float64 and is_rounded_away(own[name], result.tensors[name]):
+                warn(
+                    f"a run has 32-bit floats, which round away a part of the changes of the 64-bit array {name!r}: "
+                    "scale the data so that its values are smaller"
+                )
         for name in self._measured:
             result.tensors[name][...] = own[name]
 
     def are_equal(self, first: Arrays, second: Arrays, roundings: int) -> bool:
         """Whether two models differ by no more than so many rounding errors."""
         for name, dtype in self._types.items():
+            # The legacy FedAvg turns integers into 0.
+            if dtype.kind != "f":
+                continue
             precision = np.finfo(np.float16 if dtype == np.float16 else np.float32)
             bounds = {"rtol": roundings * float(precision.eps), "atol": roundings * float(precision.tiny)}
             if not np.allclose(first[name], second[name], equal_nan=True, **bounds):
@@ -104,10 +139,15 @@ class Layout:
         return True
 
 
+def is_rounded_away(values: NDArray[Any], changes: NDArray[Any]) -> bool:
+    """Whether 32 bits lose more than 1 % of the change of some value, and more than 1e-5."""
+    return bool((np.abs(values - values.astype(np.float32)) > np.maximum(0.01 * np.abs(changes), 1e-5)).any())
+
+
 def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
     """The role of each array: the one that the topology names, or else the one that follows from its name and type."""
     roles = assigned({name: array.dtype.kind != "f" for name, array in arrays.items()}, None)
-    normalisations = new_normalisations(arrays)
+    normalisations = batch_normalisations(arrays)
     roles.update((name, STATISTIC) for layer in normalisations for name in layer[2:])
     known = {name for name, role in roles.items() if role == STATISTIC}
     for pattern, role in patterns.items():
@@ -131,13 +171,19 @@ def roles_of(arrays: Arrays, patterns: Mapping[str, str]) -> dict[str, str]:
     return roles
 
 
-def new_normalisations(arrays: Arrays) -> list[list[str]]:
-    """The positions of the scale, offset, mean and variance of each untrained batch normalisation of Keras."""
+def batch_normalisations(arrays: Arrays) -> list[list[str]]:
+    """The positions of the scale, offset, mean and variance of each batch normalisation that can be recognised.
+
+    An untrained one has known values. In PyTorch, a counter follows also a trained one.
+    """
     names = list(arrays) if are_positions(arrays) else []
+    values = list(arrays.values())
 
-    def is_new(layer: list[str]) -> bool:
-        shape = arrays[layer[0]].shape
-        return all(np.array_equal(arrays[name], np.full(shape, value)) for name, value in zip(layer, (1, 0, 0, 1)))
+    def begins_layer(start: int) -> bool:
+        layer = values[start : start + 4]
+        if any(array.shape != (layer[0].size,) for array in layer):
+            return False
+        has_counter = any(array.shape == () and array.dtype.kind == "i" for array in values[start + 4 : start + 5])
+        return has_counter or all((array == value).all() for array, value in zip(layer, (1, 0, 0, 1)))
 
-    layers = (names[start : start + 4] for start in range(len(names) - 3))
-    return [layer for layer in layers if arrays[layer[0]].ndim == 1 and is_new(layer)]
+    return [names[start : start + 4] for start in range(len(names) - 3) if begins_layer(start)]

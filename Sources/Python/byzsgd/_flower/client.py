@@ -1,60 +1,121 @@
-"""A site's `ClientApp`, with its state, its random numbers and its metrics."""
+"""A site's client, with its state and its random numbers."""
 
 from __future__ import annotations
 
 import contextlib
 import copy
-import math
-import re
 import secrets
-import sys
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any, BinaryIO
 
-from flwr.app import Context, Error, Message, RecordDict
+import numpy as np
+from flwr.app import Context, Error, Message, MetricRecord, RecordDict
 from flwr.common import serde
 from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
 
-from .._errors import ProgramError, warn
+from .._errors import ProgramError, UnsupportedError, annotate, log, warn
 from .._files import open_within
 from .._node.bridge import Bridge
 from .._node.messages import GradientRequest
 from .._node.metrics import measurement
-from .._node.sample import validation
-from .._node.secret import expanded, fill_generators
+from .._node.needs import INITIAL_PARAMETERS
 from .._node.state_files import save_state, saved_states
+from .app import App
+from .arrays import Arrays, only_arrays, record_of, with_arrays
 from .grid import RUN_ID, node_id
-from .project import Project
+from .isolation import seed_libraries
+from .metrics import count_as_one, count_examples, loss_observer, validation_in
+from .node import Node
 
 # Protocol Buffers can have no more.
 MAX_STATE_BYTES = 2**31
-# Flower has no fixed names. The first metric that matches the first possible pattern counts.
-LOSS_NAMES = r"loss", r"(eval|val|test)\w*[-_ /]loss", r".*loss", r"loss.*"
-ACCURACY_NAMES = r"acc(uracy)?", r"(eval|val|test)\w*[-_ /]acc(uracy)?", r"(.*[-_ /])?acc(uracy)?([-_ /].*)?"
-EXAMPLES_NAMES = (r"num[-_]?(examples|samples)",)
+# Marks the records of the last reply in a saved state.
+REPLY_PREFIX = "byzsgd.reply."
 
 
 class Client:
-    """Calls the `ClientApp` for one worker. `first` is that worker's first request."""
+    """Calls an app's client for one worker."""
 
-    def __init__(self, app: Any, project: Project, first: GradientRequest) -> None:
+    def __init__(self, app: App) -> None:
         self._app = app
-        self._run_config = project.run_config
-        self.node_id = node_id(first.worker.index)
+        self._node_id = node_id(app.settings.worker)
         # Flower's own simulation has these two.
-        shares = {"partition-id": first.worker.index, "num-partitions": first.worker.count}
-        self._node_config = {**shares, **project.node_config}
+        self._share = {"partition-id": app.settings.worker, "num-partitions": app.settings.workers}
+        self._state = RecordDict()
+        self._directory: str | None = None
+        # Without its arrays; empty before the first training.
+        self._last_reply = RecordDict()
+        # Why that reply has no metrics; None if it has them.
+        self.training_error: Exception | None = None
+        # The step of the last call, and how many calls it has had before.
+        self._step = 0
+        self._calls = 0
+
+    def begin(self, first: GradientRequest) -> None:
+        """Loads the state for the worker's first request."""
+        self._share = {"partition-id": first.worker.index, "num-partitions": first.worker.count}
+        self._step = first.step
         # The further rounds of an attack have no state that matters.
         self._directory = None if first.draw else first.state
         self._state = self._read_state(first.step)
-        self._step = first.step
-        self._calls = 0
+        for key in [key for key in self._state if key.startswith(REPLY_PREFIX)]:
+            self._last_reply[key.removeprefix(REPLY_PREFIX)] = self._state.pop(key)
 
-    def train(self, message: Message, request: GradientRequest, is_missed: bool) -> RecordDict:
-        """Returns the content of the reply. A missed round leaves no trace in the state."""
-        reply = self._call(message, request, keeps_state=not is_missed)
-        if reply.has_error():
-            raise ProgramError(f"the ClientApp has answered a train message with an error: {reply.error.reason}")
-        return reply.content
+    def own_message(self, messages: list[Message]) -> Message:
+        """The message for this site, or else the first one with this site's address."""
+        own = next((each for each in messages if each.metadata.dst_node_id == self._node_id), None)
+        return own or self._addressed(messages[0], messages[0].content)
+
+    def initial_model(self, content: RecordDict) -> Arrays:
+        """The app's file of initial parameters, or else the result of `get_parameters`, which is saved as one."""
+        if (stored := Path(self._app.settings.directory, INITIAL_PARAMETERS)).exists():
+            with np.load(stored) as file:
+                return {str(position): array for position, array in enumerate(file.values())}
+        try:
+            reply, _ = self._call(Message(content, self._node_id, "get_parameters"), None, keeps_state=False)
+        except Exception as error:
+            annotate(
+                error,
+                "The strategy has no initial_parameters, so every node makes a client. If only workers can, run "
+                f"byzsgd try on one's data, and copy {INITIAL_PARAMETERS} from its files into the app",
+            )
+            raise
+        if isinstance(reply, Error):
+            raise UnsupportedError(f"the strategy needs initial_parameters, since the client has none: {reply.reason}")
+        arrays = only_arrays(reply, "client")
+        np.savez(unfinished := f".{INITIAL_PARAMETERS}", *arrays.values())
+        Path(unfinished).replace(INITIAL_PARAMETERS)
+        return arrays
+
+    def train(self, message: Message, model: Arrays, node: Node, keeps_state: bool = True) -> tuple[RecordDict, Arrays]:
+        """Trains from `model`, and returns the reply without its arrays, and these."""
+        reply, _ = self._call(self._addressed(message, with_arrays(message.content, model)), node.request, keeps_state)
+        if isinstance(reply, Error):
+            raise ProgramError(f"the client has answered a train message with an error: {reply.reason}")
+        arrays = only_arrays(reply, "client")
+        node.layout.check(arrays, "client")
+        self._last_reply = count_as_one(with_arrays(reply, {}))
+        self.training_error = None
+        return with_arrays(reply, {}), arrays
+
+    def last_reply(self, message: Message, node: Node) -> RecordDict:
+        """The last reply to a train message, without arrays.
+
+        A strategy may need any metric, so a client that has never trained does it now. That leaves no trace in its
+        state. If it cannot, as on a host without training data, the reply has only a weight.
+        """
+        try:
+            if not self._last_reply:
+                self.train(message, node.model, node, keeps_state=False)
+        except UnsupportedError:
+            raise
+        except Exception as error:
+            self.training_error = error
+            log(f"a round without training has no metrics, since the client fails: {error!r}")
+            (key,) = message.content.array_records
+            self._last_reply = RecordDict({key: record_of({}), "metrics": MetricRecord({"num-examples": 1})})
+        return self._last_reply
 
     def save(self, request: GradientRequest) -> None:
         """Saves the state after a round's training. A restarted worker repeats the evaluation of its first model."""
@@ -62,31 +123,49 @@ class Client:
             save_state(self._directory, request.step + 1, request.saves_state, self._write_state)
 
     def evaluate(
-        self, message: Message, request: GradientRequest, is_missed: bool
+        self, message: Message, model: Arrays | None, request: GradientRequest, is_missed: bool
     ) -> tuple[RecordDict | Error, dict[str, Any] | None]:
-        """Returns the content of the reply, and the validation for the node. As in Flower, an error ends nothing."""
-        try:
-            with loss_observer() as observer:
-                reply = self._call(message, request, keeps_state=not is_missed)
-            error = reply.error if reply.has_error() else None
-        except Exception as exception:
-            error = Error(code=0, reason=Bridge.open().explain(exception))
-        if error:
-            warn(f"the ClientApp has not evaluated the model: {error.reason}")
-            # An empty result, so that the site does not drop out of a comparison unnoticed.
-            return error, measurement(None)
-        return reply.content, None if has_no_examples(reply.content) else validation_in(reply.content, observer)
+        """Evaluates `model`, or else that of the message. Returns the reply, and the validation for the node.
 
-    def _call(self, message: Message, request: GradientRequest, keeps_state: bool) -> Message:
+        As in Flower, an error ends nothing. A missed round leaves no trace in the state.
+        """
+        content = copy.deepcopy(message.content) if model is None else with_arrays(message.content, model)
+        try:
+            reply, observer = self._call(self._addressed(message, content), request, not is_missed, loss_observer)
+        except Exception as exception:
+            reply = Error(code=0, reason=Bridge.open().explain(exception))
+        if isinstance(reply, Error):
+            warn(f"the client has not evaluated the model: {reply.reason}")
+            # An empty result, so that the site does not drop out of a comparison unnoticed.
+            return reply, measurement(None)
+        return reply, None if count_examples(reply) == 0 else validation_in(reply, observer)
+
+    def _addressed(self, message: Message, content: RecordDict) -> Message:
+        return Message(content, self._node_id, message.metadata.message_type, group_id=message.metadata.group_id)
+
+    def _call(
+        self,
+        message: Message,
+        request: GradientRequest | None,
+        keeps_state: bool,
+        make_observer: Callable[[], Any] = contextlib.nullcontext,
+    ) -> tuple[RecordDict | Error, Any]:
+        """Returns the client's reply, and the observer, which is a context around the call."""
         state = self._state if keeps_state else copy.deepcopy(self._state)
-        context = Context(RUN_ID, self.node_id, dict(self._node_config), state, dict(self._run_config))
-        self._seed(request)
-        reply = self._app(message, context)
+        context = Context(RUN_ID, self._node_id, self._share | self._app.node_config, state, dict(self._app.run_config))
+
+        def call(client_app: Any) -> tuple[Any, Any]:
+            if request:
+                self._seed(request)
+            with make_observer() as observer:
+                return client_app(message, context), observer
+
+        reply, observer = self._app.with_client(call)
         if not isinstance(reply, Message):
             raise ProgramError(f"the ClientApp must return a Message, not {type(reply).__name__}")
         if keeps_state:
             self._state = context.state
-        return reply
+        return error_in(reply) or reply.content, observer
 
     def _seed(self, request: GradientRequest) -> None:
         """The ServerApp draws from the run's seed. A server that can repeat a mod's noise would subtract it."""
@@ -95,10 +174,10 @@ class Client:
         known = request.worker.seed, request.worker.index, request.step, request.draw, self._calls
         key = known if request.reproducible else secrets.randbits(256)
         seed_libraries(key)
-        Bridge.open().seed_torch = lambda _: seed_libraries((key, "import"))
 
     def _write_state(self, file: BinaryIO) -> None:
-        stored = serde.recorddict_to_proto(self._state)
+        reply = {REPLY_PREFIX + key: record for key, record in self._last_reply.items()}
+        stored = serde.recorddict_to_proto(RecordDict({**self._state, **reply}))
         if stored.ByteSize() >= MAX_STATE_BYTES:
             raise ValueError("context.state has more than 2 GiB")
         file.write(stored.SerializeToString())
@@ -113,79 +192,11 @@ class Client:
         return RecordDict()
 
 
-def seed_libraries(key: object) -> None:
-    """Lets `key` determine the global generators of all libraries that are loaded."""
-    # These two take only a short seed, and set other generators from it, so they come first.
-    short_seed = int(expanded((key, "short"), 1)[0] >> 1)
-    if "keras" in sys.modules:
-        sys.modules["keras"].utils.set_random_seed(short_seed)
-    elif "tensorflow" in sys.modules:
-        sys.modules["tensorflow"].random.set_seed(short_seed)
-    if "torch" not in sys.modules:
-        fill_generators(key)
-        return
-    from .._model.generators import fill_all
-
-    fill_all(key)
-
-
-def loss_observer() -> Any:
-    """A context that counts the examples which PyTorch's losses get. Without PyTorch, it yields None."""
-    if "torch" not in sys.modules:
-        return contextlib.nullcontext()
-    from .._model.loss_sample import LossObserver
-
-    return LossObserver()
-
-
-def metrics_in(content: RecordDict) -> dict[str, Any]:
-    return {name: value for record in content.metric_records.values() for name, value in record.items()}
-
-
-def take(metrics: dict[str, Any], patterns: tuple[str, ...]) -> float | None:
-    """Removes the number whose name matches the first possible pattern, and returns it."""
-    for pattern in patterns:
-        for name, value in metrics.items():
-            if not isinstance(value, list) and re.fullmatch(pattern, name.lower()):
-                return metrics.pop(name)
+def error_in(reply: Message) -> Error | None:
+    """A legacy client states an error, such as a missing method, as a status."""
+    if reply.has_error():
+        return reply.error
+    for result in "fitres", "evaluateres", "getparametersres":
+        if (status := reply.content.get(f"{result}.status")) and status["code"]:
+            return Error(status["code"], status["message"])
     return None
-
-
-def has_no_examples(content: RecordDict) -> bool:
-    return take(metrics_in(content), EXAMPLES_NAMES) == 0
-
-
-def count_examples(content: RecordDict) -> int | None:
-    """The number of examples that a reply states; None unless it has a possible one."""
-    count = take(metrics_in(content), EXAMPLES_NAMES)
-    return int(count) if count is not None and 0 <= count < 2**48 else None
-
-
-def count_as_one(content: RecordDict) -> RecordDict:
-    """Gives a reply without examples one, since a strategy divides by the sum over its copies."""
-    for record in content.metric_records.values():
-        for name in [name for name in record if re.fullmatch(EXAMPLES_NAMES[0], name.lower()) and record[name] == 0]:
-            record[name] = 1
-    return content
-
-
-def training_loss(content: RecordDict) -> float | None:
-    return take(metrics_in(content), (r"train\w*[-_ /]\w*loss", *LOSS_NAMES))
-
-
-def validation_in(content: RecordDict, observer: Any) -> dict[str, Any]:
-    """The metrics of a reply as a validation, with as much of its sample as they or the `observer` show."""
-    metrics = metrics_in(content)
-    loss = take(metrics, LOSS_NAMES)
-    accuracy = take(metrics, ACCURACY_NAMES)
-    examples = take(metrics, EXAMPLES_NAMES)
-    by_example = ("predictions", "targets", "losses")
-    values = {name: value for name, value in metrics.items() if isinstance(value, list) == (name in by_example)}
-    measured = validation(**{**values, "loss": loss, "accuracy": accuracy})
-    if observer and "sample" not in measured:
-        measured = observer.added_to(measured)
-    if "sample" not in measured and examples and 1 <= examples < 2**48:
-        measured["sample"] = {"examples": int(examples)}
-        if loss is not None and not math.isfinite(loss):
-            measured["sample"]["overflows"] = 1
-    return measured

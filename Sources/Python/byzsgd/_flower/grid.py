@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 import time
 from collections.abc import Callable, Iterable
 from types import SimpleNamespace
@@ -11,14 +12,15 @@ from typing import Any, NoReturn
 from flwr.app import Message, RecordDict
 from flwr.serverapp import Grid
 
-from .._errors import UnsupportedError, warn
+from .output import refuse
 
 RUN_ID = 1
 # Flower's server has this id.
 SERVER_ID = 1
-# Flower's strategies wait for at least so many nodes by default.
-MIN_NODES = 2
 MAX_NODES = 4096
+# An app waits for more nodes if it asks for them so often and so long without sending a message.
+WAITING_CALLS = 8
+WAITING_SECONDS = 7
 
 
 def node_id(worker: int) -> int:
@@ -26,18 +28,19 @@ def node_id(worker: int) -> int:
     return SERVER_ID + 1 + worker
 
 
-class Abort(BaseException):
-    """Carries an error, its cause, through a ServerApp that might catch it."""
-
-
 class SiteGrid(Grid):
-    """Has a node for each of the `workers`, and passes all messages to `exchange`, which returns the replies."""
+    """Has a node for each of the `workers`, and passes all messages to `exchange`, which returns the replies.
+
+    A single worker, as in `byzsgd try`, stands for as many nodes as the app needs.
+    """
 
     def __init__(self, workers: int, exchange: Callable[[list[Message]], list[Message]]) -> None:
-        self._count = max(workers, MIN_NODES)
+        # Flower's strategies wait for two by default.
+        self.count = max(workers, 2)
+        self._workers = workers
         self._exchange = exchange
-        # When the app has asked for the nodes, since its last message.
-        self._asked: list[float] = []
+        # How often each line of code has asked for the nodes since the last message, and since when.
+        self._calls: dict[object, tuple[int, float]] = {}
         # Newer versions refuse to make a message without these, and have no public way to set them.
         with contextlib.suppress(ImportError):
             from flwr.supercore.task_identity import TaskIdentity
@@ -46,24 +49,29 @@ class SiteGrid(Grid):
             TaskIdentity.run_id = RUN_ID
             TaskIdentity.node_id = SERVER_ID
 
+    def require(self, count: int, origin: str) -> None:
+        """Refuses an app that would wait in vain for `count` nodes. `origin` is the setting that asks for them."""
+        if count > self.count and (self._workers > 1 or count > MAX_NODES):
+            refuse(
+                f"the app waits for at least {count} clients ({origin}), but the run has {self._workers} workers: "
+                "add workers, or lower that number"
+            )
+        self.count = max(self.count, count)
+
     def get_node_ids(self) -> list[int]:
-        # A strategy with too few nodes asks again every second, for ever.
-        self._asked.append(time.monotonic())
-        if len(self._asked) > 2 and self._asked[-1] - self._asked[-2] > 0.05:
-            if self._count >= MAX_NODES:
-                raise Abort from UnsupportedError(f"the strategy waits for more than {MAX_NODES} nodes")
-            self._count *= 2
-            warn("the strategy waits for more nodes than the run has workers, so it is told that there are enough")
-        return [node_id(index) for index in range(self._count)]
+        caller = sys._getframe(1)
+        line = caller.f_code, caller.f_lineno
+        calls, start = self._calls.get(line, (0, time.monotonic()))
+        self._calls[line] = calls + 1, start
+        if calls >= WAITING_CALLS and time.monotonic() - start > WAITING_SECONDS:
+            self.require(self.count + 1, "a loop around grid.get_node_ids")
+        return [node_id(index) for index in range(self.count)]
 
     def send_and_receive(self, messages: Iterable[Message], *, timeout: float | None = None) -> list[Message]:
         """Ignores `timeout`, since the servers decide how long a round waits."""
         listed = list(messages)
-        self._asked = []
-        try:
-            return self._exchange(listed) if listed else []
-        except Exception as error:
-            raise Abort from error
+        self._calls.clear()
+        return self._exchange(listed) if listed else []
 
     def create_message(
         self, content: RecordDict, message_type: str, dst_node_id: int, group_id: str, ttl: float | None = None
@@ -71,7 +79,7 @@ class SiteGrid(Grid):
         return Message(content, dst_node_id, message_type, ttl=ttl, group_id=group_id)
 
     def push_messages(self, messages: Iterable[Message]) -> NoReturn:
-        raise Abort from UnsupportedError("the ServerApp pushes and pulls messages: use grid.send_and_receive instead")
+        refuse("the ServerApp pushes and pulls messages: use grid.send_and_receive instead")
 
     pull_messages = push_messages
 

@@ -2,52 +2,36 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import sys
-from collections.abc import Iterator
 from typing import Any
 
 from .._node.bridge import Bridge
 from .._versions import check_version
-from .project import Project
+from .settings import Settings
 
 
-def serve(bridge: Bridge, path: str, arguments: list[str], workspace: dict[str, Any]) -> None:
-    """Runs the app whose `pyproject.toml` is at `path`."""
+def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[str, Any]) -> None:
+    """Runs the app in `directory`. `workspace` has the fields of `Workspace` in Swift."""
     import flwr
 
     check_version(flwr)
+    from . import legacy, output, strategies
+    from .project import Project
+    from .scripts import ScriptPair, SimulationScript
     from .site import Site
 
-    project = Project(path, arguments)
+    settings = Settings(directory, arguments, workspace["app"])
     # Libraries of the app may read them.
     del sys.argv[1:]
+    # A plot's window would block the app.
+    os.environ.setdefault("MPLBACKEND", "agg")
     # Only a worker's own process has results, and others would print those of invented replies.
-    with printing_to(workspace.get("log") if "output" in workspace else os.devnull):
-        site = Site(bridge, project)
-        site.run(workspace["workers"])
-        site.end()
-
-
-@contextlib.contextmanager
-def printing_to(path: str | None) -> Iterator[None]:
-    """Appends all output to a file; with None, it stays where it is."""
-    if path is None:
-        yield
-        return
-    previous = os.dup(2)
-    with open(path, "ab") as file:
-        redirect(file.fileno())
-    try:
-        yield
-    finally:
-        redirect(previous)
-        os.close(previous)
-
-
-def redirect(descriptor: int) -> None:
-    for stream in sys.stdout, sys.stderr:
-        stream.flush()
-    os.dup2(descriptor, 1)
-    os.dup2(descriptor, 2)
+    if log := workspace.get("log") if "output" in workspace else os.devnull:
+        output.print_to(log)
+    with output.fatal_errors():
+        kind = ScriptPair if settings.client else SimulationScript if settings.server else Project
+        site = Site(bridge, kind(settings))
+        strategies.install(site)
+        legacy.install(site)
+        site.run()

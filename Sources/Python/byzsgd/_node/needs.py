@@ -8,6 +8,8 @@ python needs.py modules FILE      a Python file, and those that it imports from 
 python needs.py possible FILE     the same, with all other modules in that directory and below
 python needs.py missing MODULE... those modules that this Python lacks
 python needs.py installation      where this Python and its packages are, for a sandbox
+
+A file may be written as DIRECTORY/./PATH, if its program's directory is not the one in which it lies.
 """
 
 from __future__ import annotations
@@ -33,6 +35,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 MAX_FILES = 20000
+# The file of a Flower app that replaces the result of its client's `get_parameters`.
+INITIAL_PARAMETERS = "initial_parameters.npz"
 # PythonNeeds.swift waits for a minute.
 MAX_SEARCH_SECONDS = 45
 # What venv and conda make. A user's modules may lie beside these.
@@ -163,6 +167,19 @@ class Imports:
         return [path for path in paths if os.path.isfile(path) and self.admits(path)]
 
 
+def directory_of(program: str) -> str:
+    return program.rpartition("/./")[0] or os.path.dirname(program)
+
+
+def imports_of(program: str, admits: Callable[[str], bool] = lambda path: True) -> Imports:
+    """A program's file with its packages, and what they import from its own directory and from the program's."""
+    top, path = directory_of(program), program.replace("/./", "/")
+    imports = Imports(lambda name: {os.path.join(each, name) for each in (top, os.path.dirname(path))}, admits)
+    package = os.path.dirname(os.path.relpath(path, top or ".")).replace("/", ".")
+    imports.add([path, *(imports.files_of(package) if package else [])])
+    return imports
+
+
 def is_environment(directory: str) -> bool:
     return os.path.exists(f"{directory}/pyvenv.cfg") or os.path.isdir(f"{directory}/conda-meta")
 
@@ -188,9 +205,10 @@ class Needs:
     """What goes to other hosts with a program: the files that match `patterns` in its directory, and all imports."""
 
     def __init__(self, program: str, patterns: list[str]) -> None:
-        self.directory = os.path.dirname(program)
-        self.imports = Imports(lambda name: [os.path.join(self.directory, name)], admits=self.may_leave)
-        self.imports.add([program])
+        self.directory = directory_of(program)
+        self.imports = imports_of(program, admits=self.may_leave)
+        if "flwr" in self.imports.others["at once"]:
+            self.take(os.path.join(self.directory, INITIAL_PARAMETERS))
         self.matched = {
             pattern
             for pattern in patterns
@@ -270,7 +288,7 @@ def unsent(sources: list[str], patterns: list[str], data: list[str], errors: lis
     """
     sent = {path for source in sources for path in Needs(source, patterns).imports.files}
     names: set[str] = set()
-    for directory in {os.path.dirname(source) for source in sources}:
+    for directory in set(map(directory_of, sources)):
         own_data = tuple(f"{path}/" for path in data if path.startswith(f"{directory}/"))
         for path in {os.path.normpath(path) for error in errors for path in paths_in(error, directory)}:
             if not os.path.exists(path) or not may_leave(path, directory) or f"{path}/".startswith(own_data):
@@ -290,9 +308,7 @@ def is_sent(path: str, sent: set[str], directory: str) -> bool:
 
 def modules_of(program: str) -> set[str]:
     """A Python file, and those that it imports from its directory."""
-    imports = Imports(lambda name: [os.path.join(os.path.dirname(program), name)])
-    imports.add([program])
-    return imports.files
+    return imports_of(program).files
 
 
 def modules_below(top: str) -> Iterator[str]:
@@ -350,7 +366,7 @@ def answer(question: str, *arguments: str) -> object:
             return installation()
         modules = modules_of(*arguments)
         if question == "possible":
-            modules.update(modules_below(os.path.dirname(arguments[0])))
+            modules.update(modules_below(directory_of(arguments[0])))
         return sorted(modules)
     except OSError as error:
         return {"error": str(error)}

@@ -14,7 +14,7 @@ import json
 import os
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -22,21 +22,22 @@ from typing import Any
 VERSIONS = ".copied.json"
 MODULE_SUFFIXES = ".py", ".pyc", ".so"
 PROJECT_FILES = "LICENSE", "README.md", "pyproject.toml"
+MAX_OBSTACLES = 10
 # What shows that a directory has a Python environment, keys or a run.
 FOREIGN_PATTERNS = "pyvenv.cfg", "conda-meta", "*.secret", "nodes/server-[0-9]*", "nodes/worker-[0-9]*"
 
 
 def enter(program: str, order: dict[str, Any]) -> str:
-    """Fills the working directory, changes into it, and returns the path of the main file that is to run.
+    """Fills the working directory, changes into it, and returns the path of the program that is to run.
 
     Args:
-        program: The absolute path of the program's main file.
+        program: The absolute path of the program's main file, or of the directory of a Flower app.
         order: The fields of `Workspace` in Swift. A dry run on another host than the nodes' may lack the data.
 
     Raises:
         OSError: Also if the copy would be too large, or the program and the data have an entry of the same name.
     """
-    source = Path(program).parent
+    source = Path(program) if "app" in order else Path(program).parent
     working = Path(order.get("output") or temporary_directory())
     data = order.get("data")
     links = data_links(Path(data), source) if data and os.path.isdir(data) else {}
@@ -55,7 +56,7 @@ def enter(program: str, order: dict[str, Any]) -> str:
     # Child processes import from there, too.
     os.environ["PYTHONSAFEPATH"] = "1"
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(code), os.environ.get("PYTHONPATH")]))
-    return str(code / Path(program).name)
+    return str(code / Path(program).relative_to(source))
 
 
 def temporary_directory() -> str:
@@ -153,11 +154,14 @@ def set_aside(path: Path) -> None:
         path.rename(f"{path}~")
 
 
-def make_room(path: object, working: Path) -> bool:
-    """Renames what a restarted app wants to create at `path`. Returns False unless that is in `working`."""
-    if not isinstance(path, (str, os.PathLike)) or not os.path.lexists(path):
-        return False
-    absolute = Path(os.path.abspath(path))
-    if is_own := absolute.parent.resolve().is_relative_to(working):
-        set_aside(absolute)
-    return is_own
+def making_room(run: Callable[[], None], working: Path) -> None:
+    """Runs a part of an app. If it has run in `working` before, and now cannot create a directory, it starts again."""
+    for _ in range(MAX_OBSTACLES):
+        try:
+            return run()
+        except FileExistsError as error:
+            obstacle = Path(os.path.abspath(error.filename or "/"))
+            if not obstacle.parent.resolve().is_relative_to(working):
+                raise
+            set_aside(obstacle)
+    return run()

@@ -1,36 +1,5 @@
 import ByzFields
-import ByzSystem
 import ByzText
-
-/// A Flower app as a program. Users name its directory, and all other code knows it by its `pyproject.toml`: that file
-/// decides what runs, and has the app's modules beside it, as a Python program has.
-package enum FlowerApp {
-  private static let fileName = "pyproject.toml"
-
-  /// What users should know before a run, as a sentence.
-  package static let differences =
-    "all workers train, whatever fraction_train says, and the rule decides their weights, whatever num-examples says"
-
-  /// Whether the program at `path` is an app.
-  package static func isProgram(_ path: String) -> Bool { path.pathNames.last == fileName }
-
-  /// The program of the app in `directory`.
-  package static func program(in directory: String) -> String {
-    isProgram(directory) ? directory : directory + (directory.hasSuffix("/") ? "" : "/") + fileName
-  }
-
-  /// The program that a user means by `path`, which is a file or the directory of an app.
-  package static func program(named path: String) -> String {
-    isDirectory(path) ? program(in: path) : path
-  }
-
-  /// The path by which users know the program at `path`: for an app, its directory.
-  package static func shown(_ path: String) -> String {
-    guard isProgram(path) else { return path }
-    guard let slash = path.lastIndex(of: "/") else { return "." }
-    return slash == path.startIndex ? "/" : String(path[..<slash])
-  }
-}
 
 /// The values of a field such as `run_config`. They reach the app as arguments, in the syntax of `flwr run`, so they
 /// are shown and compared wherever arguments are.

@@ -1,0 +1,116 @@
+"""Keeps an app's client apart from its server, which has another process in Flower.
+
+A second process would load PyTorch or TensorFlow again. So both share the installed libraries, but each has its own
+instances of the app's modules, random generators, arguments, environment variables and current directory.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import sys
+from collections.abc import Iterator
+from types import ModuleType
+
+import numpy as np
+
+from .._node.bridge import Bridge
+from .._node.secret import expanded, fill_generators
+
+
+class ClientGlobals:
+    """The client's part of the process. Create it before any code of the app in `directory` runs.
+
+    Until `seed_libraries` is called, the client's random numbers follow from the run's seed and from `random_stream`.
+    So a script that draws its examples gets others at each site, but the same ones after a restart.
+    """
+
+    def __init__(self, directory: str, random_stream: int) -> None:
+        self._prefixes = f"{directory}/", f"{os.path.realpath(directory)}/"
+        self._key = Bridge.open().seed, random_stream
+        self._libraries = set(sys.modules)
+        # These belong to the side that does not run at the moment.
+        self._modules = {"__main__": sys.modules["__main__"]}
+        self._arguments = list(sys.argv)
+        self._path = list(sys.path)
+        self._variables = dict(os.environ)
+        self._directory = os.getcwd()
+
+    @contextlib.contextmanager
+    def active(self) -> Iterator[None]:
+        with preserved_generators():
+            seed_libraries(self._key)
+            self._swap()
+            try:
+                yield
+            finally:
+                self._swap()
+
+    def _swap(self) -> None:
+        new = set(sys.modules) - self._libraries
+        own = {name for name in new if self._is_of_app(sys.modules[name])}
+        self._libraries |= new - own
+        modules = {name: sys.modules.pop(name) for name in own | {"__main__"}}
+        sys.modules.update(self._modules)
+        self._modules = modules
+        sys.argv[:], self._arguments = self._arguments, list(sys.argv)
+        sys.path[:], self._path = self._path, list(sys.path)
+        variables, self._variables = self._variables, dict(os.environ)
+        for name in os.environ.keys() - variables.keys():
+            del os.environ[name]
+        os.environ.update(variables.items() - os.environ.items())
+        directory, self._directory = self._directory, os.getcwd()
+        os.chdir(directory)
+
+    def _is_of_app(self, module: ModuleType) -> bool:
+        # Lazy modules of libraries would load themselves at any ordinary access.
+        spec = vars(module).get("__spec__") if type(module) is ModuleType else None
+        if spec is None:
+            return False
+        # A directory without __init__.py has no origin.
+        paths = [spec.origin] if spec.has_location else spec.submodule_search_locations or []
+        return any(os.path.abspath(path).startswith(self._prefixes) for path in paths)
+
+
+@contextlib.contextmanager
+def preserved_generators() -> Iterator[None]:
+    """Afterwards, the global generators of Python, NumPy and PyTorch are as they were before."""
+    bridge = Bridge.open()
+    seed_torch = bridge.seed_torch
+    with contextlib.ExitStack() as stack:
+        stack.callback(setattr, bridge, "seed_torch", seed_torch)
+        if "torch" in sys.modules:
+            from .._model.generators import preserved
+
+            stack.enter_context(preserved())
+        else:
+            stack.callback(random.setstate, random.getstate())
+            stack.callback(np.random.set_state, np.random.get_state())
+            stack.callback(lambda: "torch" in sys.modules and seed_torch(sys.modules["torch"]))
+        yield
+
+
+def seed_libraries(key: object) -> None:
+    """Lets `key` determine the global generators of all libraries that are loaded, and of PyTorch once it is."""
+    Bridge.open().seed_torch = lambda _: seed_late_torch(key)
+    # These two take only a short seed, and set other generators from it, so they come first.
+    short_seed = int(expanded((key, "short"), 1)[0] >> 1)
+    if "keras" in sys.modules:
+        sys.modules["keras"].utils.set_random_seed(short_seed)
+    elif "tensorflow" in sys.modules:
+        sys.modules["tensorflow"].random.set_seed(short_seed)
+    if "torch" not in sys.modules:
+        fill_generators(key)
+        return
+    from .._model.generators import fill_all
+
+    fill_all(key)
+
+
+def seed_late_torch(key: object) -> None:
+    """The app may have seeded the other generators before it imports PyTorch."""
+    python_state, numpy_state = random.getstate(), np.random.get_state()
+    seed_libraries((key, "import"))
+    random.setstate(python_state)
+    np.random.set_state(numpy_state)

@@ -1,0 +1,100 @@
+"""Finds the loss, the accuracy and the number of examples among an app's metrics."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import re
+import sys
+from typing import Any
+
+import numpy as np
+from flwr.app import RecordDict
+
+from .._node.metrics import MAX_METRICS, measurement
+from .._node.sample import validation
+
+# Flower has no fixed names. The first metric that matches the first possible pattern counts.
+LOSS_NAMES = r"loss", r"(eval|val|test)\w*[-_ /]loss", r".*loss", r"loss.*"
+ACCURACY_NAMES = r"acc(uracy)?", r"(eval|val|test)\w*[-_ /]acc(uracy)?", r"(.*[-_ /])?acc(uracy)?([-_ /].*)?"
+EXAMPLES_NAMES = (r"num[-_]?(examples|samples)",)
+# Marks the results of `evaluate_fn` among the metrics of a validation. `Validation` in Swift knows it, too.
+CENTRAL_PREFIX = "evaluate_fn/"
+
+
+def loss_observer() -> Any:
+    """A context that counts the examples which PyTorch's losses get. Without PyTorch, it yields None."""
+    if "torch" not in sys.modules:
+        return contextlib.nullcontext()
+    from .._model.loss_sample import LossObserver
+
+    return LossObserver()
+
+
+def metrics_in(content: RecordDict) -> dict[str, Any]:
+    # The metrics of a legacy client may be texts, so Flower keeps them in a ConfigRecord.
+    legacy = content.get("fitres.metrics") or content.get("evaluateres.metrics") or {}
+    metrics = {name: value for record in content.metric_records.values() for name, value in record.items()}
+    return metrics | {name: value for name, value in legacy.items() if is_number(value) and name not in metrics}
+
+
+def take(metrics: dict[str, Any], patterns: tuple[str, ...]) -> float | None:
+    """Removes the number whose name matches the first possible pattern, and returns it."""
+    for pattern in patterns:
+        for name, value in metrics.items():
+            if not isinstance(value, list) and re.fullmatch(pattern, name.lower()):
+                return metrics.pop(name)
+    return None
+
+
+def count_examples(content: RecordDict) -> int | None:
+    """The number of examples that a reply states; None unless it has a possible one."""
+    count = take(metrics_in(content), EXAMPLES_NAMES)
+    return int(count) if count is not None and 0 <= count < 2**48 else None
+
+
+def count_as_one(content: RecordDict) -> RecordDict:
+    """Gives a reply without examples one, since a strategy divides by their number."""
+    for record in content.metric_records.values():
+        for name in [name for name in record if re.fullmatch(EXAMPLES_NAMES[0], name.lower()) and record[name] == 0]:
+            record[name] = 1
+    return content
+
+
+def training_loss(content: RecordDict) -> float | None:
+    return take(metrics_in(content), (r"train\w*[-_ /]\w*loss", *LOSS_NAMES))
+
+
+def validation_in(content: RecordDict, observer: Any) -> dict[str, Any]:
+    """The metrics of a reply as a validation, with as much of its sample as they or the `observer` show."""
+    metrics = metrics_in(content)
+    loss = take(metrics, LOSS_NAMES)
+    accuracy = take(metrics, ACCURACY_NAMES)
+    examples = take(metrics, EXAMPLES_NAMES)
+    by_example = ("predictions", "targets", "losses")
+    values = {name: value for name, value in metrics.items() if isinstance(value, list) == (name in by_example)}
+    measured = validation(**{**values, "loss": loss, "accuracy": accuracy})
+    if observer and "sample" not in measured:
+        measured = observer.added_to(measured)
+    if "sample" not in measured and examples and 1 <= examples < 2**48:
+        measured["sample"] = {"examples": int(examples)}
+        if loss is not None and not math.isfinite(loss):
+            measured["sample"]["overflows"] = 1
+    return measured
+
+
+def with_central_metrics(measured: dict[str, Any] | None, central: dict[str, Any]) -> dict[str, Any] | None:
+    """Adds the numbers among the results of `evaluate_fn` to a validation."""
+    numbers = {str(name): value for name, value in central.items() if is_number(value)}
+    if not numbers:
+        return measured
+    numbers = {"loss": take(numbers, LOSS_NAMES), "accuracy": take(numbers, ACCURACY_NAMES), **numbers}
+    added = measurement(None, **{CENTRAL_PREFIX + name: value for name, value in numbers.items()})["metrics"]
+    measured = measured or measurement(None)
+    if len(metrics := {**added, **measured["metrics"]}) > MAX_METRICS:
+        metrics = measurement(None, **metrics)["metrics"]
+    return {**measured, "metrics": metrics}
+
+
+def is_number(value: Any) -> bool:
+    return isinstance(value, (int, float, np.number)) or getattr(value, "shape", None) == ()

@@ -1,0 +1,42 @@
+"""The node's requests, with their models as an app's arrays."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from .._errors import ProgramError, warnings
+from .._node.bridge import Bridge
+from .._node.messages import EvaluationRequest
+from .._node.metrics import measurement
+from .arrays import Arrays, Layout
+
+
+class Node:
+    """Describes the `initial` model to the node, and waits for a worker's request. At a server, that never comes.
+
+    Attributes:
+        request: The request that is to be answered.
+        model: The global model in it.
+    """
+
+    def __init__(self, bridge: Bridge, layout: Layout, initial: Arrays) -> None:
+        self.bridge = bridge
+        self.layout = layout
+        self._requests = bridge.requests(layout.description(initial))
+        self.advance()
+
+    def advance(self) -> None:
+        """Waits for the next request."""
+        while isinstance(request := next(self._requests), EvaluationRequest):
+            # Only workers come to the app's evaluations, and they have the same warnings.
+            warnings.clear()
+            self.bridge.answer_evaluation(measurement(None))
+        if request.poison:
+            raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the app knows")
+        self.request = request
+        self.model = self.layout.read(request.parameters)
+
+    def serve_without_app(self) -> NoReturn:
+        """Goes on to tell the initial model, until the node ends this process."""
+        self.advance()
+        raise AssertionError("a worker's rounds need a new process")

@@ -1,0 +1,247 @@
+"""Three ways to answer the rounds of an app's server: a dry run, training, and a site's evaluation."""
+
+from __future__ import annotations
+
+import abc
+import copy
+from typing import Any
+
+import numpy as np
+from flwr.app import Error, Message, RecordDict
+
+from .._errors import ProgramError, UnsupportedError, warn, warnings
+from .._node.messages import GradientAnswer, GradientRequest
+from .._node.metrics import finite
+from .arrays import Arrays, only_arrays, with_arrays
+from .client import Client
+from .metrics import count_examples, training_loss, with_central_metrics
+from .node import Node
+
+OTHER_AVERAGE = (
+    "the strategy changes the average of the sites' arrays, as FedAdam, FedYogi, FedMedian, central differential "
+    "privacy and personalised models do, but here the servers combine them into one model: use FedAvg or FedProx, and "
+    "LocalDpMod or Opacus for privacy"
+)
+
+
+class Progress:
+    """What the app's server has shown since its start."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        # The number of rounds that it has begun.
+        self.rounds = 0
+        # The number that it has asked Flower to run; None if it has a loop of its own.
+        self.declared_rounds: int | None = None
+        # Whether the app's own code gets the clients' results.
+        self.reads_replies = False
+        # That of FedAvgM.
+        self.momentum = 0.0
+        # The average of the last replies, their number, and whether the server is known to have it.
+        self.average: Arrays | None = None
+        self.replies = 0
+        self.has_average = True
+        # The result of `evaluate_fn` since the last round.
+        self.central_metrics: dict[str, Any] = {}
+
+
+class Rounds(abc.ABC):
+    """Answers the messages of an app's server, and checks that it goes on with the average of the replies."""
+
+    def __init__(self, node: Node, client: Client, progress: Progress) -> None:
+        self.node = node
+        self._client = client
+        self._progress = progress
+        # The client's evaluation of the node's model, as a reply and for the node.
+        self._evaluation: RecordDict | Error | None = None
+        self._validation: dict[str, Any] | None = None
+
+    @abc.abstractmethod
+    def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
+        """The replies to the train messages, and their average. `own` is the message for this site."""
+
+    @abc.abstractmethod
+    def end(self) -> None:
+        """Gives the node the answer that is due after the app's server has ended."""
+
+    def train(self, messages: list[Message]) -> list[Message]:
+        progress = self._progress
+        # The messages of a round usually share their content.
+        for content in {id(message.content): message.content for message in messages}.values():
+            self.check_average(only_arrays(content, "server"))
+        replies, progress.average = self._replies(self._client.own_message(messages), messages)
+        progress.rounds += 1
+        progress.replies = len(replies)
+        progress.has_average = False
+        progress.central_metrics = {}
+        return replies
+
+    def evaluate(self, messages: list[Message]) -> list[Message]:
+        message = self._client.own_message(messages)
+        has_model = len(message.content.array_records) == 1
+        if has_model and self._is_average(only_arrays(message.content, "server")):
+            self._progress.has_average = True
+            reply = self._evaluate_global_model(message)
+        else:
+            if has_model and not self._progress.has_average:
+                self._reject_other_average()
+            # The app measures another model, such as its best one.
+            reply, _ = self._client.evaluate(message, None, self.node.request, self._is_missed)
+        # A strategy can fail if its only reply is an error, or has no examples.
+        if isinstance(reply, Error) or count_examples(reply) == 0:
+            return []
+        return [Message(copy.deepcopy(reply), reply_to=message)]
+
+    def check_average(self, arrays: Arrays) -> None:
+        if not self._is_average(arrays):
+            self._reject_other_average()
+        self._progress.has_average = True
+
+    def _reject_other_average(self) -> None:
+        raise UnsupportedError(OTHER_AVERAGE)
+
+    def _is_average(self, arrays: Arrays) -> bool:
+        self.node.layout.check(arrays, "server")
+        average = self._progress.average
+        return average is None or self.node.layout.are_equal(arrays, average, roundings=4 + self._progress.replies)
+
+    @property
+    def _is_missed(self) -> bool:
+        """Whether the app's server is at another round than the run."""
+        return self._progress.rounds != self.node.request.step
+
+    def _evaluate_global_model(self, message: Message) -> RecordDict | Error:
+        if self._evaluation is None or not self._is_missed:
+            self._evaluation, self._validation = self._client.evaluate(
+                message, self.node.model, self.node.request, self._is_missed
+            )
+        return self._evaluation
+
+
+class DryRun(Rounds):
+    """Goes through the rounds before a run. Every node replies with an invented model, which shows any other rule."""
+
+    # A loop of the app's own may wait for a good model, and so never end.
+    MAX_UNDECLARED_ROUNDS = 10
+
+    def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
+        if self._progress.declared_rounds is None and self._progress.rounds >= self.MAX_UNDECLARED_ROUNDS:
+            self.end()
+        content = self._client.last_reply(own, self.node)
+        # Their mean differs from their median, from each of them, and from the previous mean.
+        shifts = 0.1 * (2 - self._progress.rounds % 2) * (np.arange(1, len(messages) + 1) / len(messages)) ** 3
+        replies = [
+            Message(with_arrays(content, self._shifted(shift)), reply_to=message)
+            for shift, message in zip(shifts, messages)
+        ]
+        return replies, self._shifted(shifts.mean())
+
+    def _shifted(self, shift: float) -> Arrays:
+        model = dict(self.node.model)
+        for name in self.node.layout.trained:
+            if (array := model[name]).dtype.kind == "f":
+                # Moving away from 0 keeps the rounding errors of the mean small beside it.
+                model[name] = np.asarray(array + np.copysign(shift, array), array.dtype)
+        return model
+
+    def _evaluate_global_model(self, message: Message) -> RecordDict | Error:
+        # This host may have no data. Workers warn of their own evaluations.
+        count = len(warnings)
+        reply = super()._evaluate_global_model(message)
+        del warnings[count:]
+        return reply
+
+    def end(self) -> None:
+        answer = GradientAnswer(loss=None, steps_alone=self._progress.declared_rounds)
+        self.node.bridge.answer_gradient(self.node.request, answer)
+        self.node.serve_without_app()
+
+
+class Training(Rounds):
+    """Trains in the rounds that the node asks for. Those that a slow or restarted worker has missed pass at once."""
+
+    def _replies(self, own: Message, messages: list[Message]) -> tuple[list[Message], Arrays]:
+        if not self._is_missed and not self.node.request.is_final:
+            self._take_step(own)
+        content = with_arrays(self._client.last_reply(own, self.node), self.node.model)
+        return [Message(content, reply_to=own)], self.node.model
+
+    def _take_step(self, message: Message) -> None:
+        node, request = self.node, self.node.request
+        reply, arrays = self._client.train(message, node.model, node)
+        examples = count_examples(reply)
+        # That of the first call is comparable among sites, since all begin with the global model.
+        loss = finite(training_loss(reply))
+        for _ in range(train_calls(request, examples) - 1):
+            _, arrays = self._client.train(message, arrays, node)
+        self._client.save(request)
+        node.layout.write_change(node.model, arrays, request.result)
+        node.bridge.answer_gradient(request, GradientAnswer(loss, self._results(), training_examples=examples))
+        node.advance()
+        self._evaluation = None
+        self._validation = None
+
+    def _results(self) -> dict[str, Any] | None:
+        """What the app has measured of the node's model, if the node wants that."""
+        if not self.node.request.validates and self.node.request.step > 0:
+            return None
+        return with_central_metrics(self._validation, self._progress.central_metrics)
+
+    def _reject_other_average(self) -> None:
+        if not self._progress.reads_replies:
+            super()._reject_other_average()
+        # Its code may react to a bad round, and attackers could cause one to end this worker.
+        warn(
+            "the app's server has gone on with another model than the global one, on which the workers train. So "
+            "what it saves and measures may differ: get the global model with byzsgd export"
+        )
+
+    def end(self) -> None:
+        rounds, request = self._progress.rounds, self.node.request
+        if rounds > request.steps:
+            warn(f"the app has more rounds than training.steps, which is {request.steps}, and those do not train")
+        elif rounds < request.steps:
+            warn(f"the app has ended after {rounds} of {request.steps} steps, so its worker leaves the run")
+        if request.is_final:
+            self._confirm_final_model()
+        else:
+            self.node.bridge.answer_with_warnings({"left": True})
+
+    def _confirm_final_model(self) -> None:
+        if self.node.request.step < self.node.request.steps:
+            warn("the run has stopped before its last step, so the app ends with the last global model")
+        results = self._results()
+        self.node.bridge.answer_with_warnings({"validation": results} if results else {})
+
+
+class Evaluation(Training):
+    """Measures a final model on the site's own data, after any training alone, and runs no more of the app."""
+
+    def _evaluate_global_model(self, message: Message) -> RecordDict | Error:
+        reply = super()._evaluate_global_model(message)
+        if not self.node.request.is_final:
+            return reply
+        if isinstance(reply, Error):
+            raise ProgramError(
+                f"the client has not evaluated the model: {reply.reason}. If it needs its context.state, evaluate "
+                "the directory of a launched run, and name its worker with --node"
+            )
+        self._confirm_final_model()
+        self.node.serve_without_app()
+
+    def _results(self) -> dict[str, Any] | None:
+        return self._validation if self.node.request.validates else None
+
+
+def train_calls(request: GradientRequest, examples: int | None) -> int:
+    """How often a site with so many examples trains in a round."""
+    if request.examples_per_round is None or examples == 0:
+        return 1
+    if examples is None:
+        raise ProgramError(
+            "training.examples_per_round needs the size of this site: let the ClientApp's reply to a train message "
+            "have it as num-examples in its MetricRecord, or leave the field out"
+        )
+    return max(1, min(request.max_train_calls, request.examples_per_round // examples))

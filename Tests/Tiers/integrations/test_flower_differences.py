@@ -1,0 +1,113 @@
+"""Each app here would silently compute something else than in Flower, unless the run prevents or names that."""
+
+import json
+import textwrap
+
+import pytest
+from flower_project import Project
+
+APP = """
+import json, random, time
+from pathlib import Path
+import numpy as np
+from flwr.app import Array, ArrayRecord, Message, MetricRecord, RecordDict
+from flwr.clientapp import ClientApp
+from flwr.serverapp import ServerApp
+from flwr.serverapp.strategy import FedAvg
+
+client, server = ClientApp(), ServerApp()
+ZERO = ArrayRecord([np.zeros(1)])
+change = 1.0
+
+def value(arrays):
+    return float(arrays["0"].numpy()[0])
+
+@client.train()
+def train(message, context):
+    random.seed(), np.random.seed()
+    arrays = ArrayRecord([np.full(1, value(message.content["arrays"]) + change)])
+    metrics = MetricRecord({"num-examples": 5, "site": context.node_config["partition-id"]})
+    return Message(RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=message)
+
+@server.main()
+def main(grid, context):
+    Path("result.json").write_text(json.dumps(serve(grid)))
+
+def serve(grid):
+    def start(kind=FedAvg, arrays=ZERO, rounds=3, **options):
+        return kind(fraction_evaluate=0).start(grid, arrays, num_rounds=rounds, **options)
+"""
+
+
+@pytest.fixture
+def run(tmp_path):
+    """Runs the app with the rest of `serve`. Returns what is printed, and the result of `serve` at each site."""
+    project = Project(tmp_path)
+    project.edit("pyproject.toml", "trial.server:app", "app:server")
+    project.edit("pyproject.toml", "trial.client:app", "app:client")
+    project.write()
+
+    def run(body, *options, status=0):
+        (tmp_path / "app/app.py").write_text(APP + textwrap.indent(textwrap.dedent(body), "    "))
+        printed = project.run("simulate", *options, status=status)
+        return printed, [json.loads(path.read_text()) for path in sorted(tmp_path.glob("run/*/*/output/result.json"))]
+
+    return run
+
+
+def test_server_and_client_share_neither_globals_nor_generators(run):
+    printed, results = run("""
+        global change
+        change = 100
+        np.random.seed(4)
+        return value(start().arrays), np.random.rand() == np.random.RandomState(4).rand(), random.random()
+    """)
+    assert results == [[3, True, results[0][2]]] * 3
+    assert "only one reply" not in printed
+
+
+def test_a_strategy_sees_only_its_own_site_and_cannot_discard_the_global_model(run):
+    printed, results = run("""
+        seen = []
+        class Picky(FedAvg):
+            def aggregate_train(self, number, replies):
+                seen[:] = [(each.metadata.src_node_id, each.content["metrics"]["site"]) for each in replies]
+                kept = [each for each in replies if each.content["metrics"]["site"] < 2]
+                return super().aggregate_train(number, kept)
+        return value(start(Picky).arrays), [(grid.get_node_ids().index(node), site) for node, site in seen]
+    """)
+    assert results == [[3, [[site, site]]] for site in range(3)]
+    # Before the run, and in its summary.
+    assert printed.count("Picky.aggregate_train will see only one reply") == 2
+    assert "has discarded a round" in printed
+
+
+def test_an_own_loop_needs_its_number_of_rounds(run):
+    loop = """
+        arrays = ZERO
+        for number in range(1, 21):
+            arrays = start(arrays=arrays, rounds=1).arrays
+            if number > 2 and value(arrays) < 1:
+                break
+        return value(arrays)
+    """
+    assert "set training.steps to its largest number of rounds" in run(loop, status=64)[0]
+    assert run(loop, "--set", "training.steps=20")[1] == [20] * 3
+
+
+def test_the_number_of_nodes_is_true(run):
+    assert run("return [len(grid.get_node_ids()) for _ in range(20)], start() and 0")[1] == [[[3] * 20, 0]] * 3
+
+
+@pytest.mark.parametrize(
+    "body, status, sentence",
+    [
+        ("start(lambda **options: FedAvg(fraction_train=0.1, **options))", 0, "but here all workers train"),
+        ("start().train_metrics_clientapp[1]['site']", 0, "reads train_metrics_clientapp will see only one reply"),
+        ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 1, "a run has 32-bit floats"),
+        ("start(arrays=ArrayRecord({'0': Array('float64', (1,), 'numpy.ndarray', bytes(8))}))", 64, "Array(ndarray)"),
+        ("while len(grid.get_node_ids()) < 4: pass", 64, "at least 4 clients (a loop around grid.get_node_ids)"),
+    ],
+)
+def test_a_difference_is_named(run, body, status, sentence):
+    assert sentence in run(body, status=status)[0]

@@ -1,0 +1,167 @@
+"""Apps of Flower's legacy API: with a `pyproject.toml`, as a pair of scripts, and as a simulation."""
+
+import json
+import re
+import runpy
+import shlex
+
+import flwr
+import numpy as np
+import pytest
+from flower_project import HERE, TRUSTED, Project, free_port
+
+PAIR = ', server: server.py 3, client: "client.py --id {index}"'
+SIMULATION = ", server: -m parts.simulation"
+KINDS = {"project": "", "pair": PAIR, "simulation": SIMULATION}
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path, "flower_legacy")
+
+
+class Proxy:
+    def __init__(self, index):
+        self.cid = str(index)
+        self.client = load_task()["Site"](index).to_client()
+
+    def __getattr__(self, name):
+        return lambda ins, **_: getattr(self.client, name)(ins)
+
+
+def load_task():
+    return runpy.run_path(HERE / "flower_legacy/parts/task.py")
+
+
+@pytest.fixture
+def weight_of_flower(tmp_path, monkeypatch):
+    """That of Flower's own server, with three clients and three rounds."""
+    monkeypatch.chdir(tmp_path)
+    manager = flwr.server.SimpleClientManager()
+    for index in range(3):
+        manager.register(Proxy(index))
+    flwr.server.Server(client_manager=manager, strategy=load_task()["strategy"]()).fit(3, timeout=None)
+    return np.load("final.npz")["weight"]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_each_kind_gives_the_model_and_the_curves_of_flower(project, weight_of_flower, kind):
+    project.write(model=KINDS[kind])
+    printed = project.run("simulate", "--code", "app")
+    for worker in range(3):
+        np.testing.assert_allclose(project.model(worker)["weight"], weight_of_flower, rtol=0, atol=1e-5)
+    # The sites have the losses 0, 1 and 2, on 10, 20 and 30 examples.
+    central_loss = np.abs(weight_of_flower - np.arange(1, 5)).max()
+    assert re.search(rf" 3 +3 +0.5000 +1.333 +{central_loss:#.4g} +3.000", printed)
+    assert re.search(r" 0 +3 +- +- +5.000 +0.000", printed)
+    project.byzsgd("report", "run", "--output", "report.html")
+    page = (project.path / "report.html").read_text()
+    assert re.search(rf"Federated loss by round.*1\.333.*Centralised loss by round.*{central_loss:#.4g}", page, re.S)
+
+
+def test_scripts_survive_attackers_and_a_killed_worker(project):
+    others = ", ".join(f"{{id: worker-{index}}}" for index in range(1, 7))
+    nodes = f"""
+servers: {{count: 5, byzantine: 1}}
+workers: {{byzantine: 2, nodes: [{{id: worker-0, arguments: [--deadly-round, 3]}}, {others}]}}
+quorum: {{start_grace_ms: 120000, linger_ms: 120000}}
+faults: {{server-4: reversed, worker-5: "reversed:scale=10", worker-6: "reversed:scale=10"}}
+"""
+    project.write(nodes, model=PAIR.replace("3", "20"))
+    project.run("launch")
+    assert project.summary()["workers"][0]["restarts"] == 1
+    for worker in range(5):
+        np.testing.assert_allclose(project.model(worker)["weight"], [1, 2, 3, 4], atol=0.1)
+        assert (project.output(worker) / "ended.txt").read_text() == f"{worker}"
+        names = json.loads((project.output(worker) / "results/names.json").read_text())
+        assert names == [[number, f"{worker}"] for number in range(1, 21)]
+
+
+def test_scripts_are_resumed_exported_and_evaluated(project, weight_of_flower):
+    project.write(model=PAIR.replace("3", "2"))
+    project.run("launch")
+    project.byzsgd("resume", "run", "--set", "training.steps=3", "--set", "model.server=server.py 3", "--code", "app")
+    np.testing.assert_allclose(project.model()["weight"], weight_of_flower, rtol=0, atol=1e-5)
+    project.byzsgd("export", "run", "model.safetensors")
+    assert "accuracy 0.5000" in project.byzsgd("evaluate", "model.safetensors", "run.yaml")
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_site_runs_each_kind_in_its_sandbox(project, kind):
+    nodes = f"""
+data: {{path: data}}
+training: {{steps: 3, examples_per_round: 200}}
+servers: {{byzantine: 0, nodes: [{{id: server-0, site: alpha, address: "tcp://127.0.0.1:{free_port()}"}}]}}
+workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
+"""
+    (project.path / "data").mkdir()
+    project.write(nodes, model=KINDS[kind])
+    project.byzsgd("describe", "run.yaml", "--code", "app")
+    project.byzsgd("keys", "run.yaml", "--site", "alpha", "--code", "app")
+    project.run("launch", "--site", "alpha", "--compare-alone", "--code", "app")
+    # Only with four calls in each round.
+    np.testing.assert_allclose(project.model()["weight"], [1, 2, 3, 4], atol=0.03)
+
+
+@pytest.mark.parametrize("named", ["app", "app/server.py", "app/client.py"])
+def test_try_says_how_to_name_scripts(project, named):
+    (project.path / "app/pyproject.toml").unlink()
+    (command,) = re.findall("to try it: byzsgd (.*)", project.byzsgd("try", named, status=64))
+    words = shlex.split(command.replace("server.py", "server.py 2"))
+    assert "required: --id" in project.byzsgd(*words, status=64)
+    assert "2 steps" in project.byzsgd(*words, "--", "--id", "0")
+
+
+def test_hosts_get_the_scripts_that_init_has_found(project):
+    nodes = "--host", "127.0.0.1", "--servers", "1", "--port", free_port()
+    project.byzsgd("init", *nodes, "--model", "app/server.py", "--output", "run.yaml")
+    project.byzsgd("keys", "run.yaml")
+    options = "--ssh", project.fake_ssh(), "--set", "model.server=server.py 2", "--", "--id", "0"
+    assert "app/parts/task.py" in project.run("launch", "--over", "ssh", *options)
+
+
+def test_a_saved_initial_model_replaces_the_client_at_servers(project, weight_of_flower):
+    project.byzsgd("try", "app", "--run-directory", "trial")
+    project.edit("parts/task.py", "return [np.full(4, -1.0), np.array(7)]", "open('private.csv')")
+    project.write(model=PAIR)
+    (name,) = re.findall(r"copy (\S+) from its files", project.run("simulate", status=64))
+    (project.output(directory="trial") / name).rename(project.path / "app" / name)
+    project.run("simulate")
+    np.testing.assert_allclose(project.model()["weight"], weight_of_flower, rtol=0, atol=1e-5)
+
+
+def test_each_client_script_draws_its_own_numbers(project):
+    project.edit("client.py", "signal.signal(", 'Path("drawn").write_text(str(__import__("random").random()))\nprint(')
+    project.write(model=PAIR)
+    project.run("simulate")
+    assert len({(project.output(worker) / "drawn").read_text() for worker in range(3)}) == 3
+
+
+def test_another_number_of_simulated_clients_is_named(project):
+    project.write(TRUSTED.replace("count: 3", "count: 4"), model=SIMULATION)
+    assert "simulates 3 clients, but the run has 4 workers" in project.run("simulate", "--code", "app", status=64)
+    project.edit("parts/simulation.py", "num_clients=3", "num_clients=9")
+    assert "the data of the other clients are not used" in project.run("simulate", "--code", "app")
+
+
+OWN_SERVER = "server=type('Own', (flwr.server.Server,), {})(client_manager=None)"
+
+
+@pytest.mark.parametrize(
+    "name, old, new, sentence",
+    [
+        ("server.py", "strategy=strategy()", OWN_SERVER, "its own subclass of Server, Own"),
+        ("server.py", "history =", "for _ in 1, 2: history =", "starts Flower more than once"),
+        ("server.py", "os.mkdir", "sys.exit()\nos.mkdir", "without calling start_server"),
+        ("server.py", "os.mkdir", "flwr.server.workflow.DefaultWorkflow()(0, 0)\nos.mkdir", "secure aggregation"),
+        ("client.py", "import signal", "from flwr.common import Weights", "another version of Flower"),
+        ("client.py", "start_numpy_client(", "dict(", "without calling start_client"),
+        ("parts/task.py", "import FedAvg", "import FedMedian as FedAvg", "the strategy changes the average"),
+        ("parts/task.py", "clients=3", "clients=100", "at least 100 clients (min_available_clients)"),
+        ("parts/task.py", "def get_parameters", "def other", "the strategy needs initial_parameters"),
+    ],
+)
+def test_scripts_that_cannot_work_are_refused_before_the_run(project, name, old, new, sentence):
+    project.edit(name, old, new)
+    project.write(model=PAIR)
+    assert sentence in project.run("launch", status=64)
