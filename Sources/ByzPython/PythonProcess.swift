@@ -87,8 +87,10 @@ final class PythonProcess {
     var variables = Self.withoutOwnLibraries(sandbox?.environment)
     variables["BYZSGD_PROCESSES"] = options.processes?.description
     variables["BYZSGD_WORKSPACE"] = try options.workspace.map { String(decoding: try JSON.text(of: $0), as: UTF8.self) }
-    if options.workspace?.app != nil, variables["OMP_NUM_THREADS"] == nil {
-      variables["OMP_NUM_THREADS"] = options.workspace?.threads.description
+    if let workspace = options.workspace, workspace.app != nil {
+      // Each site repeats the app's server, which may number its classes in the order of a set.
+      variables["PYTHONHASHSEED"] = "0"
+      variables["OMP_NUM_THREADS"] = variables["OMP_NUM_THREADS"] ?? "\(workspace.threads)"
     }
     let python = sandbox.map { $0.command(writing: options.workspace?.writable ?? []) + [$0.interpreter] }
     let command = (python ?? [Self.interpreter]) + [try Self.package(), Confinement.location(of: path)]

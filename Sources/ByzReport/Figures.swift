@@ -144,7 +144,7 @@ struct Figures {
         case .central: ("Centralised \(curve.metric)", "The median result of the app's evaluate_fn")
         }
       let last = curve.points.last.map {
-        " Last: \(String(format: "%#.4g", $0.value)), by \($0.workers) of the workers."
+        " Last: \(fourDigits($0.value)), by \($0.workers) of the workers."
       }
       return figure(
         id(curve), "\(title) by round",

@@ -124,7 +124,7 @@ public struct CodeConsent: Sendable {
       [field("model", "python").path(in: directory), app].compactMap(\.self)
       + functions.compactMap { CustomFunction($0) }.filter(\.isInFile).map(\.location)
     // `rules.py` in an option means the user's own file, not one in the run directory.
-    if case .run(let run) = location { consent.optionFiles.removeAll { $0.isBeneath(run) } }
+    if case .run(let run) = location { consent.optionFiles.removeAll { $0.isWithin(run) } }
     return consent
   }
 

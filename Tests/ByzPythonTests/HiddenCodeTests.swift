@@ -49,7 +49,7 @@ import Testing
     let directory = TemporaryDirectory()
     let path = try directory.write("# coding: utf-7\n# +AAo-evil()\n", to: "model.py")
     PermittedCode.add([path])
-    let error = #expect(throws: PythonError.self) { try PermittedCode.check(path) }
+    let error = #expect(throws: PythonError.self) { try PermittedCode.check(.file(path)) }
     #expect(String(describing: error).contains("declares the encoding utf-7"))
   }
 }

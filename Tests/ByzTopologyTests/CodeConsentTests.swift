@@ -157,10 +157,10 @@ import Testing
   /// worker-0 is not expected to call the rule, so the topology is accepted for it.
   @Test func aFileThatNoNodeHereShouldNeedStaysRefused() throws {
     let topology = try topology("model.py", set: ["training.aggregation=python:../elsewhere/rules.py:f"])
-    #expect(throws: PythonError.self) { try PermittedCode.check(root["own/model.py"]) }
+    #expect(throws: PythonError.self) { try PermittedCode.check(.file(root["own/model.py"])) }
     _ = try CodeConsent(beside: path).permit(topology, for: [.worker(0)], from: path)
-    try PermittedCode.check(root["own/model.py"])
-    #expect(throws: PythonError.self) { try PermittedCode.check(root["elsewhere/rules.py"]) }
+    try PermittedCode.check(.file(root["own/model.py"]))
+    #expect(throws: PythonError.self) { try PermittedCode.check(.file(root["elsewhere/rules.py"])) }
   }
 
   /// `pickle.loads` would execute a peer's vector.
@@ -176,7 +176,7 @@ import Testing
     let topology = try topology(
       "model.py",
       set: ["training.aggregation={rule: 'python:rules.py:f', before: [nnm]}", "faults.worker-1=python:a.py:g"])
-    let moved = topology.movingCode { "/other/\(CodeFile.name(of: $0))" }
+    let moved = topology.movingCode { "/other/\($0.name)" }
     #expect(moved.code().map(\.path) == ["/other/model.py", "/other/rules.py", "/other/a.py"])
     #expect(
       moved.digestInput == topology.digestInput

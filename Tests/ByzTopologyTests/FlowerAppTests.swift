@@ -49,6 +49,12 @@ import Testing
     #expect(((try? CodeConsent(beside: path).permit(topology, from: path)) != nil) == mayRun)
   }
 
+  @Test func anOptionDoesNotPermitTheRunDirectoryAsAnApp() throws {
+    let consent = CodeConsent(beside: path, isInRun: true).adding(optionsOf: path, assignments: ["model.flower=."])
+    let topology = try read("model.flower=.")
+    #expect(throws: TopologyError.self) { try consent.permit(topology, from: path) }
+  }
+
   @Test func everyRoundIsRecordedUnlessTheTopologySaysOtherwise() throws {
     let topology = try read("training.gather_every=4")
     #expect(topology.training.evaluateEvery == 1)

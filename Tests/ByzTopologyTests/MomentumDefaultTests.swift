@@ -37,7 +37,7 @@ import Testing
     #expect(try Examples.read(open.yaml) == open)
     let later = open.computing(with: described.model)
     #expect(later == described && later.digest == described.digest)
-    let moved = open.movingCode { "/elsewhere\($0)" }.computing(with: described.model)
+    let moved = open.movingCode { "/elsewhere\($0.path)" }.computing(with: described.model)
     #expect(moved.training.momentum == expected)
   }
 

@@ -15,7 +15,7 @@ extension RoundResults {
     let spacing = (rounds.count - 1) / Self.maxRows + 1
     let rows = stride(from: rounds.count - 1, through: 0, by: -spacing).reversed().map { index -> [String] in
       let points = shown.map { $0.points.first { $0.round == rounds[index] } }
-      let values = points.map { point in point.map { String(format: "%#.4g", $0.value) } ?? "-" }
+      let values = points.map { point in point.map { fourDigits($0.value) } ?? "-" }
       return ["\(rounds[index])", "\(points.compactMap(\.self).first?.workers ?? 0)"] + values
     }
     let header = [
@@ -28,3 +28,6 @@ extension RoundResults {
 extension RoundResults.Curve.Kind {
   var label: String { self == .federated ? "federated" : "evaluate_fn" }
 }
+
+/// With four significant digits, including final zeros.
+func fourDigits(_ value: Double) -> String { String(format: abs(value) < 999.95 ? "%#.4g" : "%.4g", value) }

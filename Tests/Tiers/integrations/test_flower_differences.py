@@ -7,7 +7,7 @@ import pytest
 from flower_project import Project
 
 APP = """
-import json, random, time
+import json, multiprocessing, random
 from pathlib import Path
 import numpy as np
 from flwr.app import Array, ArrayRecord, Message, MetricRecord, RecordDict
@@ -18,9 +18,13 @@ from flwr.serverapp.strategy import FedAvg
 client, server = ClientApp(), ServerApp()
 ZERO = ArrayRecord([np.zeros(1)])
 change = 1.0
+multiprocessing.set_start_method("spawn")
 
 def value(arrays):
     return float(arrays["0"].numpy()[0])
+
+def personal(node):
+    return Message(RecordDict({"arrays": ArrayRecord([np.full(1, float(node))])}), node, "train")
 
 @client.train()
 def train(message, context):
@@ -60,7 +64,8 @@ def test_server_and_client_share_neither_globals_nor_generators(run):
         global change
         change = 100
         np.random.seed(4)
-        return value(start().arrays), np.random.rand() == np.random.RandomState(4).rand(), random.random()
+        model = value(start().arrays)
+        return model, np.random.rand() == np.random.RandomState(4).rand(), (random.random(), hash("a"))
     """)
     assert results == [[3, True, results[0][2]]] * 3
     assert "only one reply" not in printed
@@ -106,6 +111,8 @@ def test_the_number_of_nodes_is_true(run):
         ("start().train_metrics_clientapp[1]['site']", 0, "reads train_metrics_clientapp will see only one reply"),
         ("start(arrays=ArrayRecord([np.full(1, 1e9)]))", 1, "a run has 32-bit floats"),
         ("start(arrays=ArrayRecord({'0': Array('float64', (1,), 'numpy.ndarray', bytes(8))}))", 64, "Array(ndarray)"),
+        ("np.random.default_rng(), start()", 0, "a generator without a seed (app.py, line"),
+        ("grid.send_and_receive(map(personal, grid.get_node_ids()))", 64, "personalised models"),
         ("while len(grid.get_node_ids()) < 4: pass", 64, "at least 4 clients (a loop around grid.get_node_ids)"),
     ],
 )

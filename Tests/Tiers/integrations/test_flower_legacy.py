@@ -82,6 +82,8 @@ def test_scripts_are_resumed_exported_and_evaluated(project, weight_of_flower):
     project.run("launch")
     project.byzsgd("resume", "run", "--set", "training.steps=3", "--set", "model.server=server.py 3", "--code", "app")
     np.testing.assert_allclose(project.model()["weight"], weight_of_flower, rtol=0, atol=1e-5)
+    for name in (f"round-{number}.npy" for number in range(4)):
+        np.testing.assert_allclose(np.load(project.output() / name), np.load(name), rtol=0, atol=1e-5)
     project.byzsgd("export", "run", "model.safetensors")
     assert "accuracy 0.5000" in project.byzsgd("evaluate", "model.safetensors", "run.yaml")
 
@@ -137,6 +139,41 @@ def test_each_client_script_draws_its_own_numbers(project):
     assert len({(project.output(worker) / "drawn").read_text() for worker in range(3)}) == 3
 
 
+@pytest.mark.parametrize(
+    "model, name, place, indentation",
+    [(PAIR, "client.py", "signal.signal(", ""), (SIMULATION, "parts/simulation.py", "return Site", "    ")],
+)
+def test_the_noise_of_scripts_does_not_follow_from_the_seed(project, model, name, place, indentation):
+    project.edit(
+        name, place, f'print(normal(), gauss(0, 1), file=open("noise", "w"), flush=True)\n{indentation}{place}'
+    )
+    path = project.path / "app" / name
+    path.write_text(f"from random import gauss\nfrom numpy.random import normal\n{path.read_text()}")
+    project.write(TRUSTED.replace("count: 3", "count: 1"), model=model)
+    noise = set()
+    for directory in "first", "second":
+        project.run("launch", "--code", "app", directory=directory)
+        noise.update((project.output(directory=directory) / "noise").read_text().split())
+    assert len(noise) == 4
+
+
+def test_data_cannot_supply_a_script(project):
+    (project.path / "app/nothing").mkdir()
+    (project.path / "app/parts/planted.py").write_text("raise SystemExit('it ran')")
+    topology = "model: {flower: ., server: parts/planted.py}\ndata: {path: ..}"
+    (project.path / "app/nothing/run.yaml").write_text(topology + TRUSTED)
+    assert "the app has no file parts/planted.py" in project.byzsgd("describe", "app/nothing/run.yaml", status=1)
+
+
+def test_a_seed_at_import_and_a_sampled_evaluation_are_named(project):
+    project.edit("parts/task.py", "TRUTH =", "np.random.seed(1)\nTRUTH =")
+    project.edit("parts/task.py", "evaluate_fn=evaluate", "fraction_evaluate=0.5")
+    project.write()
+    printed = project.byzsgd("describe", "run.yaml")
+    assert "task.py sets a seed when it is imported" in printed
+    assert "here all workers evaluate" in printed
+
+
 def test_another_number_of_simulated_clients_is_named(project):
     project.write(TRUSTED.replace("count: 3", "count: 4"), model=SIMULATION)
     assert "simulates 3 clients, but the run has 4 workers" in project.run("simulate", "--code", "app", status=64)
@@ -158,6 +195,7 @@ OWN_SERVER = "server=type('Own', (flwr.server.Server,), {})(client_manager=None)
         ("client.py", "start_numpy_client(", "dict(", "without calling start_client"),
         ("parts/task.py", "import FedAvg", "import FedMedian as FedAvg", "the strategy changes the average"),
         ("parts/task.py", "clients=3", "clients=100", "at least 100 clients (min_available_clients)"),
+        ("parts/task.py", "-1.0), np.array(7)", "-1), np.zeros(1)", "has integers, but is trained"),
         ("parts/task.py", "def get_parameters", "def other", "the strategy needs initial_parameters"),
     ],
 )

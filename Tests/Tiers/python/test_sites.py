@@ -253,7 +253,7 @@ def test_a_topology_cannot_open_other_files(site, field, problem):
 
 def test_a_sample_of_the_proposer_does_not_replace_the_sites_data(site):
     site.write("program/patients.csv", "sample")
-    assert "have patients.csv: remove one of the two" in site.trial(status=1)
+    assert "have patients.csv: rename or remove one of the two" in site.trial(status=1)
     assert "there is no directory" in site("evaluate model.safetensors topology.yaml --data mistyped", 64)
 
 

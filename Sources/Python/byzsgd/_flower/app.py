@@ -24,7 +24,7 @@ class App(abc.ABC):
         self.settings = settings
         self.run_config = settings.run_config
         self.node_config = settings.node_config
-        self._client_globals = ClientGlobals(settings.directory, settings.random_stream)
+        self._client_globals = ClientGlobals(settings)
 
     @abc.abstractmethod
     def run_server(self, site: Site) -> None:

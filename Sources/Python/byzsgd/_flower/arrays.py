@@ -105,6 +105,12 @@ class Layout:
             "of a trained one. With two classes, a linear model of scikit-learn has one row"
         )
 
+    def check_integers(self, trained: Arrays) -> None:
+        """Refuses fractions in arrays that began as integers, since `read` would round them."""
+        for name, array in trained.items():
+            if self._types[name].kind != "f" and array.dtype.kind == "f" and (array % 1 > 0).any():
+                raise UnsupportedError(f"the initial array {name!r} has integers, but is trained: begin with floats")
+
     def read(self, vector: Vector) -> Arrays:
         """Copies the arrays out of a vector, in the app's order and types."""
         arrays = {}

@@ -74,11 +74,12 @@ class Client:
                 return {str(position): array for position, array in enumerate(file.values())}
         try:
             reply, _ = self._call(Message(content, self._node_id, "get_parameters"), None, keeps_state=False)
-        except Exception as error:
+        except OSError as error:
             annotate(
                 error,
-                "The strategy has no initial_parameters, so every node makes a client. If only workers can, run "
-                f"byzsgd try on one's data, and copy {INITIAL_PARAMETERS} from its files into the app",
+                "The files in --data, data.path or a worker's data appear directly in the app's working directory. "
+                "Without initial_parameters, servers make a client, too. If they lack its data, use byzsgd try, and "
+                f"copy {INITIAL_PARAMETERS} from its files into the app",
             )
             raise
         if isinstance(reply, Error):
@@ -95,6 +96,7 @@ class Client:
             raise ProgramError(f"the client has answered a train message with an error: {reply.reason}")
         arrays = only_arrays(reply, "client")
         node.layout.check(arrays, "client")
+        node.layout.check_integers(arrays)
         self._last_reply = count_as_one(with_arrays(reply, {}))
         self.training_error = None
         return with_arrays(reply, {}), arrays

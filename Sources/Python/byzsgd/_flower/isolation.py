@@ -7,28 +7,40 @@ instances of the app's modules, random generators, arguments, environment variab
 from __future__ import annotations
 
 import contextlib
+import functools
+import io
+import multiprocessing
 import os
 import random
+import secrets
 import sys
 from collections.abc import Iterator
 from types import ModuleType
+from typing import Any
 
 import numpy as np
 
+from .._errors import warn
 from .._node.bridge import Bridge
 from .._node.secret import expanded, fill_generators
+from .settings import Settings
 
 
 class ClientGlobals:
-    """The client's part of the process. Create it before any code of the app in `directory` runs.
+    """The client's part of the process. Create it before any code of the app runs.
 
-    Until `seed_libraries` is called, the client's random numbers follow from the run's seed and from `random_stream`.
-    So a script that draws its examples gets others at each site, but the same ones after a restart.
+    Until `seed_libraries` is called, the client's random numbers follow from the site's secret, or without one from the
+    run's seed. So a script that draws its examples gets others at each site, but the same ones after a restart.
     """
 
-    def __init__(self, directory: str, random_stream: int) -> None:
-        self._prefixes = f"{directory}/", f"{os.path.realpath(directory)}/"
-        self._key = Bridge.open().seed, random_stream
+    def __init__(self, settings: Settings) -> None:
+        self._prefixes = f"{settings.directory}/", f"{os.path.realpath(settings.directory)}/"
+        self._key = settings.secret or Bridge.open().seed, settings.random_stream
+        self._is_active = False
+        # NumPy takes the seed of an unseeded generator from there.
+        vars(np.random.bit_generator)["randbits"] = self._entropy
+        # A process permits only one call, but both sides may import the module that makes it.
+        multiprocessing.set_start_method = functools.partial(multiprocessing.set_start_method, force=True)
         self._libraries = set(sys.modules)
         # These belong to the side that does not run at the moment.
         self._modules = {"__main__": sys.modules["__main__"]}
@@ -39,6 +51,9 @@ class ClientGlobals:
 
     @contextlib.contextmanager
     def active(self) -> Iterator[None]:
+        if "torch" in sys.modules:
+            # This fails if the server has called it, or has computed in parallel.
+            vars(sys.modules["torch"])["set_num_interop_threads"] = lambda _: None
         with preserved_generators():
             seed_libraries(self._key)
             self._swap()
@@ -47,7 +62,24 @@ class ClientGlobals:
             finally:
                 self._swap()
 
+    @property
+    def files(self) -> list[str]:
+        """The app's modules that the client has imported. Ask while it is not active."""
+        paths = (vars(module).get("__file__") or "" for module in self._modules.values())
+        return sorted(path for path in paths if path.startswith(self._prefixes) and path.endswith(".py"))
+
+    def _entropy(self, bits: int) -> int:
+        frame = sys._getframe(1)
+        if not self._is_active and frame.f_code.co_filename.startswith(self._prefixes):
+            warn(
+                f"the app's server makes a generator without a seed ({os.path.basename(frame.f_code.co_filename)}, "
+                f"line {frame.f_lineno}), so it draws other numbers at each site: give it a seed if it splits data or "
+                "decides anything for all clients"
+            )
+        return secrets.randbits(bits)
+
     def _swap(self) -> None:
+        self._is_active = not self._is_active
         new = set(sys.modules) - self._libraries
         own = {name for name in new if self._is_of_app(sys.modules[name])}
         self._libraries |= new - own
@@ -71,6 +103,30 @@ class ClientGlobals:
         # A directory without __init__.py has no origin.
         paths = [spec.origin] if spec.has_location else spec.submodule_search_locations or []
         return any(os.path.abspath(path).startswith(self._prefixes) for path in paths)
+
+
+# The modules and names of the global generators.
+GENERATORS = ("random", "_inst"), ("numpy.random.mtrand", "_rand"), ("torch", "default_generator")
+
+
+def pickled_without_generators(value: object) -> bytes:
+    """Pickles as Ray does, but refers to global generators by name.
+
+    After `from numpy.random import normal`, a copy would keep the server's state, from which anybody can derive noise.
+    """
+    import cloudpickle
+
+    modules = [(sys.modules[module], name) for module, name in GENERATORS if module in sys.modules]
+    places = {id(getattr(*place)): place for place in modules}
+
+    class Pickler(cloudpickle.CloudPickler):
+        def reducer_override(self, part: object) -> Any:
+            return (getattr, places[id(part)]) if id(part) in places else super().reducer_override(part)
+
+    Pickler(file := io.BytesIO()).dump(value)
+    # Otherwise cloudpickle recognises the script's classes, and overwrites their methods instead of copying them.
+    cloudpickle.cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID.clear()
+    return file.getvalue()
 
 
 @contextlib.contextmanager

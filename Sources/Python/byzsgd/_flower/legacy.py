@@ -20,6 +20,7 @@ from flwr.serverapp import ServerApp
 from .grid import node_id
 from .output import refuse
 from .site import Site
+from .strategies import ObservedStrategy
 
 try:
     from flwr.compat.common import recorddict_compat as compat
@@ -125,23 +126,6 @@ class SiteServer(Server):
         ]
         replies = self._site.grid.send_and_receive(messages)
         return [(self._proxies[reply.metadata.src_node_id], reply.content) for reply in replies]
-
-
-class ObservedStrategy:
-    """Passes the results of a strategy's centralised evaluation on to the site."""
-
-    def __init__(self, site: Site, strategy: Any) -> None:
-        self._site = site
-        self._strategy = strategy
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._strategy, name)
-
-    def evaluate(self, server_round: int, parameters: Any) -> Any:
-        result = self._strategy.evaluate(server_round, parameters=parameters)
-        if result is not None:
-            self._site.note_central_evaluation({**result[1], "loss": result[0]})
-        return result
 
 
 def fit_result(content: RecordDict) -> FitRes:

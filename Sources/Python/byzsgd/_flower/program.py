@@ -21,7 +21,7 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
     from .scripts import ScriptPair, SimulationScript
     from .site import Site
 
-    settings = Settings(directory, arguments, workspace["app"])
+    settings = Settings(directory, arguments, workspace)
     # Libraries of the app may read them.
     del sys.argv[1:]
     # A plot's window would block the app.

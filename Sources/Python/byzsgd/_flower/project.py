@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import difflib
 import functools
 import importlib
@@ -12,7 +13,7 @@ from typing import Any
 
 from flwr.clientapp import ClientApp
 
-from .._errors import ProgramError, some
+from .._errors import ProgramError, some, warn
 from .._node.needs import component_modules, read_toml
 from .app import App, Result
 from .settings import Settings
@@ -42,7 +43,13 @@ class Project(App):
 
     def with_client(self, function: Callable[[ClientApp], Result]) -> Result:
         with self._client_globals.active():
-            return function(self._load("clientapp"))
+            result = function(self._load("clientapp"))
+        if seeding := [os.path.basename(path) for path in self._client_globals.files if seeds_at_import(path)]:
+            warn(
+                f"{some(seeding)} sets a seed when it is imported, but each call of the client gets new random "
+                "numbers, which keeps noise secret. If it splits data in these calls, give that split its own seed"
+            )
+        return result
 
     def _load(self, component: str) -> Any:
         """Imports the `serverapp` or the `clientapp`."""
@@ -64,6 +71,12 @@ class Project(App):
         near = difflib.get_close_matches(key, self.run_config, n=1)
         advice = f"did you mean {near[0]}?" if near else f"it has {some(list(self.run_config)) or 'none'}"
         raise ProgramError(f"run_config: [tool.flwr.app.config] has no key {key!r}; {advice}")
+
+
+@functools.cache
+def seeds_at_import(path: str) -> bool:
+    values = (each.value for each in ast.parse(Path(path).read_bytes()).body if isinstance(each, ast.Expr))
+    return any(isinstance(value, ast.Call) and "seed" in ast.unparse(value.func) for value in values)
 
 
 def flattened(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:

@@ -7,6 +7,7 @@ import functools
 import gc
 import importlib
 import os
+import pickle
 import queue
 import shlex
 import signal
@@ -24,6 +25,7 @@ from .._errors import ProgramError, UnsupportedError, warn
 from .._node.workspace import making_room
 from . import legacy
 from .app import App, Result
+from .isolation import pickled_without_generators
 from .output import refuse
 from .settings import Settings
 from .site import Site
@@ -34,6 +36,10 @@ class Scripts(App):
 
     def __init__(self, settings: Settings) -> None:
         super().__init__(settings)
+        if settings.run_config:
+            raise UnsupportedError(
+                "scripts have no --run-config: write their arguments in model.server and model.client"
+            )
         self._process = os.getpid()
         self._has_started = False
 
@@ -57,6 +63,9 @@ class Scripts(App):
         """Runs a `FlowerScript` of Swift as the main module."""
         settings = self.settings
         path = Path(settings.directory, script["file"])
+        # The working directory also has links to the data, to which the user's consent does not extend.
+        if not path.is_file() or not path.resolve().is_relative_to(os.path.realpath(settings.directory)):
+            raise UnsupportedError(f"{field}: the app has no file {script['file']}")
         try:
             words = shlex.split(script["arguments"])
         except ValueError as error:
@@ -124,20 +133,16 @@ class SimulationScript(Scripts):
             warn(f"{mismatch}, so the data of the other clients are not used: make the numbers equal")
 
     def with_client(self, function: Callable[[ClientApp], Result]) -> Result:
-        import cloudpickle
-
         # The previous copy may hold all data in a cycle.
         gc.collect()
-        pickled = cloudpickle.dumps(self._client)
-        # Otherwise cloudpickle recognises the script's classes, and overwrites their methods instead of copying them.
-        cloudpickle.cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID.clear()
+        pickled = pickled_without_generators(self._client)
         path, variables, directory = list(sys.path), dict(os.environ), os.getcwd()
         with self._client_globals.active():
             # Ray's processes inherit these.
             sys.path[:] = path
             os.environ.update(variables)
             os.chdir(directory)
-            client = cloudpickle.loads(pickled)
+            client = pickle.loads(pickled)
             del pickled
             return function(client)
 

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import argparse
+import os
 import re
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 from .._errors import ProgramError
 from .._node.needs import read_toml
+from .._node.secret import site_secret
+from .._node.state_files import saved_states
 
 # A pair as `flwr run --run-config` takes it, such as lr=0.1 or name="a b".
 _PAIR = re.compile(r"""\s*([^\s=]+)=("(?:[^"\\]|\\.)*"|'[^']*'|\S+)\s*""")
@@ -21,10 +25,10 @@ class Settings:
         directory: That of the app.
         arguments: Options `--run-config`, `--node-config` and `--roles`, each with pairs, of which the last value
             counts. Any others are those of a script.
-        context: The fields of `FlowerContext` in Swift, which explains them.
+        workspace: The fields of `Workspace` in Swift. Its `FlowerContext` explains the attributes.
     """
 
-    def __init__(self, directory: str, arguments: list[str], context: dict[str, Any]) -> None:
+    def __init__(self, directory: str, arguments: list[str], workspace: dict[str, Any]) -> None:
         parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
         for option in "--run-config", "--node-config", "--roles":
             parser.add_argument(option, nargs="?", const="", action="append", default=[])
@@ -33,6 +37,11 @@ class Settings:
         self.run_config = dict(pairs(options.run_config))
         self.node_config = dict(pairs(options.node_config))
         self.roles = dict(pairs(options.roles))
+        # Only the worker of a real run has a state.
+        has_secret = "state" in workspace and os.environ.get("BYZSGD_REPRODUCIBLE") != "1"
+        self.secret = site_secret(workspace["state"]) if has_secret else None
+        self.is_restarted = "output" in workspace and any(saved_states(workspace.get("state"), sys.maxsize))
+        context = workspace["app"]
         self.workers: int = context["workers"]
         self.worker: int = context["worker"]
         self.random_stream: int = context["random_stream"]

@@ -16,10 +16,11 @@ from .._node.workspace import making_room
 from . import strategies
 from .app import App
 from .arrays import Arrays, Layout, arrays_in, only_arrays, record_of
+from .backup import Backup
 from .client import Client
 from .grid import RUN_ID, SERVER_ID, SiteGrid
 from .node import Node
-from .output import fatal_errors
+from .output import fatal_errors, refuse
 from .rounds import DryRun, Evaluation, Progress, Rounds, Training
 
 
@@ -31,14 +32,18 @@ class Site:
         self._bridge = bridge
         self._app = app
         self._client = Client(app)
+        self._backup = Backup()
         self._progress = Progress()
         self._rounds: Rounds | None = None
         self._is_in_strategy = False
 
     def run(self) -> None:
+        if self._app.settings.is_restarted:
+            self._backup.make()
         making_room(self._run_server, Path.cwd())
         if not self._rounds or not self._progress.rounds:
             raise UnsupportedError("the app's server has ended without a train message, so there is nothing to train")
+        self._backup.restore()
         self._rounds.end()
         self._app.end_client()
 
@@ -66,7 +71,12 @@ class Site:
         """The context in which Flower's own loop runs so many rounds of a strategy."""
         for name, count in strategies.node_minimums(strategy):
             self.grid.require(count, name)
-        self._progress.momentum = strategies.take_momentum(strategy)
+        momentum = strategies.take_momentum(strategy)
+        if self._rounds and self._progress.average and (momentum or self._progress.momentum):
+            refuse(
+                "the run's servers apply the momentum of FedAvgM in all rounds: start it once, and no other strategy"
+            )
+        self._progress.momentum = momentum
         self._note_readers(list(strategies.readers_of_replies(strategy)))
         self._progress.declared_rounds = None if self._progress.rounds else rounds
         self._is_in_strategy = True
@@ -103,9 +113,10 @@ class Site:
         """Answers a legacy server without `initial_parameters`. `content` is that of its message."""
         if self._progress.rounds:
             raise UnsupportedError("the strategy asks a client for its model, but no site gets that of another one")
-        # The run's servers draw the same random numbers as the first worker.
-        is_shared = self._app.settings.random_stream == 0
+        # The run's servers draw the same random numbers as the first worker of a simulation.
+        is_shared = self._app.settings.random_stream == 0 and not self._app.settings.secret
         rounds = self._rounds or self._begin(self._client.initial_model(content), is_shared)
+        self._progress.average = rounds.node.model
         return record_of(rounds.node.model)
 
     @fatal_errors()
@@ -120,11 +131,22 @@ class Site:
             self._note_readers(["the app's own call of grid.send_and_receive"])
         rounds = self._rounds or self._begin(only_arrays(messages[0].content, "server"), is_shared=True)
         if kinds == {"evaluate"}:
+            if len(messages) < self._app.settings.workers:
+                warn("the strategy leaves some clients out of an evaluation, but here all workers evaluate")
             return rounds.evaluate(messages)
         if not self._is_in_strategy:
             self._progress.declared_rounds = None
         self._check_recipients(messages)
-        return rounds.train(messages)
+        # From the round that ends with the node's model on, what the app writes is right.
+        if self._progress.rounds + 1 >= rounds.node.request.step:
+            self._backup.restore()
+        replies = rounds.train(messages)
+        if self._progress.rounds < rounds.node.request.step and not rounds.node.request.stays_at_site:
+            warn(
+                "after a restart or a delay, the app has passed through earlier rounds with a later model. Its own "
+                "history is wrong for those rounds, and so are the files of any that this worker has missed"
+            )
+        return replies
 
     def _check_recipients(self, messages: list[Message]) -> None:
         recipients = {message.metadata.dst_node_id for message in messages}
@@ -140,6 +162,7 @@ class Site:
         """`is_shared` says whether the run's servers should have made the same `initial` model."""
         node = Node(self._bridge, Layout(initial, self._app.settings.roles), initial)
         request = node.request
+        self._progress.average = initial
         self._client.begin(request)
         if not request.stays_at_site:
             self._check_momentum()

@@ -33,29 +33,42 @@ def install(site: Site) -> None:
     original = flower_strategies.Strategy.start
 
     def start(strategy: Any, *arguments: Any, **options: Any) -> Any:
-        call = inspect.signature(original).bind(strategy, *arguments, **options)
+        call = inspect.signature(original).bind(ObservedStrategy(site, strategy), *arguments, **options)
         call.apply_defaults()
         evaluate_fn = call.arguments["evaluate_fn"]
-        aggregate_train = strategy.aggregate_train
 
         def evaluate(number: int, arrays: Any) -> Any:
             metrics = evaluate_fn(number, arrays)
             site.note_central_evaluation(dict(metrics or {}))
             return metrics
 
-        def aggregate(number: int, replies: Any) -> Any:
-            arrays, metrics = aggregate_train(number, replies)
-            return site.checked_aggregate(arrays) if replies else arrays, metrics
-
         call.arguments["evaluate_fn"] = evaluate if evaluate_fn else None
         with site.following(strategy, call.arguments["num_rounds"]):
-            strategy.aggregate_train = aggregate
-            try:
-                return original(*call.args, **call.kwargs)
-            finally:
-                strategy.aggregate_train = aggregate_train
+            return original(*call.args, **call.kwargs)
 
     flower_strategies.Strategy.start = start
+
+
+class ObservedStrategy:
+    """Shows the site what a strategy returns: `aggregate_train` of the Message API, and the legacy `evaluate`."""
+
+    def __init__(self, site: Site, strategy: Any) -> None:
+        self._site = site
+        self._strategy = strategy
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._strategy, name)
+
+    def aggregate_train(self, server_round: int, replies: Any) -> Any:
+        has_replies = bool(replies)
+        arrays, metrics = self._strategy.aggregate_train(server_round, replies)
+        return self._site.checked_aggregate(arrays) if has_replies else arrays, metrics
+
+    def evaluate(self, server_round: int, parameters: Any) -> Any:
+        result = self._strategy.evaluate(server_round, parameters=parameters)
+        if result is not None:
+            self._site.note_central_evaluation({**result[1], "loss": result[0]})
+        return result
 
 
 def layers(strategy: Any) -> Iterator[Any]:

@@ -43,7 +43,7 @@ def enter(program: str, order: dict[str, Any]) -> str:
     links = data_links(Path(data), source) if data and os.path.isdir(data) else {}
     files = list(files_to_copy(source, {working.resolve(), Path(data or working).resolve()}, order["max_megabytes"]))
     if common := sorted({Path(file.parts[0]) for file in files} & set(links)):
-        raise OSError(f"both {source} and the data directory {data} have {common[0]}: remove one of the two")
+        raise OSError(f"both {source} and the data directory {data} have {common[0]}: rename or remove one of the two")
     remove_links_and_modules(working, files)
     copy(files, source, working)
     for name, target in links.items():

@@ -37,6 +37,7 @@ class Site(NumPyClient):
 
 
 def evaluate(number, parameters, config):
+    np.save(f"round-{number}.npy", parameters[0])
     np.savez("final.npz", weight=parameters[0])
     return np.abs(parameters[0] - TRUTH).max(), {"number": number}
 
