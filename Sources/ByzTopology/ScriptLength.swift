@@ -13,8 +13,8 @@ package enum ScriptLength {
   /// The text says that the length is unknown, and why.
   case unknown(String)
 
-  /// Runs the script of `topology` up to its first step, or makes a dry run of its app. Nil if the model has no training
-  /// loop of its own.
+  /// Runs the script of `topology` up to its first step, or makes a dry run of its app. Nil if the model has no
+  /// training loop of its own.
   ///
   /// - Parameter note: gets an app's warnings.
   /// - Throws: if the app does what no run can do.
@@ -58,7 +58,8 @@ package enum ScriptLength {
     case .rounds(let rounds):
       "the app's number of rounds is \(rounds); for sites, pods and sweeps, add training: {steps: \(rounds)} yourself"
     case .ownLoop:
-      "the app has its own loop over the rounds, which may stop early: set training.steps to its largest number of rounds"
+      "the app has its own loop over the rounds, which may stop early: "
+        + "set training.steps to its largest number of rounds"
     case .unknown(let text): text
     }
   }

@@ -133,7 +133,8 @@ public struct CodeConsent: Sendable {
     let others = Dictionary(grouping: code.filter { !files.contains($0.path) }, by: \.name)
     var running: [String: String] = [:]
     for file in code {
-      let (path, name) = (file.path, file.name)
+      let path = file.path
+      let name = file.name
       // A file of `--code` that the topology names by its path replaces no other, and none replaces two.
       let substitute = files.first { ProgramSource(named: $0).name == name && !paths.contains($0) }
       if files.contains(path) {

@@ -34,7 +34,7 @@ extension Topology {
     return options
   }
 
-  /// The worker whose client `node` makes. A server may need one for the initial model, and has at most its site's data.
+  /// The worker whose client `node` makes. A server may need one of its own site for the initial model.
   private func flowerClient(of node: NodeID?) -> NodeID? {
     if node?.role == .worker { return node }
     let site = node.flatMap { nodes[$0]?.resolvedSite }

@@ -135,7 +135,7 @@ struct InitCommand: Command {
       : "  byzsgd describe \(output)\n      describes the model, so that others need not run the program first\n"
     let scripts = template.scripts.map {
       "  check \($0.yaml.joined(separator: ", ")) in \(output)\n"
-        + "      add the scripts' arguments, as in client: \"client.py --id {index}\", where {index} is the worker's number\n"
+        + "      add any arguments, as in \"script.py --id {index}\", where {index} is the worker's number\n"
     }
     let location = kubernetes ? "in Kubernetes" : "on \(hosts.count) host\(hosts.count == 1 ? "" : "s")"
     let start =

@@ -123,7 +123,8 @@ struct TryCommand: Command {
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.
   private func prepare() throws -> (Topology, ScriptLength?) {
     let source = ProgramSource(named: RunDirectory.absolute(program))
-    let (path, programDirectory) = (source.path, source.directory)
+    let path = source.path
+    let programDirectory = source.directory
     let name = runName(ofProgram: path)
     // The common data directory is that of the server.
     let workerPath = (data.map(RunDirectory.absolute) ?? programDirectory).yamlScalar

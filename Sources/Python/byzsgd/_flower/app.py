@@ -4,31 +4,24 @@ from __future__ import annotations
 
 import abc
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from flwr.clientapp import ClientApp
 
 from .isolation import ClientGlobals
 from .settings import Settings
 
-if TYPE_CHECKING:
-    from .site import Site
-
 Result = TypeVar("Result")
 
 
 class App(abc.ABC):
-    """An app's server and client. The client is loaded when it is first called, since that may read a site's data."""
+    """What a site needs of an app. Its client is loaded when it is first called, since that may read data."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.run_config = settings.run_config
         self.node_config = settings.node_config
         self._client_globals = ClientGlobals(settings)
-
-    @abc.abstractmethod
-    def run_server(self, site: Site) -> None:
-        """Runs the app's server to its end."""
 
     @abc.abstractmethod
     def with_client(self, function: Callable[[ClientApp], Result]) -> Result:

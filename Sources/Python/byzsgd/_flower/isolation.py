@@ -26,6 +26,24 @@ from .._node.secret import expanded, fill_generators
 from .settings import Settings
 
 
+class Environment:
+    """The arguments, module path, environment variables and current directory that the process has now."""
+
+    def __init__(self) -> None:
+        self._arguments = list(sys.argv)
+        self._path = list(sys.path)
+        self._variables = dict(os.environ)
+        self._directory = os.getcwd()
+
+    def restore(self) -> None:
+        sys.argv[:] = self._arguments
+        sys.path[:] = self._path
+        for name in os.environ.keys() - self._variables.keys():
+            del os.environ[name]
+        os.environ.update(self._variables.items() - os.environ.items())
+        os.chdir(self._directory)
+
+
 class ClientGlobals:
     """The client's part of the process. Create it before any code of the app runs.
 
@@ -44,10 +62,7 @@ class ClientGlobals:
         self._libraries = set(sys.modules)
         # These belong to the side that does not run at the moment.
         self._modules = {"__main__": sys.modules["__main__"]}
-        self._arguments = list(sys.argv)
-        self._path = list(sys.path)
-        self._variables = dict(os.environ)
-        self._directory = os.getcwd()
+        self.environment = Environment()
 
     @contextlib.contextmanager
     def active(self) -> Iterator[None]:
@@ -86,14 +101,9 @@ class ClientGlobals:
         modules = {name: sys.modules.pop(name) for name in own | {"__main__"}}
         sys.modules.update(self._modules)
         self._modules = modules
-        sys.argv[:], self._arguments = self._arguments, list(sys.argv)
-        sys.path[:], self._path = self._path, list(sys.path)
-        variables, self._variables = self._variables, dict(os.environ)
-        for name in os.environ.keys() - variables.keys():
-            del os.environ[name]
-        os.environ.update(variables.items() - os.environ.items())
-        directory, self._directory = self._directory, os.getcwd()
-        os.chdir(directory)
+        current = Environment()
+        self.environment.restore()
+        self.environment = current
 
     def _is_of_app(self, module: ModuleType) -> bool:
         # Lazy modules of libraries would load themselves at any ordinary access.
@@ -166,7 +176,8 @@ def seed_libraries(key: object) -> None:
 
 def seed_late_torch(key: object) -> None:
     """The app may have seeded the other generators before it imports PyTorch."""
-    python_state, numpy_state = random.getstate(), np.random.get_state()
+    python_state = random.getstate()
+    numpy_state = np.random.get_state()
     seed_libraries((key, "import"))
     random.setstate(python_state)
     np.random.set_state(numpy_state)

@@ -18,9 +18,9 @@ from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import ServerApp
 
 from .grid import node_id
+from .observation import ObservedStrategy
 from .output import refuse
 from .site import Site
-from .strategies import ObservedStrategy
 
 try:
     from flwr.compat.common import recorddict_compat as compat
@@ -80,7 +80,9 @@ class Proxy(ClientProxy):
             "the strategy calls a single client, as with get_properties, but no site gets the replies of another one"
         )
 
-    evaluate = get_properties = reconnect = fit
+    evaluate = fit
+    get_properties = fit
+    reconnect = fit
     _site: Site
 
 
@@ -97,7 +99,8 @@ class SiteServer(Server):
     def _wait_for(self, num_clients: int, timeout: int = 0) -> bool:
         self._site.grid.require(num_clients, "its client manager")
         for index in range(len(self._proxies), self._site.grid.count):
-            self._proxies[node_id(index)] = proxy = Proxy(self._site, index)
+            proxy = Proxy(self._site, index)
+            self._proxies[proxy.node_id] = proxy
             self.client_manager().register(proxy)
         return True
 

@@ -16,7 +16,7 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
     import flwr
 
     check_version(flwr)
-    from . import legacy, output, strategies
+    from . import legacy, observation, output
     from .project import Project
     from .scripts import ScriptPair, SimulationScript
     from .site import Site
@@ -31,7 +31,8 @@ def serve(bridge: Bridge, directory: str, arguments: list[str], workspace: dict[
         output.print_to(log)
     with output.fatal_errors():
         kind = ScriptPair if settings.client else SimulationScript if settings.server else Project
-        site = Site(bridge, kind(settings))
-        strategies.install(site)
+        app = kind(settings)
+        site = Site(bridge, app)
+        observation.install(site)
         legacy.install(site)
-        site.run()
+        site.run(app.run_server)

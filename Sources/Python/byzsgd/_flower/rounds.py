@@ -169,7 +169,8 @@ class Training(Rounds):
         return [Message(content, reply_to=own)], self.node.model
 
     def _take_step(self, message: Message) -> None:
-        node, request = self.node, self.node.request
+        node = self.node
+        request = node.request
         reply, arrays = self._client.train(message, node.model, node)
         examples = count_examples(reply)
         # That of the first call is comparable among sites, since all begin with the global model.
@@ -199,7 +200,8 @@ class Training(Rounds):
         )
 
     def end(self) -> None:
-        rounds, request = self._progress.rounds, self.node.request
+        rounds = self._progress.rounds
+        request = self.node.request
         if rounds > request.steps:
             warn(f"the app has more rounds than training.steps, which is {request.steps}, and those do not train")
         elif rounds < request.steps:

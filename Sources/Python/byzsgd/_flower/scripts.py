@@ -25,7 +25,7 @@ from .._errors import ProgramError, UnsupportedError, warn
 from .._node.workspace import making_room
 from . import legacy
 from .app import App, Result
-from .isolation import pickled_without_generators
+from .isolation import Environment, pickled_without_generators
 from .output import refuse
 from .settings import Settings
 from .site import Site
@@ -74,7 +74,8 @@ class Scripts(App):
             words += settings.script_arguments
         words = [word.replace("{index}", str(settings.worker)) for word in words]
         sys.argv[:] = [str(path), *(word.replace("{count}", str(settings.workers)) for word in words)]
-        module = sys.modules["__main__"] = ModuleType("__main__")
+        module = ModuleType("__main__")
+        sys.modules["__main__"] = module
         module.__file__ = str(path)
         if script["is_module"]:
             module.__package__ = ".".join(Path(script["file"]).parent.parts)
@@ -136,12 +137,9 @@ class SimulationScript(Scripts):
         # The previous copy may hold all data in a cycle.
         gc.collect()
         pickled = pickled_without_generators(self._client)
-        path, variables, directory = list(sys.path), dict(os.environ), os.getcwd()
+        # Ray's processes inherit it.
+        self._client_globals.environment = Environment()
         with self._client_globals.active():
-            # Ray's processes inherit these.
-            sys.path[:] = path
-            os.environ.update(variables)
-            os.chdir(directory)
             client = pickle.loads(pickled)
             del pickled
             return function(client)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -37,21 +37,21 @@ class Site:
         self._rounds: Rounds | None = None
         self._is_in_strategy = False
 
-    def run(self) -> None:
+    def run(self, server: Callable[[Site], None]) -> None:
         if self._app.settings.is_restarted:
             self._backup.make()
-        making_room(self._run_server, Path.cwd())
+        making_room(lambda: self._run_server(server), Path.cwd())
         if not self._rounds or not self._progress.rounds:
             raise UnsupportedError("the app's server has ended without a train message, so there is nothing to train")
         self._backup.restore()
         self._rounds.end()
         self._app.end_client()
 
-    def _run_server(self) -> None:
+    def _run_server(self, server: Callable[[Site], None]) -> None:
         # If the server has to start again, all rounds so far count as missed.
         self._progress.reset()
         try:
-            self._app.run_server(self)
+            server(self)
         except SystemExit as end:
             if end.code:
                 raise

@@ -1,17 +1,11 @@
-"""Follows an app's strategies: how many rounds and nodes they want, what they read, and what they measure."""
+"""Inspects a strategy: how many nodes it waits for, which of its code reads replies, and its momentum."""
 
 from __future__ import annotations
 
-import inspect
 import sys
 import traceback
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
-
-from flwr.serverapp import strategy as flower_strategies
-
-if TYPE_CHECKING:
-    from .site import Site
+from typing import Any
 
 # The names in the Message API, and in the legacy API.
 READING_METHODS = (
@@ -26,49 +20,6 @@ NODE_MINIMUMS = (
     *("min_available_nodes", "min_train_nodes", "min_evaluate_nodes"),
     *("min_available_clients", "min_fit_clients", "min_evaluate_clients"),
 )
-
-
-def install(site: Site) -> None:
-    """Lets `site` follow each `Strategy.start` of the Message API."""
-    original = flower_strategies.Strategy.start
-
-    def start(strategy: Any, *arguments: Any, **options: Any) -> Any:
-        call = inspect.signature(original).bind(ObservedStrategy(site, strategy), *arguments, **options)
-        call.apply_defaults()
-        evaluate_fn = call.arguments["evaluate_fn"]
-
-        def evaluate(number: int, arrays: Any) -> Any:
-            metrics = evaluate_fn(number, arrays)
-            site.note_central_evaluation(dict(metrics or {}))
-            return metrics
-
-        call.arguments["evaluate_fn"] = evaluate if evaluate_fn else None
-        with site.following(strategy, call.arguments["num_rounds"]):
-            return original(*call.args, **call.kwargs)
-
-    flower_strategies.Strategy.start = start
-
-
-class ObservedStrategy:
-    """Shows the site what a strategy returns: `aggregate_train` of the Message API, and the legacy `evaluate`."""
-
-    def __init__(self, site: Site, strategy: Any) -> None:
-        self._site = site
-        self._strategy = strategy
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._strategy, name)
-
-    def aggregate_train(self, server_round: int, replies: Any) -> Any:
-        has_replies = bool(replies)
-        arrays, metrics = self._strategy.aggregate_train(server_round, replies)
-        return self._site.checked_aggregate(arrays) if has_replies else arrays, metrics
-
-    def evaluate(self, server_round: int, parameters: Any) -> Any:
-        result = self._strategy.evaluate(server_round, parameters=parameters)
-        if result is not None:
-            self._site.note_central_evaluation({**result[1], "loss": result[0]})
-        return result
 
 
 def layers(strategy: Any) -> Iterator[Any]:

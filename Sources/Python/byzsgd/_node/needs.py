@@ -173,7 +173,8 @@ def directory_of(program: str) -> str:
 
 def imports_of(program: str, admits: Callable[[str], bool] = lambda path: True) -> Imports:
     """A program's file with its packages, and what they import from its own directory and from the program's."""
-    top, path = directory_of(program), program.replace("/./", "/")
+    top = directory_of(program)
+    path = program.replace("/./", "/")
     imports = Imports(lambda name: {os.path.join(each, name) for each in (top, os.path.dirname(path))}, admits)
     package = os.path.dirname(os.path.relpath(path, top or ".")).replace("/", ".")
     imports.add([path, *(imports.files_of(package) if package else [])])
