@@ -12,7 +12,7 @@ from flower_project import HERE, TRUSTED, Project, free_port
 
 PAIR = ', server: server.py 3, client: "client.py --id {index}"'
 SIMULATION = ", server: -m parts.simulation"
-KINDS = {"project": "", "pair": PAIR, "simulation": SIMULATION}
+KINDS = {"project": "", "pair": PAIR, "simulation": SIMULATION, "apps": ", server: simulated_apps.py"}
 
 
 @pytest.fixture

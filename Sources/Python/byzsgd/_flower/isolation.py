@@ -7,7 +7,6 @@ instances of the app's modules, random generators, arguments, environment variab
 from __future__ import annotations
 
 import contextlib
-import functools
 import io
 import multiprocessing
 import os
@@ -58,7 +57,8 @@ class ClientGlobals:
         # NumPy takes the seed of an unseeded generator from there.
         vars(np.random.bit_generator)["randbits"] = self._entropy
         # A process permits only one call, but both sides may import the module that makes it.
-        multiprocessing.set_start_method = functools.partial(multiprocessing.set_start_method, force=True)
+        set_start_method = multiprocessing.set_start_method
+        multiprocessing.set_start_method = lambda method, force=False: set_start_method(method, force=True)
         self._libraries = set(sys.modules)
         # These belong to the side that does not run at the moment.
         self._modules = {"__main__": sys.modules["__main__"]}

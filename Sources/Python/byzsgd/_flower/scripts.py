@@ -193,13 +193,13 @@ class ScriptPair(Scripts):
 
     def _run_client(self) -> None:
         def run() -> None:
-            making_room(lambda: self._run(self.settings.client, "model.client"), self._working)
+            if self._has_connected:
+                raise ProgramError("model.client: after start_client, a directory existed already: pass exist_ok=True")
+            self._run(self.settings.client, "model.client")
             if not self._has_connected:
-                raise ProgramError(
-                    f"model.client: {self.settings.client['file']} has ended without calling start_client"
-                )
+                raise ProgramError("model.client has ended without calling start_client")
 
-        self._answer(run)
+        self._answer(lambda: making_room(run, self._working))
 
     def _start_client(self, *_: Any, client: Any = None, client_fn: Any = None, **options: Any) -> None:
         if not self._is_in_client:
