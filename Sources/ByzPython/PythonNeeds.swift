@@ -82,7 +82,7 @@ package struct PythonNeeds: Decodable {
     let environment = PythonProcess.withoutOwnLibraries().filter { $0.key != variable }
     let result = try ChildProcess.run(command, environment: environment, timeout: 60_000)
     if let reason = result.exitReason, reason != .exited(0) {
-      throw Failure(description: "\(python) \(reason == .exited(127) ? "cannot be started" : "\(reason)")")
+      throw Failure(description: reason == .exited(127) ? "cannot start \(python)" : "\(python) \(reason)")
     }
     // Site-specific modules may print before the answer.
     return try PythonProcess.answer(in: Data((result.output.split(separator: "\n").last ?? "").utf8), of: python)
