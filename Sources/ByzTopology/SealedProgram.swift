@@ -5,7 +5,7 @@ import Foundation
 
 /// A private copy of the directory of a proposed program, with the hash of each file.
 ///
-/// Sites compare the hashes, and run the copy. So it does not matter which files Python can import, or whether somebody
+/// Sites compare the hashes, and run the copy. So it does not matter which files Python can import, or whether a user
 /// changes the directory afterwards. The copy lasts as long as this process.
 package struct SealedProgram {
   /// The absolute paths of the original and of the copy.

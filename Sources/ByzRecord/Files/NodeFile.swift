@@ -8,7 +8,7 @@ package struct NodeFile: Sendable {
   package enum Audience: Comparable {
     /// The file stays on its node's host.
     case host
-    /// Whoever has started the node: a launcher fetches the file from other hosts.
+    /// The user who started the node: a launcher fetches the file from other hosts.
     case owner
     /// Other sites: the node signs the file, and `pack` takes it. It must have no text of the user's program.
     case partners

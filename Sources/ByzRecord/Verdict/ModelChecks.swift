@@ -127,7 +127,7 @@ package struct ModelChecks {
 
     private var frequent: [Validation.Recall] { joint.filter { $0.examples >= minClassExamples } }
 
-    /// A model that calls everybody ill has the best recall of the ill, and may have the best accuracy. So training
+    /// A model that always predicts ill has the best recall of the ill, and may have the best accuracy. So training
     /// alone only counts as better with a higher mean recall.
     var hasLowerMeanThanAlone: Bool { Self.meanRecall(of: joint) < Self.meanRecall(of: alone) }
 
@@ -149,7 +149,7 @@ package struct ModelChecks {
       return missed.isEmpty ? nil : "never recognises \(shortList(missed))"
     }
 
-    /// Whoever guesses among k classes has a mean recall of 1 / k, however unequal their frequencies are.
+    /// Guessing among k classes has a mean recall of 1 / k, however unequal their frequencies are.
     var guessing: String? {
       let counts = joint.map { Double($0.examples) }
       let total = counts.reduce(0, +)

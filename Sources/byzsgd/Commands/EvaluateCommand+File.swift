@@ -53,7 +53,7 @@ extension EvaluateCommand {
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
     try admission(at: isApp ? program.path : path).confine(
       honest, for: topology.quorums.workerIDs, reading: programData(in: honest, ofSite: nil))
-    // Whoever evaluates a file has often received its program, and may not have asked for a sandbox.
+    // A user who evaluates a file has often received its program, and may not have asked for a sandbox.
     for module in try honest.model.python.map({ try PythonNeeds.modules(of: $0.source) }) ?? []
     where module.hasSuffix(".py") {
       try checkingUsage(of: "\(module) can hide code from a reader") {
