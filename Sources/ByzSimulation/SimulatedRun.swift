@@ -126,7 +126,7 @@ public final class SimulatedRun {
   /// Notes an error in the program or the data of `node`, and throws it if too many nodes have had one.
   private func tolerate(_ error: any Error, of node: NodeID) throws {
     failures[node] = "\(error)"
-    if !topology.weakQuorums(in: failures.keys).isEmpty { throw error }
+    if !topology.tolerance(of: failures.keys).mayCrash { throw error }
   }
 
   /// Hands the final model to the workers' sources, and lets scripts end: they may still save their models.

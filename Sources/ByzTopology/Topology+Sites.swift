@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzFields
 import ByzProtocol
 import ByzPython
@@ -13,33 +12,16 @@ extension Topology {
   package func nodes(ofSite site: String?) throws(Failure) -> [NodeID] {
     let own = quorums.nodeIDs.filter { site == nil || nodes[$0]?.resolvedSite == site }
     guard own.isEmpty else { return own }
-    let known = Set(nodes.values.compactMap(\.resolvedSite)).sorted().map { $0.shown() }.joined(separator: ", ")
+    let known = sites.map { $0.name.shown() }.joined(separator: ", ")
     throw Failure(
       description: "--site \(site?.shown() ?? ""): no node has this site or host; there are: \(known). For all nodes, "
         + "leave the option out")
   }
 
-  /// Whether the run tolerates that all of `nodes` are Byzantine.
-  package func tolerates(_ nodes: [NodeID]) -> Bool {
-    // A plain average does not use the bound.
-    weakQuorums(in: nodes).isEmpty && !(rule is Average && nodes.contains { $0.role == .worker })
-  }
-
-  /// A warning if one of several sites has more nodes than may be Byzantine.
-  package var toleranceWarnings: [String] {
-    let sites = Dictionary(grouping: quorums.nodeIDs) { nodes[$0]?.resolvedSite }
-    let trusted = sites.filter { !tolerates($0.value) }.keys.compactMap { $0?.shown() }.sorted()
-    guard sites.count > 1, !trusted.isEmpty else { return [] }
-    return [
-      "NOT tolerated if Byzantine: \(trusted.joined(separator: ", ")); such a site alone can ruin the model, so all "
-        + "others must trust it"
-    ]
-  }
-
   /// What to do for the operator of a worker that hears from too few servers. It cannot know whether they have ended.
   package static let adviceAfterMissedEnd =
-    "if the other sites have completed the run, stop your nodes, and get the model from their servers' files with "
-    + "byzsgd collect and byzsgd export"
+    "if the other sites have completed the run, stop your nodes, ask any partner for the exported model, and check that "
+    + "file with byzsgd verify"
 
   /// The data directory of the nodes that have none of their own; nil for a model without data.
   package var commonDataPath: String? { model.python?.dataPath ?? (model as? NeuralNetwork)?.dataPath }

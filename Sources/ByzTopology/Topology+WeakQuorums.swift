@@ -1,5 +1,4 @@
 import ByzProtocol
-import ByzText
 
 /// More nodes of a role than may be Byzantine, so at least one of them is honest. PBFT calls f + 1 a weak quorum.
 package struct WeakQuorum {
@@ -8,10 +7,6 @@ package struct WeakQuorum {
   package let bound: Int
   /// Sorted; more than `bound`.
   package let nodes: [NodeID]
-
-  package var lossSentence: String {
-    "lost \(shortList(nodes.map(\.description))): more \(role.rawValue)s than may be Byzantine (\(bound))"
-  }
 }
 
 extension Topology {

@@ -31,6 +31,8 @@ package struct NodeOutcome: Hashable, Sendable {
   package var hasFailed = false
   /// Whether a server reports that its model has always been the initial one.
   package var isUnmoved = false
+  /// Whether the node has made its last step. It can still be lost, but no other node waits for it.
+  package var hasMadeAllSteps = false
 
   package init(_ state: State, restarts: Int = 0, hasFailed: Bool = false) {
     self.state = state
@@ -97,13 +99,22 @@ package struct RunResult: Equatable {
       nodeOutcomes[id]?.hasFailed == true && topology.faults[id]?.parts.contains { CustomFunction($0) != nil } == true
     }
     let diverged = weakQuorums { isHonest($0) && $1.isDiverged }.flatMap(\.nodes)
-    let gone = weakQuorums { $1.isGone }
-    let unfinished = weakQuorums { isHonest($0) && $1.state != .completed && !$1.hasLeft }.flatMap(\.nodes)
+    /// The nodes of those weak quorums that the run cannot do without.
+    func indispensable(_ isCounted: (NodeID, NodeOutcome) -> Bool) -> [NodeID] {
+      weakQuorums(isCounted).map(\.nodes).filter { !topology.tolerance(of: $0).mayCrash }.flatMap(\.self)
+    }
+    let unfinished = indispensable { isHonest($0) && $1.state != .completed && !$1.hasLeft }
     let left = ids.filter { nodeOutcomes[$0]?.hasLeft == true }
     let stopped = weakQuorums { $1.isStopped }.flatMap(\.nodes)
     let absent = left.count + topology.quorums.workerIDs.count { nodeOutcomes[$0]?.isGone == true }
-    let isDeserted =
-      !left.isEmpty && absent > topology.quorums.spareWorkers && weakQuorums { $1.state == .completed }.isEmpty
+    let hasReachedEnd = !weakQuorums { $1.state == .completed }.isEmpty
+    let isDeserted = !left.isEmpty && absent > topology.quorums.spareWorkers && !hasReachedEnd
+    var gone = indispensable { $1.isGone }
+    if gone.isEmpty, left.isEmpty, !hasReachedEnd {
+      // A single server may need more than n - f workers. Their claims can end a run that their silence would stall.
+      let awaited = nodeOutcomes.filter { $0.value.isGone && !$0.value.hasMadeAllSteps }.keys
+      if !topology.tolerance(of: awaited).mayCrash { gone = awaited.sorted() }
+    }
     if !withoutAttack.isEmpty {
       outcome = .failed
       reasons = sentences(withoutAttack)
@@ -115,7 +126,7 @@ package struct RunResult: Equatable {
       reasons = violations
     } else if !gone.isEmpty {
       outcome = .failed
-      reasons = gone.map(\.lossSentence) + sentences(gone.flatMap(\.nodes))
+      reasons = topology.lossSentences(about: gone) + sentences(gone)
     } else if isDeserted || !stopped.isEmpty {
       outcome = .stopped
       reasons =

@@ -203,9 +203,11 @@ extension RunDirectory {
     guard let summary = readSummary(of: node, in: topology) else {
       var metrics = metricsFollower(of: node, in: topology)
       metrics.update()
-      return NodeOutcome(
+      var outcome = NodeOutcome(
         nodeExit == .stopped ? .interrupted(nil) : .lost(nodeExit.map { "it \($0)" }),
         restarts: metrics.processes.restarts)
+      outcome.hasMadeAllSteps = metrics.step == topology.training.steps
+      return outcome
     }
     let state: NodeOutcome.State =
       switch summary.outcome {
@@ -219,6 +221,7 @@ extension RunDirectory {
       }
     var outcome = NodeOutcome(state, restarts: summary.restarts, hasFailed: summary.outcome == .failed)
     outcome.isUnmoved = node.role == .server && summary.unmoved == true
+    outcome.hasMadeAllSteps = summary.step == topology.training.steps
     return outcome
   }
 
@@ -341,6 +344,8 @@ struct SummaryBuilder {
       guard var summary = directory.readSummary(of: node, in: topology), let known = history.nodes[node] else {
         continue
       }
+      // A resumed process that has found no peers has no step of its own.
+      if summary.firstStep == nil { summary.step = max(summary.step, known.step) }
       summary.sent = known.processes.totalSent(withLast: summary.sent)
       let accuracies = known.evaluations.values.values.map(\.accuracy) + [summary.bestAccuracy, known.bestAccuracy]
       summary.bestAccuracy = accuracies.compactMap(\.self).max()

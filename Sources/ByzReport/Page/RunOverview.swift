@@ -1,7 +1,7 @@
-import ByzAggregation
 import ByzProtocol
 import ByzRecord
 import ByzSystem
+import ByzTopology
 import Foundation
 
 /// The start of a run's report: the result and the injected faults, beside a figure.
@@ -31,12 +31,11 @@ struct RunOverview {
 
   private var facts: Markup {
     let quorums = run.topology.quorums
-    let toleratedWorkers = run.topology.rule is Average ? 0 : quorums.workers.byzantine
     let facts: [(name: String, value: Markup)] = [
       ("Injected faults", run.faultsMarkup),
       ("Aggregation rule", "\(run.topology.aggregation.description)"),
-      ("Servers", "\(quorums.servers.count), of which \(quorums.servers.byzantine) may be Byzantine"),
-      ("Workers", "\(quorums.workers.count), of which \(toleratedWorkers) may be Byzantine"),
+      ("Servers", "\(quorums.servers.count), of which \(run.topology.maxLiars(of: .server)) may be Byzantine"),
+      ("Workers", "\(quorums.workers.count), of which \(run.topology.maxLiars(of: .worker)) may be Byzantine"),
       ("Lost nodes", "\(nodeRanges(run.summary?.lost.compactMap { NodeID($0) } ?? []))"),
       ("Outcome", "\(run.summary?.outcomeText ?? "")"),
       ("Last measured", "\(run.summary?.metricTexts.joined(separator: ", ") ?? "")"),

@@ -61,7 +61,7 @@ extension RunSummary {
     }
     if attackers.isEmpty { return nil }
     let names = "the attacker\(attackers.count == 1 ? "" : "s") \(nodeRanges(attackers))"
-    guard topology.boundsInjectedAttacks else {
+    guard topology.tolerance(of: topology.faults.keys).mayLie else {
       return "the rule accepted \(names); in this run, nothing is proven to limit the harm"
     }
     // A rule such as the median takes a part of every momentum.

@@ -35,11 +35,6 @@ public struct TopologyReport {
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
-  /// Which nodes and sites the run tolerates.
-  var briefTolerance: String {
-    [tolerance, siteList(isBrief: true)].compactMap(\.self).joined(separator: "\n\n")
-  }
-
   /// Which nodes and sites the run tolerates, and the settings that protect it.
   package var protection: String { [tolerance, sites, briefTraining].compactMap(\.self).joined(separator: "\n\n") }
 
@@ -51,7 +46,7 @@ public struct TopologyReport {
 
   /// The digest, and the faults, which it does not cover.
   private var digest: String {
-    let faulty = Self.firstNames(of: topology.faults.keys.sorted())
+    let faulty = shortList(topology.faults.keys.sorted().map(\.description))
     if faulty.isEmpty { return digestAlone }
     return "\(digestAlone)\n  the digest does not cover faults, and these nodes have one: \(faulty)"
       + (topology.training.privacy == nil ? "" : "\n  privacy is not promised for a worker with a fault")
@@ -257,45 +252,6 @@ public struct TopologyReport {
     return lines.isEmpty ? nil : (["slow workers:"] + lines).joined(separator: "\n  ")
   }
 
-  /// For each site, whether the run tolerates it as Byzantine, and continues without it; nil unless there are several.
-  private var sites: String? { siteList(isBrief: false) }
-
-  /// - Parameter isBrief: whether the sites that endanger nothing share one line if they are many.
-  private func siteList(isBrief: Bool) -> String? {
-    var nodes = Dictionary(grouping: topology.quorums.nodeIDs) { topology.nodes[$0]?.resolvedSite }
-    let unknown = nodes.removeValue(forKey: nil) ?? []
-    guard nodes.count > 1 || !unknown.isEmpty && topology.nodes.values.contains(where: { $0.site != nil }) else {
-      return nil
-    }
-    let rest =
-      unknown.isEmpty ? [] : ["  not counted, since they have no site or host: \(Self.firstNames(of: unknown))"]
-    let entries = nodes.map { site, nodes -> (line: String, isSafe: Bool) in
-      let ownServers = nodes.count { $0.role == .server }
-      let ownWorkers = nodes.count { $0.role == .worker }
-      let isTolerated = topology.tolerates(nodes)
-      let isNeeded = servers.count - ownServers < servers.quorum || workers.count - ownWorkers < workers.quorum
-      let line =
-        "  \((site ?? "").shown()): \(ownServers) server\(ownServers == 1 ? "" : "s") and \(ownWorkers) "
-        + "worker\(ownWorkers == 1 ? "" : "s"); \(isTolerated ? "tolerated" : "NOT tolerated") if Byzantine; the run "
-        + "\(isNeeded ? "STALLS" : "continues") without it"
-      return (line, isTolerated && !isNeeded)
-    }
-    var lines = entries.map(\.line).sorted()
-    let safeCount = entries.count(where: \.isSafe)
-    if isBrief && safeCount > Self.maxNames {
-      lines = entries.filter { !$0.isSafe }.map(\.line).sorted()
-      lines.append("  each of \(safeCount) sites: tolerated if Byzantine; the run continues without it")
-    }
-    return (["sites, each if all others are honest and running:"] + lines + rest).joined(separator: "\n")
-  }
-
-  private static let maxNames = 5
-
-  private static func firstNames(of nodes: [NodeID]) -> String {
-    let more = nodes.count > maxNames ? " and \(nodes.count - maxNames) more" : ""
-    return nodes.prefix(maxNames).map(\.description).joined(separator: ", ") + more
-  }
-
   /// The workers' shares of the examples; nil if they are equal, or unknown, as on a host without the data. May start
   /// the user's program.
   public var shares: String? { trainingData.text }
@@ -450,35 +406,16 @@ extension TopologyReport {
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
-  /// How many nodes may be Byzantine.
-  public var tolerance: String {
-    // A plain average does not use the bound.
-    let tolerated = topology.rule is Average ? 0 : workers.byzantine
-    let caveat =
-      if topology.rule is Average {
-        ", since their momentums are only averaged"
-      } else if tolerated > 0, topology.guarantee(of: workers.count).lambda == nil {
-        " are declared, but nothing is proven of this rule"
-      } else {
-        workers.count - workers.quorum < tolerated ? ", but silent ones can stall the run" : ""
-      }
-    let timing = topology.training.mode.isSynchronous ? "\n  if honest messages arrive within quorum.delta_ms" : ""
-    return """
-      tolerated nodes that attack or fail:
-        servers: \(servers.byzantine) of \(servers.count)
-        workers: \(tolerated) of \(workers.count)\(caveat)\(timing)
-      """
-  }
-
   private var briefTraining: String {
     let training = topology.training
     let privacy = training.privacy.map { privacy in
       (privacy.epsilon.map { String(format: "epsilon %g", $0) } ?? "noise \(privacy.noise ?? 0)")
         + ", delta \(privacy.delta)"
     }
+    let length = topology.knowsSteps || !topology.isFlowerApp ? "\(training.steps) steps" : "the app's rounds"
     let publicExamples = training.publicExamples.map { ", public_examples: \($0.description.sanitized)" }
     return """
-      training: \(training.steps) steps\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
+      training: \(length)\(topology.isDescribed ? " of \(topology.model.trainedText)" : "")
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
         gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)\(publicExamples ?? "")

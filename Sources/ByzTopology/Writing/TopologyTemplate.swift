@@ -36,17 +36,30 @@ public struct TopologyTemplate: Sendable {
 
   /// - Parameters:
   ///   - hosts: the hosts as ssh knows them, `HOST` or `USER@HOST`.
-  ///   - servers: n_ps.
+  ///   - servers: n_ps; nil for the number that suits the hosts.
   ///   - workers: n_w.
   ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 2) / 3, and 2 at most.
   ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
-  public init(hosts: [String], servers: Int, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil) {
+  public init(hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil) {
+    let minServers = byzantineServers.map { 3 * min(max($0, 0), PopulationValues.counts.upperBound) + 2 } ?? 0
+    let servers = servers ?? max(minServers, Self.serverCount(forHosts: hosts.count))
     self.hosts = hosts
     self.servers = servers
     self.workers = workers
     self.byzantineServers = byzantineServers ?? min(max(0, (servers - 2) / 3), Quorums.maxByzantineForAgreement)
     self.byzantineWorkers =
       byzantineWorkers ?? min(max(0, (workers - 1) / 3), MinimumDiameterAveraging.maxByzantine)
+  }
+
+  /// The number of servers with which so many hosts tolerate the most.
+  private static func serverCount(forHosts count: Int) -> Int {
+    switch count {
+    // There is no other host to rely on, so this is the smallest run that tolerates a Byzantine server.
+    case ...1: 5
+    // 3 f + 2 servers fit on four hosts with at most f each only from f = 2 on. A larger f would turn agreement off.
+    case 4, 8...: 8
+    default: count
+    }
   }
 
   /// The topology's text. It can be read once every node has a key.
@@ -140,6 +153,23 @@ extension TopologyTemplate {
     }
   }
 
+  /// If no server may lie, the default quorums need all hosts. These lines lower them, so that any one host may crash.
+  /// They stay above half, since two halves of a partition would otherwise train different models.
+  private var crashQuorumLines: String? {
+    guard byzantineServers == 0, !hosts.isEmpty else { return nil }
+    let maxServersOfHost = (servers + hosts.count - 1) / hosts.count
+    let maxWorkersOfHost = Dictionary(grouping: workerHosts, by: \.self).values.map(\.count).max() ?? 0
+    let serverQuorum = servers - maxServersOfHost
+    let workerQuorum = workers - max(byzantineWorkers, maxWorkersOfHost)
+    guard 2 * serverQuorum > servers, 2 * workerQuorum > workers, workerQuorum > 2 * byzantineWorkers else { return nil }
+    return """
+      quorum:
+        # A step needs only so many nodes, so that any one host may crash. A much slower host then misses steps.
+        servers: \(serverQuorum)
+        workers: \(workerQuorum)
+      """
+  }
+
   private func text(for hosts: [TemplateHost]) -> String {
     func host(_ index: Int) -> TemplateHost { hosts[index % hosts.count] }
     let serverLines = (0..<servers).map { index in
@@ -169,6 +199,9 @@ extension TopologyTemplate {
       data: {\(dataset)path: \(dataPath.yamlScalar)}
       training:
       \(trainingLines)
+      \(crashQuorumLines ?? "# quorum:")
+        # Once enough nodes for a step are there, they wait 10 s for the others. For sites that start on their own:
+        # start_grace_ms: 600000
       # If you start nodes by hand, each further run with the same keys needs a new id:
       # run_id: second-run
       servers:

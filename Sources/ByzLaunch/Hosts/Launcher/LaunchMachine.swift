@@ -93,8 +93,7 @@ struct LaunchMachine {
   /// Whether `host` says that the run was resumed from another copy of its directory.
   func isSuperseded(_ host: HostView) -> Bool { host.status.map(desiredState(for: host).isSuperseded) == true }
 
-  /// Whether these hosts have more nodes of a role than may be Byzantine. Then the run needs one of them, and they do
-  /// not all lie.
+  /// Whether these hosts have more nodes of a role than may be Byzantine. Then they do not all lie.
   func areTooMany(_ isCounted: (HostView) -> Bool) -> Bool {
     !topology.weakQuorums(in: hosts.filter(isCounted).flatMap(\.nodes)).isEmpty
   }

@@ -43,7 +43,7 @@ extension RemoteNodes {
       if machine.hosts.contains(where: isMissing) {
         display.show("the nodes on \(names(where: isMissing)) have not started")
       }
-      hasFailed = machine.areTooMany(isMissing)
+      hasFailed = !topology.tolerance(of: machine.hosts.filter(isMissing).flatMap(\.nodes)).mayCrash
     }
     // A terminal that closes, or a laptop that shuts down, does not end the run.
     if hasEnded || hasFailed || interruption.isByUser || !record.isDetached { return try launcher.conclude() }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzPython
+import ByzReport
 import ByzSystem
 import ByzText
 import ByzRecord
@@ -14,7 +15,9 @@ struct InitCommand: Command {
     discussion: """
       Writes a topology, the YAML file that describes a run, for you to edit:
 
-        byzsgd init --host alpha --host beta --servers 5 --workers 7
+        byzsgd init --host alpha --host beta --host gamma --host delta
+
+      With three hosts, any one may crash. With four or more, any one may also lie. Two hosts tolerate neither.
 
       The nodes are assigned to the hosts in turn. The topology trains a small network on MNIST, unless you pass \
       --model. It has no keys yet; byzsgd keys adds them. An existing file is never overwritten.
@@ -28,8 +31,8 @@ struct InitCommand: Command {
   @Flag(help: "Instead of hosts, make the servers' addresses the names of Services in one Kubernetes namespace.")
   var kubernetes = false
 
-  @Option(help: "The number of servers.")
-  var servers: Int
+  @Option(help: "The number of servers. Default: one for each host and at most 8, but 8 for four hosts, and 5 for one.")
+  var servers: Int?
 
   @Option(help: "The number of workers. Default: one for each host, or as many as --workers-of gives it.")
   var workers: Int?
@@ -85,10 +88,9 @@ struct InitCommand: Command {
     template.name = name ?? named.flatMap { RunName.isGood($0) ? $0 : nil } ?? template.name
     let text = try checkingUsage { try template.yaml(file: output) }
     try write(text)
-    for warning in try TopologyDraft(yaml: text, file: output).topology.agreementWarnings {
-      note("warning: \(warning)")
-    }
-    return try finish(printing: report(template))
+    let topology = try TopologyDraft(yaml: text, file: output).topology
+    for warning in topology.agreementWarnings { note("warning: \(warning)") }
+    return try finish(printing: report(template, TopologyReport(topology, file: output)))
   }
 
   private func setProgram(_ path: String, in template: inout TopologyTemplate) {
@@ -128,7 +130,8 @@ struct InitCommand: Command {
     }
   }
 
-  private func report(_ template: TopologyTemplate) -> String {
+  private func report(_ template: TopologyTemplate, _ checked: TopologyReport) -> String {
+    let tolerance = hosts.count > 1 ? [checked.toleranceOfHosts, checked.serverHint].compactMap(\.self) : []
     let description =
       model == nil
       ? ""
@@ -147,9 +150,9 @@ struct InitCommand: Command {
         byzsgd node server-0 \(output) --run-directory run
       """
     return """
-      created \(output): \(servers) servers (\(template.byzantineServers) may be Byzantine) and \(template.workers) \
-      workers (\(template.byzantineWorkers) may be Byzantine) \(location)
-      next steps:
+      created \(output): \(template.servers) servers (\(template.byzantineServers) may be Byzantine) and \
+      \(template.workers) workers (\(template.byzantineWorkers) may be Byzantine) \(location)
+      \(tolerance.map { "\($0)\n" }.joined())next steps:
       \(scripts ?? "")\(description)\
         byzsgd keys \(output)
             creates the keys, if all hosts are yours; otherwise each organisation adds --site HOST to this command

@@ -86,7 +86,7 @@ struct TryCommand: Command {
     }
     guard summary.outcome == .completed else {
       // With a single worker, it is no news that the run cannot do without it.
-      let losses = topology.weakQuorums(in: topology.quorums.nodeIDs).map(\.lossSentence)
+      let losses = topology.lossSentences(about: topology.quorums.nodeIDs)
       let reasons = summary.reasons.filter { !losses.contains($0) }
       let sentences = reasons + reasons.compactMap(Self.advice).prefix(1)
       note("\(program) \(summary.outcome.rawValue): \(sentences.joined(separator: "; "))")

@@ -1,16 +1,10 @@
 import ByzAggregation
 import ByzProtocol
-import ByzTopology
 
 extension Topology {
-  func guarantee(of count: Int) -> Guarantee {
+  /// What is proven of the rule if a server aggregates `count` momentums.
+  package func guarantee(of count: Int) -> Guarantee {
     rule.guarantee(inputs: count, tolerating: quorums.tolerance(of: count), dimension: max(1, model.dimension))
-  }
-
-  /// Whether the injected faults are within the declared bounds, under a rule with a proven guarantee.
-  var boundsInjectedAttacks: Bool {
-    let guarantee = guarantee(of: quorums.workers.count)
-    return weakQuorums(in: faults.keys).isEmpty && (guarantee.lambda != nil || guarantee.kappa != nil)
   }
 
   /// The lowest bound on the variance to norm, over all numbers of momentums that a server may get; infinite without a
