@@ -34,17 +34,25 @@ package enum Vocabulary: String {
   /// What other tools call our names.
   private var synonyms: [String: String] {
     switch self {
-    case .command: ["run": "launch", "start": "launch", "train": "launch"]
+    case .command: ["run": "launch", "start": "launch", "train": "launch", "kill": "inject", "pause": "inject", "ps": "status"]
     case .rule: ["mean": "average", "fedavg": "average"]
     case .field:
       [
         "lr": "learning_rate", "batch_size": "batch", "rounds": "steps", "num_rounds": "steps", "max_steps": "steps",
         "rule": "aggregation",
       ]
-    case .fault, .attack: ["alie": "little-is-enough", "ipm": "fall-of-empires"]
+    case .fault, .attack:
+      [
+        "alie": "little-is-enough", "ipm": "fall-of-empires", "gaussian": "random", "noise": "random",
+        "badnets": "backdoor", "kill": "crash", "pause": "hang", "delay": "slow", "straggler": "slow",
+      ]
     default: [:]
     }
   }
+
+  private static let samplingFields = [
+    "sample", "sampling", "fraction", "fraction_fit", "fraction_train", "clients_per_round", "per_round", "participation",
+  ]
 
   /// What to do instead of setting a field that other tools have, and for which there is no synonym.
   private static func replacement(ofField path: String) -> String? {
@@ -56,6 +64,9 @@ package enum Vocabulary: String {
       "a run counts steps: set training.local_steps to local epochs x examples of one worker / batch"
     case "training.optimizer", "training.scheduler":
       "a Python program chooses this itself: pass optimizer= and scheduler= to byzsgd.train"
+    case _ where samplingFields.contains { path.split(separator: ".").last == $0[...] }:
+      "ByzSGD has no client sampling, since attackers could be the majority of a sample; all workers take part in "
+        + "each step"
     default: nil
     }
   }

@@ -146,8 +146,7 @@ public enum FaultCatalogue {
 
   /// A sentence that says why `node` cannot have `fault`; nil if it can.
   public static func violation(of fault: FaultSpecification, on node: NodeID) -> String? {
-    let names = all.filter { $0.roles.contains(node.role) }.map(\.name)
-    let possible = "faults for \(node.role.rawValue)s: \(names.joined(separator: ", "))"
+    let possible = "byzsgd faults lists the faults"
     for part in fault.parts {
       guard let description = named(part.name) else {
         let isJoined = part.name.isEmpty || part.name.contains("+") || part.name.contains(",")

@@ -33,7 +33,7 @@ public struct MinimumDiameterAveraging: SelectingRule {
     return f <= Self.maxByzantine
       ? nil
       : "\(name) needs f <= \(Self.maxByzantine), but f = \(f): Byzantine inputs could make its search last for "
-        + "minutes."
+        + "minutes. The rules median and trimmed-mean have no such limit."
   }
 
   public func guarantee(inputs count: Int, tolerating f: Int, dimension: Int) -> Guarantee {

@@ -250,6 +250,11 @@ extension Quorums {
           + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")"
           + (needsSignatures(in: mode) ? "; quorum.signatures: true prevents that" : ""))
     }
+    if 2 * workers.quorum <= workers.count {
+      found.append(
+        "quorum.workers: \(workers.quorum) is not client sampling: all \(workers.count) workers compute in each step, "
+          + "and servers use all that arrive in time, at least the fastest \(workers.quorum)")
+    }
     if mode.isSynchronous { found += synchronyWarnings(settings) }
     if rule is Average {
       found.append("aggregation average tolerates no Byzantine worker: a single one decides the outcome")

@@ -50,7 +50,8 @@ enum NodeDiagram {
       let fault = run.topology.faults[id]?.description
       let restarts = summaries.first { $0.id == name }?.restarts ?? run.nodes[id]?.processes.restarts ?? 0
       let isLost = run.summary?.lost.contains(name) ?? false
-      let state = isLost ? "lost" : fault != nil ? "Byzantine" : restarts > 0 ? "restarted" : ""
+      let faultLabel = run.topology.faults[id].map { $0.forgesVectors(by: run.step) ? "Byzantine" : "faulty" }
+      let state = isLost ? "lost" : faultLabel ?? (restarts > 0 ? "restarted" : "")
       let cross: Markup = isLost ? "<path class=\"axis\" d=\"M\(x - 9) \(y - 9)l18 18m0 -18l-18 18\"/>" : ""
       // Squares mark attackers, since some users cannot see the colour.
       let shape: Markup =
