@@ -1,12 +1,14 @@
 import ByzFields
 import ByzText
 
-/// How a Python program is started: the fields `arguments` and `processes` of a model or of a node.
+/// How a Python program is started: the fields `arguments`, `processes` and `step_limit_ms` of a model or of a node.
 package struct ProgramOptions: Hashable, Sendable {
   /// The command-line arguments, which follow the program's path.
   package var arguments: [String] = []
   /// The number of ranks under torchrun, at least 1; nil if it is not stated.
   package var processes: Int?
+  /// How long a step may take before the program is restarted; nil for no limit.
+  package var stepLimitMilliseconds: Int?
   /// The absolute path of an exported file, from which the program takes its frozen and local tensors.
   package var initialModel: String?
   /// For a Flower app: the fields that become further arguments.
@@ -15,6 +17,8 @@ package struct ProgramOptions: Hashable, Sendable {
   package var workspace: Workspace?
 
   package static let processCounts = 1...1024
+  /// In milliseconds. A smaller number was probably meant as seconds.
+  package static let stepLimits = 1_000...1_000_000_000
 
   package init(arguments: [String] = [], processes: Int? = nil, initialModel: String? = nil) {
     self.initialModel = initialModel
@@ -22,8 +26,9 @@ package struct ProgramOptions: Hashable, Sendable {
     self.processes = processes
   }
 
-  /// Reads the two fields, and reports their errors.
-  package init(arguments: Field, processes: Field) {
+  /// Reads the fields, and reports their errors.
+  package init(arguments: Field, processes: Field, stepLimit: Field) {
+    stepLimitMilliseconds = stepLimit.value.map { _ in stepLimit.integer(in: Self.stepLimits, defaultValue: 1_000) }
     self.arguments = arguments.programArguments()
     self.processes = processes.value.map { _ in processes.integer(in: Self.processCounts, defaultValue: 1) }
   }
@@ -34,7 +39,7 @@ package struct ProgramOptions: Hashable, Sendable {
   /// The fields that are stated, as `key: value`.
   package var yaml: [String] {
     (arguments.isEmpty ? [] : ["arguments: \(arguments.yamlList)"]) + (processes.map { ["processes: \($0)"] } ?? [])
-      + settings.map(\.yaml)
+      + (stepLimitMilliseconds.map { ["step_limit_ms: \($0)"] } ?? []) + settings.map(\.yaml)
   }
 
   package static let argumentsSchema = JSONValue.items(.either(.anyText, .number(in: .finite)))

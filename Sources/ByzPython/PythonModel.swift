@@ -4,7 +4,6 @@ import ByzProtocol
 import ByzSystem
 import ByzText
 import ByzWorkload
-import Synchronization
 
 /// A model and its data, defined by a user's Python program or Flower app.
 ///
@@ -24,9 +23,6 @@ public struct PythonModel: Hashable, Sendable {
   package private(set) var options = ProgramOptions()
   /// The arguments that follow those of a node.
   package private(set) var lastArguments: [String] = []
-
-  /// Gets a message when a program of this process died and is restarted. If nil, the message goes to standard error.
-  package static let restartListener = Mutex<(@Sendable (String) -> Void)?>(nil)
 
   package var source: ProgramSource { program.source }
 
@@ -249,7 +245,7 @@ extension PythonModel: WorkloadKind {
   package static let keys =
     identifyingKeys + flowerKeys + [
       "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments",
-      "columns", "classes",
+      "columns", "classes", "step_limit_ms",
     ]
   package static let hasData = true
 
@@ -285,6 +281,9 @@ extension PythonModel: WorkloadKind {
         defaultValue: "worker"),
       "processes": .integer(in: ProgramOptions.processCounts).described(
         "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
+      "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
+        "A worker [restarts its program](../guides/failures.md#programs-that-fail) if that computes one step for longer. "
+          + "Each site chooses its own limit. Default: none."),
       "arguments": ProgramOptions.argumentsSchema.described("The program's command-line arguments, at all nodes."),
       "last_arguments": ProgramOptions.argumentsSchema.described(
         "Arguments that follow those of the model and of the node. What follows `--` in a command replaces them."),
@@ -317,7 +316,8 @@ extension PythonModel: WorkloadKind {
     for key in isApp ? ["process", "processes"] : flowerKeys where model[key].value != nil {
       model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
     }
-    var options = ProgramOptions(arguments: model["arguments"], processes: model["processes"])
+    var options = ProgramOptions(
+      arguments: model["arguments"], processes: model["processes"], stepLimit: model["step_limit_ms"])
     options.settings = FlowerSettings.modelKeys.compactMap { FlowerSettings($0, in: model[$0]) }
     var description: PythonDescription?
     if model["tensors"].value == nil {

@@ -30,6 +30,12 @@ final class PythonProcess {
     let error: String
     let final: Bool?
     let continues: Bool?
+    let isOutOfMemory: Bool?
+
+    enum CodingKeys: String, CodingKey {
+      case error, final, continues
+      case isOutOfMemory = "out_of_memory"
+    }
   }
 
   private struct Introduction: Decodable {
@@ -162,8 +168,12 @@ final class PythonProcess {
     return package
   }
 
-  /// - Parameter files: paths whose descriptors precede the request, each with a space. A sandbox cannot open them.
-  func ask<Answer: Decodable>(_ request: some Encodable, attaching files: [String] = []) throws -> Answer {
+  /// - Parameters:
+  ///   - files: paths whose descriptors precede the request, each with a space. A sandbox cannot open them.
+  ///   - limit: after so many milliseconds without an answer, the process is killed.
+  func ask<Answer: Decodable>(_ request: some Encodable, attaching files: [String] = [], within limit: Int? = nil)
+    throws -> Answer
+  {
     for path in files {
       let file = open(path, O_RDWR | O_CLOEXEC)
       guard file >= 0 else { throw error("cannot open a vector for it: \(ReadFailure(errno))") }
@@ -173,13 +183,14 @@ final class PythonProcess {
     let encoder = JSONEncoder()
     encoder.keyEncodingStrategy = .convertToSnakeCase
     try write(try encoder.encode(request) + Data("\n".utf8))
-    return try Self.answer(in: try readLine(), of: program)
+    return try Self.answer(in: try readLine(within: limit), of: program)
   }
 
   static func answer<Answer: Decodable>(in line: Data, of program: String) throws(PythonError) -> Answer {
     if let failure = try? JSONDecoder().decode(ErrorReply.self, from: line) {
       throw PythonError(
-        program: program, problem: failure.error, isFinal: failure.final ?? false, continues: failure.continues ?? false
+        program: program, problem: failure.error, isOverLimit: failure.isOutOfMemory ?? false,
+        isFinal: failure.final ?? false, continues: failure.continues ?? false
       )
     }
     if let answer = try? JSONDecoder().decode(Answer.self, from: line) { return answer }
@@ -197,16 +208,26 @@ final class PythonProcess {
     }
   }
 
-  private func readLine() throws(PythonError) -> Data {
+  private static let pollMilliseconds = 100
+
+  /// Counts polls instead of reading a clock, so that a pause of the node or its host takes only one from `limit`.
+  private func readLine(within limit: Int? = nil) throws(PythonError) -> Data {
+    var waitedMilliseconds = 0
     while true {
       if let end = received.firstIndex(of: UInt8(ascii: "\n")) {
         defer { received = Data(received[(end + 1)...]) }
         return Data(received[..<end])
       }
-      var buffer = [UInt8](repeating: 0, count: 1 << 16)
       // A child of the program, such as one that loads data, keeps the socket open after the program died.
       var event = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
-      if poll(&event, 1, 500) < 1, isRunning { continue }
+      if case let ready = poll(&event, 1, Int32(Self.pollMilliseconds)), ready < 1, isRunning {
+        if ready == 0, !process.isPaused { waitedMilliseconds += Self.pollMilliseconds }
+        guard let limit, waitedMilliseconds > limit else { continue }
+        process.kill()
+        throw PythonError(
+          program: program, problem: "a step took longer than step_limit_ms: \(limit)", isOverLimit: true)
+      }
+      var buffer = [UInt8](repeating: 0, count: 1 << 16)
       let count = recv(socket, &buffer, buffer.count, Int32(MSG_DONTWAIT))
       if count < 0 && errno == EINTR { continue }
       guard count > 0 else { throw death() }

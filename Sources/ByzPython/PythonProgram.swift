@@ -95,7 +95,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
   ) throws -> (answer: Answer, vector: Vector) {
     try lock.withLock {
       // There is only one final model, so gradients show that the program works.
-      try retrying(hasSucceeded: succeeded.contains(request.task == .finish ? .gradient : request.task)) {
+      let hasSucceeded = succeeded.contains(request.task == .finish ? .gradient : request.task)
+      return try retrying(hasSucceeded: hasSucceeded, isPrivate: request.privacy != nil) {
         let running = try start(seed: seed)
         if let difference = description.difference(from: running.description) {
           let advice = "if you have changed the model for a new run, update its topology with byzsgd describe"
@@ -126,18 +127,24 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
 
   private static let maxAttempts = 3
 
-  /// Runs `body`. Repeats it in a new process if the program was killed, or died at a task that succeeded before.
-  private func retrying<Result>(hasSucceeded: Bool, _ body: () throws -> Result) throws -> Result {
+  /// Runs `body`. Repeats it in a new process if the program was killed, ran out of memory or time, or died at a task
+  /// that succeeded before.
+  ///
+  /// - Parameter isPrivate: a private worker is not restarted for lack of memory. Servers could provoke that with a
+  ///   model, and learn about its examples from the delay.
+  private func retrying<Result>(hasSucceeded: Bool, isPrivate: Bool = false, _ body: () throws -> Result) throws
+    -> Result
+  {
+    func mayPass(_ error: PythonError) -> Bool {
+      error.wasKilled || (error.hasDied && hasSucceeded) || (error.isOverLimit && !isPrivate)
+    }
     for _ in 1..<Self.maxAttempts {
       do { return try body() } catch let error as PythonError where error.hasLostSharedProcess {
         // The node that had started that process has ended, or logs the reason.
         running = nil
-      } catch let error as PythonError where hasSucceeded && error.hasDied || error.wasKilled {
+      } catch let error as PythonError where mayPass(error) {
         running = nil
-        let notice = "\(error); restarting it"
-        PythonModel.restartListener.withLock { listener in
-          if let listener { listener(notice) } else { FileHandle.standardError.write(Data("\(notice)\n".utf8)) }
-        }
+        ProgramEvent.restarting(cause: "\(error)").send()
       }
     }
     return try body()
@@ -172,7 +179,9 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     }
     let files = [visible, result].compactMap { $0?.file?.path }
     do {
-      return try withExtendedLifetime(visible) { (try running.process.ask(request, attaching: files), result) }
+      return try withExtendedLifetime(visible) {
+        (try running.process.ask(request, attaching: files, within: request.limitMilliseconds), result)
+      }
     } catch let error as PythonError where !error.continues {
       self.running?.hasFailed = true
       throw error
@@ -183,6 +192,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     if let running, running.seed == seed, !running.hasFailed { return running }
     let (process, description) = try PythonProcess.start(source, placed, seed: seed)
     startCount += 1
+    ProgramEvent.started.send()
     let memory = SlotFile(process.memory, count: description.dimension)
     // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
     // of other nodes.
@@ -296,6 +306,8 @@ struct PythonError: NodeError, CustomStringConvertible {
   var hasDied = false
   /// Whether the process got SIGKILL, which comes from a user or from a system without free memory.
   var wasKilled = false
+  /// Whether the program has run out of memory, or of the time for a step. A new process may succeed.
+  var isOverLimit = false
   /// Whether the process has ended because of another worker of the host, with which it was shared.
   var hasLostSharedProcess = false
   /// Whether the program says that a new process would fail in the same way.

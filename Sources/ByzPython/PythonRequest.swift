@@ -52,6 +52,8 @@ struct PythonRequest: Encodable {
   /// How to divide a common data set, with the parameter of that method.
   var partition: String?
   var partitionValue: Double?
+  /// The time after which the node kills the program, unless it has answered.
+  var limitMilliseconds: Int?
   /// Where the model and the result are.
   var parameters, result: Location?
   /// Where the program should keep its initial model, if memory is short.

@@ -80,7 +80,7 @@ final class PythonWorker {
       maxTrainCalls: run.examplesPerRound == nil ? nil : TrainingParameters.maxTrainCalls,
       staysAtSite: run.staysAtSite ? true : nil,
       path: run.dataPath ?? model.dataPath, partition: (run.usesAllExamples ? .own : model.partition.kind).rawValue,
-      partitionValue: model.partition.value)
+      partitionValue: model.partition.value, limitMilliseconds: run.stepLimitMilliseconds)
   }
 
   func perform(_ request: PythonRequest, at parameters: Vector) throws -> Reply {
@@ -93,6 +93,7 @@ final class PythonWorker {
   func finish(with parameters: Vector, of step: Int) throws -> Evaluation? {
     var request = makeRequest(step: step)
     request.task = .finish
+    request.limitMilliseconds = nil
     if step == run.steps { request.validates = true }
     request.savesState = request.savesState.map { _ in false }
     return try perform(request, at: parameters).answer.validation?.evaluation(by: model.program.path)

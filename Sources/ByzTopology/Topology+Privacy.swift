@@ -17,6 +17,11 @@ extension Topology {
       return
         "training.pull: filtered compares two gradients of one batch, and private batches never repeat; use certified"
     }
+    if hasStepLimit {
+      return
+        "cannot be combined with step_limit_ms, since servers could send a model that is slow on certain examples, "
+        + "and would see the restart; leave the limit out"
+    }
     return nodes.filter { $0.value.workShare != nil }.keys.min().map {
       "the noise is planned for full batches and all local steps, so \($0) cannot have the field work; leave it out"
     }

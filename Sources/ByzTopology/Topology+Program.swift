@@ -34,6 +34,14 @@ extension Topology {
     return options
   }
 
+  /// How long the program of `node` may take for a step; nil for no limit.
+  func stepLimitMilliseconds(of node: NodeID) -> Int? {
+    guard node.role == .worker else { return nil }
+    return nodes[node]?.program.stepLimitMilliseconds ?? model.python?.options.stepLimitMilliseconds
+  }
+
+  var hasStepLimit: Bool { quorums.workerIDs.contains { stepLimitMilliseconds(of: $0) != nil } }
+
   /// The worker whose client `node` makes. A server may need one of its own site for the initial model.
   private func flowerClient(of node: NodeID?) -> NodeID? {
     if node?.role == .worker { return node }
@@ -74,6 +82,9 @@ extension Topology {
 
   /// Why the described program cannot run with this topology, as a sentence; nil if it can.
   package var programProblem: String? {
+    if hasStepLimit, model.python?.isShared == true {
+      return "step_limit_ms: with model.process: host, a step also waits for other workers; leave one of them out"
+    }
     guard isDescribed else { return nil }
     if let field = fieldOfProcesses, !model.loop.permitsRanks {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"

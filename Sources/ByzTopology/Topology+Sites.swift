@@ -39,6 +39,7 @@ extension Topology {
       if id.role == .server { fields.append("bind \(node.bind ?? node.address ?? "none")") }
       fields.append("proxy \(node.proxy ?? "none")")
       if let count = programOptions(of: id).processes { fields.append("processes \(count)") }
+      if let limit = stepLimitMilliseconds(of: id) { fields.append("step_limit_ms \(limit)") }
       return "  \(id): \(fields.joined(separator: ", "))".sanitized(atMost: .max)
     }
     return "the terms do not cover these fields of your nodes, so check that they are what you want:\n"
@@ -50,7 +51,8 @@ extension Topology {
 
   /// The fields that sites agree on, a line each.
   ///
-  /// These are all that affect a real run, except those that describe a host: paths, addresses, proxies and processes.
+  /// These are all that affect a real run, except those that describe a host: paths, addresses, proxies, processes and
+  /// time limits.
   package var termLines: [String] {
     let members = quorums.nodeIDs.map { id in
       let node = nodes[id] ?? NodePlacement()

@@ -28,6 +28,8 @@ extension WorkloadRun {
     examplesPerRound = training.examplesPerRound
     usesAllExamples = topology.faults[node]?.usesAllExamples ?? false
     targetedPoison = topology.targetedPoison
+    // The result of a simulation must not depend on the speed of its host.
+    stepLimitMilliseconds = common == nil ? topology.stepLimitMilliseconds(of: node) : nil
     isReproducible = common != nil && training.privacy == nil
     privacy = training.privacy.map { PrivateRun($0, name: topology.name) }
   }

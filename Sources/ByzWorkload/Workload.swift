@@ -167,6 +167,8 @@ public struct WorkloadRun: Sendable {
   package var privacy: PrivateRun?
   /// Whether gradients serve only the site's verdict, and are sent nowhere. A ledger's limit does not apply then.
   package var staysAtSite = false
+  /// How long a program may take for a step before it is restarted; nil for no limit.
+  package var stepLimitMilliseconds: Int?
   /// Where a worker's Flower app leaves its results; nil to discard them.
   package var output: Output?
 

@@ -25,6 +25,8 @@ package final class ChildProcess: CustomStringConvertible {
   package let pid: pid_t
   /// Nil while it runs.
   package private(set) var exitReason: ExitReason?
+  /// Whether a signal such as SIGSTOP has paused it.
+  package private(set) var isPaused = false
 
   /// Starts `arguments`, the first of which is the program.
   ///
@@ -93,11 +95,15 @@ package final class ChildProcess: CustomStringConvertible {
 
   package var isRunning: Bool { exitReason == nil }
 
-  /// Updates `exitReason` without waiting.
+  /// Updates `exitReason` and `isPaused` without waiting.
   package func reap() {
-    guard isRunning else { return }
     var status: Int32 = 0
-    if waitpid(pid, &status, WNOHANG) == pid { exitReason = ExitReason(waitStatus: status) }
+    while isRunning, waitpid(pid, &status, WNOHANG | WUNTRACED | WCONTINUED) == pid {
+      // WIFSTOPPED and WIFCONTINUED, which Swift cannot see.
+      isPaused = status & 0xFF == 0x7F
+      let hasContinued = status == 0xFFFF
+      if !isPaused, !hasContinued { exitReason = ExitReason(waitStatus: status) }
+    }
   }
 
   package func wait(atMostMilliseconds timeout: Int) {

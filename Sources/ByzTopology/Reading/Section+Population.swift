@@ -9,6 +9,7 @@ enum NodeKey: String, CaseIterable {
   case publicKey = "public_key"
   case data, bus, site, work, arguments, processes
   case nodeConfig = "node_config"
+  case stepLimit = "step_limit_ms"
 }
 
 typealias ListedNode = (id: NodeID, placement: NodePlacement, section: Section<NodeKey>)
@@ -132,7 +133,8 @@ extension NodePlacement {
       section[.bus].report("only servers have a bus; leave it out")
     }
     let work = section[.work]
-    for field in [work, section[.processes], section[.nodeConfig]] where role == .server && field.value != nil {
+    for field in [work, section[.processes], section[.nodeConfig], section[.stepLimit]]
+    where role == .server && field.value != nil {
       field.report("only workers compute gradients; leave it out")
     }
     self.init(
@@ -142,7 +144,8 @@ extension NodePlacement {
       site: section[.site].value.map { _ in section[.site].runName(defaultValue: "") },
       workShare: work.value.map { _ in work.number(in: .workShare, defaultValue: 1) })
     proxy = section[.proxy].proxy()
-    program = ProgramOptions(arguments: section[.arguments], processes: section[.processes])
+    program = ProgramOptions(
+      arguments: section[.arguments], processes: section[.processes], stepLimit: section[.stepLimit])
     program.settings = [FlowerSettings(FlowerSettings.nodeKey, in: section[.nodeConfig])].compactMap(\.self)
   }
 }

@@ -101,7 +101,7 @@ extension Topology {
     }
     let isApp = model.workload.python?.isFlowerApp == true
     let unused: [NodeKey] =
-      isApp ? [.processes] : [.nodeConfig] + (model.workload.python == nil ? [.arguments, .processes] : [])
+      isApp ? [.processes] : [.nodeConfig] + (model.workload.python == nil ? [.arguments, .processes, .stepLimit] : [])
     for key in unused {
       for field in listing.map({ $0.section[key] }) where field.value != nil {
         field.report("applies only to a model with '\(key == .nodeConfig ? "flower" : "python")'")

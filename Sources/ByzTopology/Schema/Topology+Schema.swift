@@ -188,6 +188,8 @@ extension NodePlacement {
           "Workers of a Flower app only: values for its `context.node_config`, which replace those of the model."),
         "processes": .integer(in: ProgramOptions.processCounts).described(
           "Workers only: replaces `model.processes`, for example with the number of the site's GPUs."),
+        "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
+          "Workers only: replaces `model.step_limit_ms`."),
         "bus": .anyText.described(
           "For experiments: the address at which an attacking server forwards honest momentums to [its "
             + "accomplices](faults.md#accomplices)."),

@@ -168,14 +168,9 @@ def explain(error: BaseException) -> str:
     return f"{lines[-1].strip()}{location}{_errors.annotation(error)}{hint}{advice_on_access(error)}"
 
 
-def fail(message: str, is_final: bool = False) -> NoReturn:
-    """Reports an error to the node, and ends this process."""
-    # Importing the module fails without NumPy, for example.
-    _bridge = sys.modules.get("byzsgd._node.bridge")
-    if _bridge and _bridge.Bridge.opened():
-        _bridge.Bridge.opened().fail(message, is_final)
-    else:
-        os.write(0, json.dumps({"error": message}).encode() + b"\n")
+def fail(message: str) -> NoReturn:
+    """Reports an error to the node before the bridge is open, and ends this process."""
+    os.write(0, json.dumps({"error": message}).encode() + b"\n")
     sys.exit(1)
 
 
@@ -247,4 +242,5 @@ if __name__ == "__main__":
     except _bridge.NodeGone:
         pass
     except BaseException as error:
-        fail(explain(error), is_final=isinstance(error, _errors.FinalError))
+        bridge.fail(error)
+        sys.exit(1)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import re
 import sys
 
 # The warnings since the last answer, in order. The bridge passes them to the node that has asked.
@@ -39,6 +41,26 @@ class BudgetError(FinalError):
 
 class UnsupportedError(FinalError):
     """A Flower app does what a run cannot do."""
+
+
+# PyTorch on the CPU, CUDA's libraries and JAX raise a plain RuntimeError.
+_OUT_OF_MEMORY = re.compile(r"out of memory|can't allocate memory|STATUS_ALLOC_FAILED|RESOURCE_EXHAUSTED")
+
+
+def is_out_of_memory(error: BaseException | None) -> bool:
+    """Whether `error`, or an error that it wraps, says that the host or a device lacks memory."""
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        if (
+            isinstance(error, MemoryError)
+            or type(error).__name__ in ("OutOfMemoryError", "ResourceExhaustedError")
+            or (isinstance(error, OSError) and error.errno == errno.ENOMEM)
+            or (isinstance(error, RuntimeError) and _OUT_OF_MEMORY.search(str(error)))
+        ):
+            return True
+        error = error.__cause__ or error.__context__
+    return False
 
 
 def warn(message: str, prints: bool = True) -> None:

@@ -10,7 +10,7 @@ from typing import NoReturn
 
 import flwr
 
-from .._errors import FinalError, UnsupportedError
+from .._errors import UnsupportedError
 from .._node.bridge import Bridge, NodeGone
 from .._versions import SUPPORTED
 
@@ -42,8 +42,7 @@ def end_with(error: BaseException) -> NoReturn:
                 f"the app was written for another version of Flower than {flwr.__version__}: {error}. Install its "
                 f"version if that is within '{SUPPORTED['flwr'].requirement('flwr')}', or else update the app"
             )
-        bridge = Bridge.open()
-        bridge.fail(bridge.explain(error), is_final=isinstance(error, FinalError))
+        Bridge.open().fail(error)
     finally:
         os._exit(1)
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from .._data.names import Names
 from .._data.shares import Worker
-from .._errors import FinalError, ProgramError, warnings
+from .._errors import FinalError, ProgramError, is_out_of_memory, warnings
 from .arrays import Vector, map_memory
 from .channel import Channel
 from .initial import InitialModel
@@ -120,13 +120,18 @@ class Bridge:
         self._owes_answer = False
         self.node.send(answer)
 
-    def fail(self, message: str, is_final: bool = False, continues: bool = False) -> None:
-        """Reports an error, after which the program must end unless it `continues` for other nodes.
-
-        After a final error, the node is not restarted.
-        """
+    def fail(self, error: BaseException, continues: bool = False) -> None:
+        """Reports an error, after which the program must end unless it `continues` for other nodes."""
+        message = self.explain(error)
         warnings.clear()
-        self.answer({"error": message, "final": is_final, "continues": continues})
+        self.answer(
+            {
+                "error": message,
+                "final": isinstance(error, FinalError),
+                "out_of_memory": is_out_of_memory(error),
+                "continues": continues,
+            }
+        )
 
     @contextlib.contextmanager
     def confining_errors(self) -> Iterator[None]:
@@ -134,7 +139,7 @@ class Bridge:
         try:
             yield
         except (Exception, SystemExit) as error:
-            self.fail(self.explain(error), is_final=isinstance(error, FinalError), continues=True)
+            self.fail(error, continues=True)
 
     def answer_with_warnings(self, answer: dict[str, Any]) -> None:
         """Completes a request, and adds the warnings that it has caused. The node reports each text once."""

@@ -116,7 +116,7 @@ class Relay:
             for rank in [rank for rank, peer in waiting.items() if peer in ready]:
                 answer = waiting.pop(rank).receive()
                 if answer is None or "error" in answer:
-                    return answer and {"error": f"rank {rank}: {answer['error']}"}
+                    return answer and {**answer, "error": f"rank {rank}: {answer['error']}"}
                 answers[rank] = answer
         if len({"left" in answer for answer in answers.values()}) > 1:
             return {"error": "only some ranks have ended their loops: all must take the same steps"}

@@ -86,9 +86,9 @@ class SharedBridge(Bridge):
         with contextlib.suppress(ConnectionError):
             super().answer(answer)
 
-    def fail(self, message: str, is_final: bool = False, continues: bool = False) -> None:
+    def fail(self, error: BaseException, continues: bool = False) -> None:
         """Only the node whose task has failed gets the error. The others restart the program, with their states."""
-        super().fail(message, is_final)
+        super().fail(error)
         sharing.restart()
 
     def _accept(self) -> None:

@@ -132,7 +132,7 @@ struct NodeCommand: Command {
     let logger = try openLog(of: node, in: directory, of: topology)
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
     if let reusedID, launcher.launchedBy == nil { logger.warning("\(reusedID)") }
-    PythonModel.restartListener.withLock { $0 = { notice in logger.warning("\(notice)") } }
+    ProgramEvent.listener.withLock { $0 = { if let warning = $0.warning { logger.warning("\(warning)") } } }
     do {
       let process = try Node(
         node, in: topology, directory: directory, logger: logger, secretKey: secretKey, signingRecord: signingRecord,
