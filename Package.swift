@@ -84,7 +84,8 @@ let package = Package(
     .target(
       name: "ByzRecord",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzSystem",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol",
+        "ByzPython", "ByzSystem",
         "ByzText", "ByzTopology", "ByzWorkload", "CZlib", logging,
       ], resources: [.embedInCode("../Python/byzsgd/VERSION")]),
     .target(

@@ -16,7 +16,6 @@ public final class Launcher {
   private let launchedAt: Double
   private var progress: RunProgress
   private var nodes: RunWatch
-  private var checkpoints: CheckpointWatch
   private var siteWarnings: SiteWarnings
 
   /// - Parameters:
@@ -34,8 +33,8 @@ public final class Launcher {
     self.display = display
     self.launchedAt = launchedAt
     progress = RunProgress(of: topology, in: directory)
+    progress.skipEarlierIncidents()
     nodes = RunWatch(of: topology, in: directory, advise: advise)
-    checkpoints = CheckpointWatch(of: topology, in: directory)
     siteWarnings = SiteWarnings(of: topology, in: directory)
   }
 
@@ -71,14 +70,12 @@ public final class Launcher {
 
   /// Shows progress. Returns whether the run has ended.
   private func update() -> Bool {
+    progress.sight = Sight(outOfSight: nodeGroup.unreachable)
+    progress.show(on: display)
     let messages = nodes.note(
       nodeGroup.exits, at: progress.step, finished: progress.finished, transferring: nodeGroup.transferring,
       unreachable: nodeGroup.unreachable)
     for message in messages + siteWarnings.newMessages() { display.show(message) }
-    if let message = checkpoints.newFailures() { display.show(message) }
-    progress.sight = RunStall.Sight(
-      launchedAt: launchedAt, down: Set(nodeGroup.exits.keys), unreachable: nodeGroup.unreachable)
-    progress.show(on: display)
     return nodes.result != nil
   }
 

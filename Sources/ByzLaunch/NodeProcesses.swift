@@ -31,7 +31,7 @@ public struct StartPolicy: Codable, Sendable {
 ///
 /// A node is restarted with exponential backoff if `RestartEffect` says that this helps. Where that is unknown, it is
 /// tried only soon after another restart, or after one of the host, whose data may appear later than its SSH server.
-/// Nodes that users start by hand are watched, too.
+/// Nodes that users start by hand are watched, too. `byzsgd inject` overrides all this with an event of the node.
 final class NodeProcesses {
   private let directory: RunDirectory
   private let executable: String
@@ -49,6 +49,9 @@ final class NodeProcesses {
   private let shutdownGrace: Int
   /// The exits that are held back. If this process is stopped meanwhile, their nodes count as stopped, too.
   private var heldExits: [NodeID: (exit: NodeExit, until: MonotonicTime)] = [:]
+  private var paused: Set<NodeID> = []
+  /// For each node, the events that have not been searched for an injection yet.
+  private var events: [NodeID: TailReader] = [:]
   private var isStopping = false
   private let childWatch: any DispatchSourceSignal
   /// Signalled when a node has ended; ends `wait`.
@@ -146,6 +149,9 @@ final class NodeProcesses {
       ] + (keys.map { ["--keys", $0] } ?? []) + (policy.metrics(of: node).map { ["--metrics", "\($0)"] } ?? [])
       + code.flatMap { ["--code", $0] } + options
     earlierBytes[node] = directory.metricsBytes(of: node)
+    events[node] = events[node] ?? directory.eventReader(of: node)
+    events[node]?.read { _ in }
+    heldExits[node] = nil
     children[node] = try ChildProcess("\(node)", arguments, errors: directory.log(of: node))
     restarts[node, default: Restarts()].begin()
   }
@@ -162,9 +168,12 @@ final class NodeProcesses {
   private func update() {
     for (node, child) in children {
       child.reap()
+      notePause(of: node, child)
       guard let exitReason = child.exitReason else { continue }
+      let isRunningByHand = directory.lock(of: node).holder != nil
+      if !isRunningByHand, !isStopping, obeyInjection(into: node, after: exitReason) { continue }
       let now: NodeExit? =
-        if directory.lock(of: node).holder != nil {
+        if isRunningByHand {
           .restarted
         } else if known[node] == .restarted {
           isStopping ? .stopped : .unseen
@@ -178,10 +187,37 @@ final class NodeProcesses {
         restart(node)
         continue
       }
-      guard now != known[node] else { continue }
-      known[node] = now
-      directory.write(now, of: node)
+      note(now, of: node)
     }
+  }
+
+  private func note(_ exit: NodeExit, of node: NodeID) {
+    guard exit != known[node] else { return }
+    known[node] = exit
+    if exit != .restarted { directory.record(StatusEvent(.exited, exit: exit), of: node) }
+    directory.write(exit, of: node)
+  }
+
+  private func notePause(of node: NodeID, _ child: ChildProcess) {
+    guard child.isPaused != paused.contains(node) else { return }
+    paused.formSymmetricDifference([node])
+    if child.isRunning { directory.record(StatusEvent(child.isPaused ? .paused : .continued), of: node) }
+  }
+
+  /// Keeps down or restarts a `node` that has ended, if the user has asked for that. Returns whether the user has.
+  private func obeyInjection(into node: NodeID, after exitReason: ExitReason) -> Bool {
+    var request: StatusEvent.Kind?
+    events[node]?.read { line in
+      if let kind = StatusEvent(line: line)?.event, kind == .kill || kind == .restart { request = kind }
+    }
+    guard let request, exitReason != .exited(ExitStatus.completed) else { return false }
+    if request == .kill {
+      note(.ended(exitReason), of: node)
+    } else {
+      if known[node] == nil { note(.returning(exitReason), of: node) }
+      restart(node)
+    }
+    return true
   }
 
   /// Nil while the exit is held back.

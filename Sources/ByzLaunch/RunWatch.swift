@@ -22,7 +22,6 @@ struct RunWatch {
   private var cutOff: Set<NodeID> = []
   /// Nodes that had failed, and that their unreachable host may start again.
   private var doubted: Set<NodeID> = []
-  private var restarting: Set<NodeID> = []
   /// Nodes that were killed after their last step. After a restart they find no other node.
   private var killedAtEnd: Set<NodeID> = []
   /// When each worker of a site was last seen busy, after `completion`.
@@ -86,11 +85,9 @@ struct RunWatch {
     var messages: [String] = []
     for node in nodes where !late.contains(node) {
       if let nodeExit = exits[node], nodeExit.isReturning {
-        if restarting.insert(node).inserted { messages.append("\(node) \(nodeExit) (at step \(step))") }
         if finished.contains(node) { killedAtEnd.insert(node) }
         continue
       }
-      restarting.remove(node)
       switch (nodeOutcomes[node]?.state, exits[node]) {
       case (.running, let nodeExit?):
         let nodeOutcome = directory.nodeOutcome(of: node, in: topology)
@@ -128,7 +125,7 @@ struct RunWatch {
     var messages: [String] = []
     for node in nodes where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
       // A site believes its own worker, so it waits as long as that works.
-      if isOfSite, directory.names(of: node).contains(NodeFile.busy.name) {
+      if isOfSite, directory.readHeartbeat(of: node)?.state == .computing {
         if lastBusy[node] == nil {
           messages.append("others have completed the run; the program of \(node) still works")
         }
@@ -188,9 +185,8 @@ struct RunWatch {
     case .diverged(let text), .interrupted(let text): reason = text
     case .lost(let text): reason = text == "it \(nodeExit)" ? nil : text
     }
-    if topology.faults[node]?.contains("crash") == true && nodeExit == .ended(.exited(ExitStatus.crashed)) {
-      return "\(node) crashed, as its fault specifies"
-    }
+    // The progress announces this, and the node's log has nothing to add.
+    if directory.readAccount(of: node, in: topology).isDownOnPurpose { return nil }
     if let reason {
       // An error in a user's program ends all nodes, and is shown once.
       if let first = reasons[reason] { return "\(node) \(nodeExit) at step \(step), as \(first) did" }

@@ -1,6 +1,7 @@
 import ByzSystem
 import Foundation
 import Logging
+import Synchronization
 
 package final class MetricsLog {
   /// What bounds the size of the file, in bytes.
@@ -24,6 +25,10 @@ package final class MetricsLog {
   /// The number of earlier processes of the node since the run's start, or since it was last resumed.
   package let previousStarts: Int
   private var text = ""
+  private let failure = Mutex<String?>(nil)
+
+  /// Why the disk has refused the last line; nil if it has not. Any thread may read this.
+  package var writeFailure: String? { failure.withLock { $0 } }
 
   /// Opens the file at its end, so that a restarted node continues it.
   ///
@@ -68,7 +73,9 @@ package final class MetricsLog {
     if case .limit(let limit) = bound, length > limit - size {
       return drop("it has reached its limit of \(limit) bytes")
     }
-    guard file.append(text) else { return drop(String(cString: strerror(errno))) }
+    let reason = file.append(text) ? nil : String(cString: strerror(errno))
+    failure.withLock { $0 = reason }
+    if let reason { return drop(reason) }
     size += length
     // The size is checked 128 times until the limit is reached.
     if case .trimmed(let limit) = bound, size % max(1, limit / 128) < length {

@@ -59,7 +59,7 @@ package struct NodeHistory: Sendable {
 
   package private(set) var steps: Downsampled<Step>
   /// The times of the last steps that have a line, in seconds since the run's start.
-  package private(set) var lastSteps: [(step: Int, time: Double)] = []
+  private var lastSteps: [(step: Int, time: Double)] = []
   package private(set) var evaluations: Downsampled<Evaluation>
   /// By step and worker; nil if unknown.
   package private(set) var times: Downsampled<[StepTime?]>
@@ -103,6 +103,14 @@ package struct NodeHistory: Sendable {
     var metrics = metrics
     metrics.update(portion: portion, { keeps($0, for: $1) }) { note($0, at: $1) }
     self.metrics = metrics
+  }
+
+  /// When the node has completed the steps that are kept, in seconds since 1970 and in ascending order.
+  package var stepTimes: [(step: Int, time: Double)] {
+    guard let began = processes.began else { return [] }
+    var times = role == .server ? steps.values.mapValues(\.time) : losses.values.mapValues(\.time)
+    for last in lastSteps { times[last.step] = last.time }
+    return times.filter { $0.key <= step }.map { (step: $0.key, time: began + $0.value) }.sorted { $0.step < $1.step }
   }
 
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {

@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzRecord
+import ByzSystem
 import ByzTopology
 import Dispatch
 import Logging
@@ -18,7 +19,7 @@ final class CheckpointWriter: Sendable {
   private let logger: Logger
   private let saved: @Sendable (Checkpoint) -> Void
   private let pendingCount = Atomic(0)
-  private let isFailing = Atomic(false)
+  private let failure = Mutex<String?>(nil)
   private let lastStep = Atomic(-1)
 
   /// - Parameter saved: gets each checkpoint once it is on the disk, on the writer's thread.
@@ -79,16 +80,20 @@ final class CheckpointWriter: Sendable {
       try directory.write(checkpoint, of: node, in: topology)
       lastStep.store(checkpoint.step, ordering: .relaxed)
       saved(checkpoint)
-      if isFailing.exchange(false, ordering: .relaxed) { logger.info("checkpoints can be written again") }
+      if failure.withLock({ $0.take() }) != nil { logger.info("checkpoints can be written again") }
     } catch {
-      guard !isFailing.exchange(true, ordering: .relaxed) else { return }
-      logger.warning("\(RunDirectory.logText(ofCheckpointFailure: "\(error)"))")
+      let reason = (error as? WriteFailure)?.reason ?? "\(error)"
+      guard failure.withLock({ exchange(&$0, with: reason) }) == nil else { return }
+      logger.warning("\(error); the node continues, and tries again at the next checkpoint")
     }
   }
 
+  /// Why the last checkpoint could not be written; nil if it could.
+  var writeFailure: String? { failure.withLock { $0 } }
+
   /// Whether the last write was of `step`, and has succeeded.
   func hasJustWritten(_ step: Int) -> Bool {
-    !isFailing.load(ordering: .relaxed) && lastStep.load(ordering: .relaxed) == step
+    writeFailure == nil && lastStep.load(ordering: .relaxed) == step
   }
 
   /// Waits until the checkpoint that is being written is complete.

@@ -31,6 +31,7 @@ extension Node {
       if let step = message.committedStep, topology.settings.areVectorsSigned {
         updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
+      watchdog.note(sending: message, to: receivers)
       if lifecycle.isActive { try links.send(message, nil, to: receivers) }
     case .computeGradient(let step, let draw, let poison, let work, let parameters):
       gradients?.compute(step: step, draw: draw, poison: poison, work: work, at: parameters, in: generation)
@@ -73,6 +74,7 @@ extension Node {
       lifecycle.finish(.completed)
     case .crash:
       logger.info("\(id) crashes: its fault says so")
+      directory.record(StatusEvent(.kill), of: id)
       exitAsCrashed()
     case .leak(let message, let sender):
       try (links as? Transport)?.leak(message, of: sender)
@@ -91,6 +93,7 @@ extension Node {
       """)
     self.generation = generation
     lifecycle.enterGeneration()
+    watchdog.isFinishing = false
     gradients?.validated = nil
     links.enter(generation: generation)
     fileList?.enter(generation: generation)
@@ -145,15 +148,18 @@ extension Node {
     switch notice {
     case .finalModel(let parameters, _):
       record.noteFinalModel()
+      watchdog.isFinishing = true
       save(finalModel: parameters)
       gradients?.finish(with: parameters, in: generation)
     case .stalled:
       checkpoints.saveAll(machine.checkpoints)
       logger.warning("\(notice); step \(record.step) is saved, and this server keeps serving")
     case .left:
+      watchdog.isFinishing = true
       lifecycle.depart(.left, "\(notice)")
       logger.notice("\(notice)")
     case .stopped:
+      watchdog.isFinishing = true
       lifecycle.depart(.stopped, "\(notice)")
       logger.notice("stops at step \(record.step): \(notice)")
     }
@@ -185,6 +191,7 @@ extension Node {
     log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)
     switch report {
     case .updated(let step, let model, _, _, _), .resumed(let step, let model), .adopted(let step, let model, _):
+      watchdog.isFinishing = step == topology.training.steps
       if let initial = record.takeInitialModel() { evaluations?.request(initial: initial) }
       if topology.training.evaluates(after: step) { evaluations?.request(step: step, model) }
     case .nonFinite, .counted, .adapted, .estimated, .rejected, .forged, .inputs:

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzText
@@ -17,14 +18,15 @@ extension Node {
     for event in mailbox.takeAll() { try handle(event) }
     for timer in timers.takeDue() where lifecycle.isActive { try pass(.timer(timer)) }
     log.trimIfDue()
-    busyMark.update(workingSince: gradients?.thread.workingSince)
-    watchdog.health.note(step: record.step)
-    if lifecycle.isActive { try watchdog.check(at: record.step) }
+    try watchdog.check(
+      at: record.step, workingSince: gradients?.thread.workingSince,
+      writeFailure: record.writeFailure ?? checkpoints.writeFailure)
   }
 
   func handle(_ event: LinkEvent) throws {
     switch event {
     case .event(let event):
+      if case .received(_, let sender, _) = event { watchdog.noteMessage(from: sender) }
       if case .received(.vector(.model, step: 0, let model), let sender, _) = event, let gradients {
         initialModels.check(model, of: sender, at: record.step, using: gradients)
       }
@@ -93,12 +95,16 @@ extension Node {
       lifecycle.fail(reason, status: VectorStore.current?.failure == nil ? status : ExitStatus.temporary)
     case .ready:
       record.noteReadiness()
+      watchdog.noteReadiness()
+    case .program(let event):
+      if let warning = event.warning { logger.warning("\(warning)") }
+      watchdog.note(event)
     case .details(let sample):
       record.note(detailsOf: sample)
     case .spent(let step, let epsilon):
       record.note(epsilon: epsilon, step: step)
     case .interrupted:
-      lifecycle.finish(.interrupted, "stopped by a signal at step \(record.step)")
+      lifecycle.finish(.interrupted, "stopped by a signal at step \(record.reachedStep)")
     case .metricsRequested(let answer):
       answer(record.summary(.interrupted, reason: nil, try links.report(silentFor: .zero).counters), processorTime)
     }

@@ -59,7 +59,6 @@ public final class Node {
   /// Nil if the node has no key.
   let fileList: FileListWriter?
   let restartRecord: RestartRecord
-  var busyMark: BusyMark
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
   private let output: WorkloadRun.Output?
@@ -95,7 +94,6 @@ public final class Node {
   ) throws {
     self.id = id
     self.topology = topology
-    busyMark = BusyMark(path: directory.busyFile(of: id))
     log = NodeLog(logger, of: id, in: directory)
     initialModels = InitialModelCheck(in: topology, logger: logger)
     self.directory = directory
@@ -148,7 +146,8 @@ public final class Node {
       mailbox.post(.saved($0))
     }
     watchdog = Watchdog(
-      of: id, in: topology, links: links, health: health, log: log, wasRestarted: restartRecord.previous != nil)
+      of: id, in: topology, directory: directory, links: links, health: health, log: log,
+      wasRestarted: restartRecord.previous != nil)
     // A resumed server may lack the file of the initial model.
     if id.role == .server, let initial = try? InitialModel(of: topology).parameters() {
       record.watchModel(from: initial)
@@ -186,6 +185,7 @@ public final class Node {
     // An earlier process may have been killed between a file and its list.
     checkpoints.signFiles(at: record.step)
     while lifecycle.isActive { try waitAndHandle() }
+    watchdog.isFinishing = true
     let hasCompleted = lifecycle.hasCompleted
     if hasCompleted { try watchdog.noteCompletion() }
     // An operator who resumes a stopped run starts those workers again.
@@ -203,9 +203,9 @@ public final class Node {
     if lifecycle.hasEndedOrderly { for event in mailbox.takeAll() { try handle(event) } }
     evaluations?.best.write()
     gradients?.best.write()
-    busyMark.update(workingSince: nil)
     let conclusion = lifecycle.conclusion ?? .init(outcome: .failed, reason: "the node stopped without a reason")
     log.end(with: conclusion)
+    directory.record(StatusEvent(.ended, error: conclusion.reason, outcome: conclusion.outcome), of: id)
     return try record.finish(
       conclusion.outcome, reason: conclusion.reason, traffic: links.report(silentFor: .zero).counters)
   }
@@ -213,6 +213,7 @@ public final class Node {
   private var hasUnfinishedWork: Bool { evaluations?.isIdle == false || gradients?.isProgramRunning == true }
 
   private func startWork() {
+    ProgramEvent.listener.withLock { [mailbox] in $0 = { mailbox.post(.program($0)) } }
     let failed: @Sendable (any Error) -> Void = { [mailbox] in
       mailbox.post(.failed("\($0)", status: ExitStatus.ofNode(after: $0)))
     }
@@ -226,6 +227,7 @@ public final class Node {
       evaluations = Evaluations(
         in: topology, node: id, directory: directory, logger: logger, mailbox: mailbox)
       record.noteReadiness()
+      watchdog.noteReadiness()
     }
   }
 }

@@ -1,9 +1,13 @@
 import ByzProtocol
+import ByzPython
+import ByzRecord
+import ByzSystem
 import ByzTopology
 import ByzTransport
+import Foundation
 import Logging
 
-/// Tells the operator when a node stalls, when peers fall silent, and which peers have never connected.
+/// Tells the operator what a node is doing, and which peers it does not hear: in its log, its events and its heartbeat.
 final class Watchdog {
   let health: Health
   private let id: NodeID
@@ -12,18 +16,33 @@ final class Watchdog {
   private let log: NodeLog
   private let wasRestarted: Bool
   private var stall = StallWatch()
-  private var peers = PeerWatch()
+  private var activity: ActivityWatch
+  private let directory: RunDirectory
+  private var heartbeatTime = 0.0
+  /// Whether the node needs nothing more from its peers.
+  var isFinishing = false
   /// When a server on TCP next looks for peers that have never connected; nil once all have.
   private var nextReachCheck: ContinuousClock.Instant?
   private(set) var unconnectedPeers: [NodeID] = []
 
-  init(of id: NodeID, in topology: Topology, links: any Links, health: Health, log: NodeLog, wasRestarted: Bool) {
+  /// The time of day, since other processes write events, too.
+  private static var now: Double { Date().timeIntervalSince1970 }
+
+  /// A little less than the longest turn of the main loop, so that no turn is skipped.
+  private static let heartbeatSeconds = 0.9
+
+  init(
+    of id: NodeID, in topology: Topology, directory: RunDirectory, links: any Links, health: Health, log: NodeLog,
+    wasRestarted: Bool
+  ) {
     self.id = id
     self.topology = topology
     self.links = links
     self.health = health
     self.log = log
     self.wasRestarted = wasRestarted
+    self.directory = directory
+    activity = ActivityWatch(of: id, in: topology, at: Self.now)
   }
 
   /// The node begins to listen to its peers.
@@ -34,18 +53,54 @@ final class Watchdog {
   /// A short run may complete before the first check is due.
   func noteCompletion() throws { if nextReachCheck != nil { try logUnconnectedPeers() } }
 
-  /// Makes the checks that are due. Called in each turn of the main loop.
-  func check(at step: Int) throws {
-    if let time = stall.duration(at: step, now: .now) { try logStall(of: time, at: step) }
-    if let time = nextReachCheck, time <= .now { try logUnconnectedPeers() }
-    if let time = peers.silence(at: step, now: .now) {
-      // Servers send each other vectors only in Gather rounds, which can be minutes apart.
-      let silent = try links.report(silentFor: time).silentPeers.map(\.peer).filter { $0.role != id.role }
-      for line in peers.changes(silent: silent, in: topology) {
-        log.throttled(.warning, line)
-      }
+  func noteReadiness() { record(activity.noteReadiness(at: Self.now)) }
+
+  func note(_ event: ProgramEvent) {
+    switch event {
+    case .restarting(let cause): record(activity.noteProgramFailure(cause, at: Self.now))
+    case .started: record(activity.noteProgramStart(at: Self.now))
     }
   }
+
+  func noteMessage(from peer: NodeID) {
+    guard let event = activity.noteMessage(from: peer, at: Self.now) else { return }
+    record(event)
+    log.throttled(.warning, "messages again from \(topology.byHost([peer]))")
+  }
+
+  /// A server's requests show which vectors it lacks, also those of peers that send other messages.
+  func note(sending message: Message, to receivers: [NodeID]) {
+    guard case .request(let kind, _) = message, kind == .momentum || kind == .gatherModel else { return }
+    if receivers.allSatisfy({ $0.role == kind.sender }) { activity.noteRequest(to: receivers) }
+  }
+
+  /// Makes the checks that are due. Called in each turn of the main loop.
+  ///
+  /// - Parameter workingSince: when a worker began its present gradient or other request; nil if it has none.
+  func check(at step: Int, workingSince: MonotonicTime?, writeFailure: @autoclosure () -> String?) throws {
+    let now = Self.now
+    let workSeconds = workingSince.map { Double(MonotonicTime.now.milliseconds - $0.milliseconds) / 1000 }
+    health.note(step: step)
+    record(activity.note(step: step, at: now))
+    if let time = stall.duration(at: step, now: .now), !isFinishing {
+      try logStall(of: time, at: step, workSeconds: workSeconds)
+    }
+    if let time = nextReachCheck, time <= .now, !isFinishing { try logUnconnectedPeers() }
+    guard abs(now - heartbeatTime) >= Self.heartbeatSeconds else { return }
+    heartbeatTime = now
+    let seen = ActivityWatch.Observation(
+      time: now, stepSeconds: stall.usualStep.map { $0 / .seconds(1) }, workingSince: workSeconds.map { now - $0 },
+      isFinishing: isFinishing, writeFailure: writeFailure())
+    let (heartbeat, events) = try activity.check(seen) { [links] seconds in
+      try links.report(silentFor: .seconds(seconds)).silentPeers.map(\.peer)
+    }
+    for event in events { record(event) }
+    directory.write(heartbeat, of: id)
+    let lost = events.filter { $0.event == .silence }.flatMap { $0.peers ?? [] }
+    if !lost.isEmpty { log.throttled(.warning, topology.silenceMessage(about: lost, among: activity.silent)) }
+  }
+
+  private func record(_ event: StatusEvent?) { if let event { directory.record(event, of: id) } }
 
   private func logUnconnectedPeers() throws {
     let peers = try links.report(silentFor: .zero).unconnectedPeers
@@ -54,12 +109,16 @@ final class Watchdog {
     unconnectedPeers = peers
   }
 
-  private func logStall(of time: Duration, at step: Int) throws {
+  private func logStall(of time: Duration, at step: Int, workSeconds: Double?) throws {
     let silent = try links.report(silentFor: time).silentPeers
     let isStalled = stall.isStall(
       time, hasQuorum: topology.hasQuorum(for: id, without: silent),
       startGrace: .milliseconds(topology.settings.startGraceMilliseconds))
     if isStalled { health.noteStall(at: step) }
+    if let workSeconds, .seconds(2 * workSeconds) > time {
+      let subject = topology.model.python == nil ? "this worker" : "the program of \(id)"
+      return log.logger.notice("still at step \(step): \(subject) has computed for \(Int(workSeconds)) s")
+    }
     let message = topology.stallMessage(
       of: id, at: step, for: time, silent: silent, isStalled: isStalled,
       mayAwaitPrograms: topology.model.python != nil && stall.mayAwaitPrograms(after: time))

@@ -1,5 +1,6 @@
 import ByzNumerics
 import ByzProtocol
+import ByzPython
 import ByzRecord
 import ByzSystem
 import ByzTransport
@@ -105,6 +106,7 @@ enum NodeEvent: Sendable {
   case ignoresWork
   /// The worker's program has ended after its training loop.
   case programEnded(warnings: [String])
+  case program(ProgramEvent)
   /// The checkpoint is on the disk.
   case saved(Checkpoint)
   case evaluated(step: Int, Evaluation)

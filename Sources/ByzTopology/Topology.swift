@@ -274,7 +274,7 @@ extension Topology {
   public var warnings: [String] {
     exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
       + agreementWarnings + signatureWarnings + ignoredFields
-      + weakQuorums(in: faults.keys).map { quorum in
+      + excessFaults.map { quorum in
         let faulty = quorum.nodes.count
         let role = quorum.role.rawValue
         return "\(faulty) \(role)\(faulty == 1 ? " has a fault" : "s have faults") but \(role)s.byzantine is "
@@ -294,6 +294,14 @@ extension Topology {
     ]
   }
 
-  /// Whether more nodes have faults than may be Byzantine.
-  public var isBeyondBounds: Bool { !weakQuorums(in: faults.keys).isEmpty }
+  /// The roles with more faulty nodes than may be Byzantine, unless these only crash, and the run tolerates that.
+  private var excessFaults: [WeakQuorum] {
+    weakQuorums(in: faults.keys).filter { faulty in
+      let onlyCrash = faulty.nodes.allSatisfy { faults[$0]?.parts.map(\.name) == ["crash"] }
+      return !onlyCrash || !tolerance(of: faulty.nodes).mayCrash
+    }
+  }
+
+  /// Whether more nodes have faults than the run tolerates.
+  public var isBeyondBounds: Bool { !excessFaults.isEmpty }
 }

@@ -17,6 +17,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -139,4 +140,14 @@ off_t byz_next_data(int descriptor, off_t offset) {
   if (errno != ENXIO) return offset;
   const off_t end = lseek(descriptor, 0, SEEK_END);
   return end > offset ? end : offset;
+}
+
+void byz_reserve_space(int descriptor, off_t count) {
+  (void)fallocate(descriptor, FALLOC_FL_KEEP_SIZE, lseek(descriptor, 0, SEEK_END), count);
+}
+
+int byz_open_process(pid_t process) { return (int)syscall(SYS_pidfd_open, process, 0); }
+
+int byz_signal_process(int descriptor, int signal) {
+  return (int)syscall(SYS_pidfd_send_signal, descriptor, signal, NULL, 0);
 }

@@ -20,7 +20,11 @@ struct ByzSGD: ParsableCommand {
       CommandGroup(
         name: "Preparation",
         subcommands: [TryCommand.self, InitCommand.self, DescribeCommand.self, CheckCommand.self, SchemaCommand.self]),
-      CommandGroup(name: "Training", subcommands: [LaunchCommand.self, ResumeCommand.self, FollowCommand.self]),
+      CommandGroup(
+        name: "Training",
+        subcommands: [
+          LaunchCommand.self, StatusCommand.self, InjectCommand.self, ResumeCommand.self, FollowCommand.self,
+        ]),
       CommandGroup(
         name: "Result",
         subcommands: [

@@ -165,11 +165,12 @@ import Testing
     let topology = try Topology(yaml: text, file: "site.yaml")
     try directory.mark(asOfSite: "own")
     let exits = try end([.server(0)], .completed, in: topology)
-    let mark = try temporary.write("", to: "run/nodes/worker-0/busy")
+    try directory.makeDirectory(of: .worker(0))
+    directory.write(Heartbeat(time: 9, step: 3, state: .computing, since: 0), of: .worker(0))
     let hour = 3_600_000
     var watch = RunWatch(of: topology, in: directory)
     for time in [0, hour] { _ = watch.note(exits, at: 3, now: later(time)) }
-    unlink(mark)
+    directory.write(Heartbeat(time: 9, step: 3, state: .waiting, since: 0), of: .worker(0))
     _ = watch.note(exits, at: 3, now: later(hour + 1_000))
     #expect(watch.result == nil)
     _ = watch.note(exits, at: 3, now: later(hour + longWait))
@@ -290,7 +291,7 @@ import Testing
     _ = watch.note(exits, at: 3, now: later(longWait))
     #expect(watch.result?.outcome == .failed)
     #expect(
-      watch.result?.reasons.first?.hasPrefix("lost server-3, server-4: more servers than may be Byzantine (1)") == true
+      watch.result?.reasons.first?.hasPrefix("lost server-3, server-4: a step needs 4 of 5 servers") == true
     )
   }
 }

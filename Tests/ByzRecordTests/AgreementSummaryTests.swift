@@ -34,14 +34,27 @@ import Testing
     return try directory.summarize(topology)
   }
 
+  private func lateVotes(_ count: Int) -> [InputReport] {
+    (0..<count).flatMap { _ in [InputReport.missedDeadline(.server(2)), .lateVote(.server(2), milliseconds: 730)] }
+  }
+
+  @Test(arguments: [true, false]) func oneAbsenceIsNoReasonForAnotherDelta(isRecorded: Bool) throws {
+    try directory.makeDirectory(of: .server(2))
+    for kind in [StatusEvent.Kind.started, .paused, .continued] where isRecorded {
+      directory.record(StatusEvent(kind), of: .server(2))
+    }
+    let missed = [InputReport](repeating: .missedDeadline(.server(2)), count: 4)
+    let summary = try summarize(unequal: 3) { [.gaveUp] + ($0 == 2 ? [] : missed + lateVotes(isRecorded ? 5 : 1)) }
+    #expect(!summary.warnings.contains { $0.contains("delta_ms") })
+  }
+
   @Test func failuresAreCountedAndADeltaIsAdvised() throws {
     let summary = try summarize(unequal: 3) { server in
-      [.gaveUp, .clearedMemory]
-        + (server == 2 ? [] : [.missedDeadline(.server(2)), .lateVote(.server(2), milliseconds: 730)])
+      [.gaveUp, .clearedMemory] + (server == 2 ? [] : lateVotes(5))
     }
     let expected = [
       "the honest servers held the same model in 7 of 10 steps", "they gave up 1 of their agreements on inputs",
-      "1 of the votes of server-2 came too late, after up to 730 ms",
+      "5 of the votes of server-2 came too late, after up to 730 ms",
       "the servers' rules remembered different things, so they cleared their memories at step 5",
     ]
     #expect(summary.agreement?.sentences(after: 10) == Array(expected[..<2]))

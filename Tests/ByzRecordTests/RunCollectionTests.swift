@@ -80,7 +80,7 @@ import Testing
     try leaveAll(but: [.server(3), .server(1)])
     let summary = try collect()
     #expect(summary.outcome == .failed && summary.lost == ["server-1", "server-3"])
-    #expect(summary.reasons.first?.hasPrefix("lost server-1, server-3: more servers than may be Byzantine (1)") == true)
+    #expect(summary.reasons.first?.hasPrefix("lost server-1, server-3: a step needs 4 of 5 servers") == true)
   }
 
   @Test func unfinishedNodesAreLost() throws {

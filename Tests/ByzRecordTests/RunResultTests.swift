@@ -19,7 +19,7 @@ import Testing
     var isEarly = false
   }
 
-  private static let servers = "more servers than may be Byzantine (1)"
+  private static let servers = "a step needs 4 of 5 servers"
 
   static let cases = [
     Case(testDescription: "all completed", nodeOutcomes: [:], outcome: .completed),
@@ -79,7 +79,7 @@ import Testing
       ],
       outcome: .failed,
       reasons: [
-        "lost worker-0, worker-1: more workers than may be Byzantine (1)",
+        "lost worker-0, worker-1: a step needs 3 of 4 workers",
         "worker-0, worker-1: no data",
       ], lost: [.worker(0), .worker(1)], isEarly: true),
     Case(

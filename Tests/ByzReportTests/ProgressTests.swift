@@ -18,19 +18,6 @@ import Testing
     #expect(progress.line == "step 40/40  training loss 1  accuracy 0.9000 at 40  finishing")
   }
 
-  @Test func aSiteIsToldForWhomItWaitsBeforeTheFirstStep() throws {
-    let fixture = try TemporaryRunDirectory(Topology(yaml: TemporaryRunDirectory.text(), file: "drawn.yaml"))
-    for node in fixture.topology.quorums.nodeIDs { try fixture.write([.started(at: 100), .ready], of: node) }
-    try fixture.directory.mark(asOfSite: "beta")
-    let report = "still at step 0 for 10 s: needs 4 of 5 servers; silent: server-2 (no answer)\n"
-    try report.write(toFile: fixture.directory.log(of: .worker(0)), atomically: true, encoding: .utf8)
-    var progress = RunProgress(of: fixture.topology, in: fixture.directory)
-    progress.sight = RunStall.Sight(launchedAt: 100, down: [], unreachable: [])
-    progress.update(now: 100)
-    progress.update(now: 111)
-    #expect(progress.line == "beta: step 0/40  waiting for server-2 (silent)")
-  }
-
   /// Programs may take minutes to load.
   @Test func nodesThatAreReadyAreCounted() throws {
     let fixture = try TemporaryRunDirectory(Topology(yaml: TemporaryRunDirectory.text(), file: "drawn.yaml"))
@@ -67,42 +54,23 @@ import Testing
     #expect(progress.line.contains("training loss 0.5"), "\(progress.line)")
   }
 
-  /// Steps took 1 s or 60 s. The last one was the tenth, and the launcher starts to look at the time 2000.
-  @Test(arguments: [(1, 10), (60, 240)]) func aStallIsShownWithItsTimeAndItsCause(step: Int, timeout: Int) throws {
+  @Test func theTimeLeftDoesNotRiseDuringAStep() throws {
     let fixture = try TemporaryRunDirectory(Topology(yaml: TemporaryRunDirectory.text(), file: "drawn.yaml"))
-    func write(steps: Int) throws {
-      for node in fixture.topology.quorums.nodeIDs {
-        var text = ""
-        for event in [MetricsEvent.started(at: 1_000), .ready] {
-          MetricsLine(seconds: 0, event: event).write(to: &text)
-        }
-        for number in 1...steps where node.role == .server {
-          MetricsLine(seconds: Double(number * step), event: .updated(step: number, workers: [], selected: []))
-            .write(to: &text)
-        }
-        try Data(text.utf8).write(to: URL(filePath: fixture.directory.metrics(of: node)))
-      }
-    }
-    try write(steps: 10)
-    // One server alone is not believed.
-    for (index, silent) in ["worker-1 (no answer), worker-2 (no answer)", "worker-1 (no answer)"].enumerated() {
-      try Data("stalled at step 10 for 10 s: needs 5 of 7 workers; silent: \(silent)\n".utf8)
-        .write(to: URL(filePath: fixture.directory.log(of: .server(index))))
-    }
     var progress = RunProgress(of: fixture.topology, in: fixture.directory)
-    progress.sight = RunStall.Sight(launchedAt: 1_000, down: [.worker(0)], unreachable: [.server(3), .server(4)])
-    for time in [0, timeout - 1] { progress.update(now: Double(2_000 + time)) }
-    #expect(!progress.line.contains("stalled"))
-    progress.update(now: Double(2_000 + timeout))
-    #expect(
-      progress.line == "step 10/40  stalled since \(localTime(1_000 + 10 * step, format: "%H:%M:%S")), waiting for "
-        + "server-3, server-4 (unreachable); worker-0 (not running); worker-1 (silent)")
-    try write(steps: 11)
-    progress.update(now: 3_000)
-    #expect(progress.line.contains("steps/s"), "\(progress.line)")
+    for step in 1...2 {
+      for server in fixture.topology.quorums.serverIDs {
+        try fixture.write([.updated(step: step, workers: [], selected: [])], of: server)
+      }
+      progress.update(now: MonotonicTime(milliseconds: 10_000 * step))
+    }
+    for (seconds, left) in [(20, 380), (26, 374), (90, 370)] {
+      progress.update(now: MonotonicTime(milliseconds: 1_000 * seconds))
+      #expect(progress.line == "step 2/40  10.0 s/step  \(left) s left")
+    }
   }
 
-  @Test(arguments: [1, 2]) func aSiteThatMayHaveMissedTheEndIsToldWhatToDo(silentServers: Int) throws {
+  /// A site with one worker, which has made `step` steps, has been started again, and now waits for some servers.
+  private func site(at step: Int, waitingFor serverCount: Int) throws -> TemporaryRunDirectory {
     let servers = (0..<5).map { "{id: server-\($0), site: alpha, address: \"tcp://localhost:700\($0)\"}" }
     let text = """
       model: {analytic: quadratic}
@@ -112,19 +80,32 @@ import Testing
       """
     let fixture = try TemporaryRunDirectory(Topology(yaml: text, file: "sites.yaml"))
     try fixture.directory.mark(asOfSite: "beta")
-    var metrics = ""
-    for event in [MetricsEvent.started(at: 1_000), .ready, .estimated(step: 38, loss: 1, servers: [], source: .median)]
-    {
-      MetricsLine(seconds: 1, event: event).write(to: &metrics)
+    try fixture.write(
+      [.started(at: 0), .ready, .estimated(step: step, loss: 1, servers: [], source: .median)], of: .worker(0))
+    for kind in [StatusEvent.Kind.started, .training] {
+      fixture.directory.record(StatusEvent(kind, at: 100), of: .worker(0))
     }
-    try Data(metrics.utf8).write(to: URL(filePath: fixture.directory.metrics(of: .worker(0))))
-    let silent = (0..<silentServers).map { "server-\($0) (no answer)" }.joined(separator: ", ")
-    try Data("stalled at step 39 for 10 s: needs 4 of 5 servers; silent: \(silent)\n".utf8)
-      .write(to: URL(filePath: fixture.directory.log(of: .worker(0))))
+    let peers = (0..<serverCount).map(NodeID.server)
+    fixture.directory.write(Heartbeat(time: 111, step: 0, state: .waiting, since: 100, peers: peers), of: .worker(0))
+    return fixture
+  }
+
+  @Test(arguments: [0, 38], [1, 2]) func aSiteIsToldForWhomItWaits(step: Int, serverCount: Int) throws {
+    let fixture = try site(at: step, waitingFor: serverCount)
     var progress = RunProgress(of: fixture.topology, in: fixture.directory)
-    progress.sight = RunStall.Sight(launchedAt: 1_000, down: [], unreachable: [])
-    for time in [2_000.0, 3_000] { progress.update(now: time) }
-    #expect(progress.line.contains("byzsgd collect") == (silentServers == 2), "\(progress.line)")
+    progress.sight = Sight()
+    let messages = progress.update().joined()
+    #expect(progress.line == "beta: step \(step)/40  waiting for server-0\(serverCount == 2 ? ", 1" : "")")
+    let mayHaveMissedEnd = step > 0 && serverCount == 2
+    #expect(messages.contains("byzsgd verify") == mayHaveMissedEnd)
+    #expect(messages.contains("the records of server-0 to 4 are not here") == mayHaveMissedEnd)
+  }
+
+  @Test func aSiteThatHasMissedTheEndKeepsItsSteps() throws {
+    let fixture = try site(at: 38, waitingFor: 5)
+    let record = try NodeRecord(of: .worker(0), in: fixture.topology, directory: fixture.directory)
+    _ = try record.finish(.interrupted, reason: nil, traffic: TrafficCounters())
+    #expect(try fixture.directory.summarize(fixture.topology).outcomeText == "interrupted: 38 steps")
   }
 
   @Test func everyNodeHasARow() throws {

@@ -64,7 +64,7 @@ import Testing
     let outliers = try #require(RunFindings(of: history).outliers)
     #expect(outliers.workers.map(\.worker) == [.worker(6)])
     #expect(outliers.servers.map { $0.id } == [NodeID.server(4)])
-    let text = outliers.paragraphs.joined(separator: " ")
+    let text = outliers.paragraphs().joined(separator: " ")
     #expect(
       text.contains(
         "server-4 sent models far from the others: they differ from the median model by 7.5 times its norm"))

@@ -132,7 +132,7 @@ private let modes: [TrainingMode] =
     let summary = try run(PatchyProblem(failing: [1: 3, 4: 8, 5: 20]))
     #expect(summary.outcome == .failed && summary.lost == ["worker-1", "worker-4", "worker-5"])
     #expect(
-      summary.reasons.first?.hasPrefix("lost worker-1, worker-4, worker-5: more workers than may be Byzantine (2)")
+      summary.reasons.first?.hasPrefix("lost worker-1, worker-4, worker-5: a step needs 5 of 7 workers")
         == true)
     #expect(summary.reasons.dropFirst().first?.contains("worker-1: the gradient of step 3 failed") == true)
     #expect((19...21).contains(summary.steps))

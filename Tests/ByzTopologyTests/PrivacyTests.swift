@@ -18,6 +18,8 @@ import Testing
     (["training.privacy.delta=0"], "training.privacy.delta: must be a number from 1e-12 to 0.1"),
     (["training.privacy.epsilon=.nan"], "training.privacy.epsilon: must be a number from 0.05 to 500"),
     (["model={analytic: quadratic, dimension: 2}"], "needs a PyTorch program"),
+    (["model.step_limit_ms=5000"], "cannot be combined with step_limit_ms"),
+    (["workers={nodes: [{id: worker-0, step_limit_ms: 5000}]}"], "cannot be combined with step_limit_ms"),
     (["model.loop=own", "model.optimizer=own"], "a script with byzsgd.join can use Opacus itself"),
     (["training.mode=synchronous", "training.pull=filtered"], "private batches never repeat"),
   ])

@@ -93,7 +93,7 @@ import Testing
 
   @Test func aNodeThatLosesItsDirectoryIsRestarted() throws {
     let launch = try launchAndRemoveVectors()
-    try #require(launch.waits(for: "exited with status 75, and is started again"), "\(launch.seen)")
+    try #require(launch.waits(for: "exited with status 75, and reports"), "\(launch.seen)")
     mkdir(vectors, 0o700)
     let hasContinued = eventually(in: files.nodeDirectory(of: "server-0")) {
       ["server-0", "worker-0"].contains { files.log(of: $0).ranges(of: ", its first").count > 1 }

@@ -27,7 +27,7 @@ import Testing
     try FileManager.default.removeItem(atPath: "\(files.path)/keys/worker-2.signed")
     for node in ["server-1", "worker-2"] {
       kill(try #require(files.process(of: node)), SIGKILL)
-      #expect(run.waits(for: "\(node) was killed by signal 9 (Killed), and is started again"))
+      #expect(run.waits(for: "\(node) was restarting for"))
     }
     let result = try run.wait()
     let summary = try files.summary()

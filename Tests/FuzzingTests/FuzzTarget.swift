@@ -8,7 +8,8 @@ struct FuzzTarget: Sendable {
   let read: @Sendable (UnsafeRawBufferPointer) throws -> Void
 
   static let all = [
-    codec, pieces, topology, grid, draft, idx, safetensors, key, source, metrics, summary, host, launch, collection,
+    codec, pieces, topology, grid, draft, idx, safetensors, key, source, metrics, events, summary, host, launch,
+    collection,
     list, python,
   ]
 }

@@ -92,6 +92,7 @@ import Testing
     "model.roles": "needs an app",
     "model.process": "needs a program",
     "model.processes": "needs a program",
+    "model.step_limit_ms": "needs a program",
     "model.arguments": "needs a program",
     "model.last_arguments": "needs a program",
     "training.privacy": "needs a program",

@@ -1,6 +1,6 @@
 """Draws the pictures of the pages. scripts/pictures calls it with the path of the program.
 
-It takes its runs from the commands of the first lesson, so that a picture shows what the reader gets. Drawings have no
+It takes its runs from the commands of the guides, so that a picture shows what the reader gets. Drawings have no
 background, and only colours that can be read on white and on black.
 """
 
@@ -46,7 +46,7 @@ STYLE = {
 }
 
 # The first run of the README.
-FIRST_RUN = "launch topologies/mnist.yaml --run-directory runs/first"
+FIRST_RUN = "byzsgd launch topologies/mnist.yaml --run-directory runs/first"
 
 # For each chart, the run, the label and the colour of its curves.
 PLAIN = "plain", "averaging, no attack", GREY
@@ -72,14 +72,15 @@ Point = tuple[float, float]
 
 
 def make_runs(program: Path) -> None:
-    """Makes all runs and their reports in the working directory, and prints the first line of each result."""
+    """Makes all runs and their reports in the working directory."""
     for name in "topologies", "Datasets":
         os.symlink(PAGES.parent / name, name)
-    lesson = (PAGES / "guides/first-lesson.md").read_text().replace("\\\n", "")
-    for command in re.findall(r"^byzsgd ((?:simulate|launch) .*)", lesson, re.M) + [FIRST_RUN]:
-        words = shlex.split(command)
-        run = words[words.index("--run-directory") + 1]
-        print(run, subprocess.check_output([program, *words, "--quiet"], text=True).splitlines()[0])
+    environment = {**os.environ, "PATH": f"{program.parent}:{os.environ['PATH']}"}
+    pages = "".join((PAGES / f"guides/{name}.md").read_text() for name in ("first-lesson", "failures"))
+    for commands in re.findall(r"^```sh\n(.*?)```", pages, re.M | re.S) + [FIRST_RUN]:
+        if "--run-directory" in commands:
+            subprocess.run(["bash", "-ec", commands], env=environment, check=True)
+    for run in list(Path("runs").iterdir()):
         for kind in "csv", "html":
             subprocess.check_output([program, "report", run, "--format", kind, "--output", f"{run}.{kind}"])
 
@@ -126,7 +127,7 @@ def draw_accuracies(name: str, curves: list[tuple[str, str, str]]) -> None:
 
 def draw_crash() -> None:
     axes = chart("seconds", "training step")
-    for server, colour, label in (1, BLUE, "server-1, like the other three"), (0, RED, "server-0, which crashes"):
+    for server, colour, label in (1, BLUE, "server-1, like the other three"), (0, RED, "server-0, which is killed"):
         lines = Path(f"runs/killed/nodes/server-{server}/metrics.jsonl").read_text().splitlines()
         updates = [event for event in map(json.loads, lines) if "selected" in event]
         seconds = [event["seconds"] - updates[0]["seconds"] for event in updates]
@@ -196,12 +197,19 @@ def draw_protocol() -> None:
     save(axes, "protocol")
 
 
-def photograph_report() -> None:
+def photograph(page: str, name: str, height: int) -> None:
+    Path("page.html").write_text(page)
     # Chromium's sandbox does not start as root. The page is our own.
-    options = ["--headless", "--no-sandbox", "--hide-scrollbars", "--window-size=1100,935", "--screenshot=report.png"]
-    subprocess.run(["chromium", *options, Path("runs/first.html").resolve().as_uri()], check=True, capture_output=True)
-    picture = ImageOps.expand(Image.open("report.png").convert("RGB"), border=1, fill=GREY)
-    picture.quantize(128, Image.Quantize.FASTOCTREE).save(PICTURES / "report.png", optimize=True)
+    options = [
+        "--headless",
+        "--no-sandbox",
+        "--hide-scrollbars",
+        f"--window-size=1100,{height}",
+        "--screenshot=page.png",
+    ]
+    subprocess.run(["chromium", *options, Path("page.html").resolve().as_uri()], check=True, capture_output=True)
+    picture = ImageOps.expand(Image.open("page.png").convert("RGB"), border=1, fill=GREY)
+    picture.quantize(128, Image.Quantize.FASTOCTREE).save(PICTURES / f"{name}.png", optimize=True)
 
 
 def draw_sweep(program: Path) -> None:
@@ -225,7 +233,9 @@ def draw_all() -> None:
     draw_crash()
     draw_nodes()
     draw_protocol()
-    photograph_report()
+    photograph(Path("runs/first.html").read_text(), "report", height=935)
+    only_timeline = "<style>section:not(#incidents){display:none}</style>"
+    photograph(Path("runs/live.html").read_text() + only_timeline, "timeline", height=480)
 
 
 if __name__ == "__main__":

@@ -92,13 +92,17 @@ package struct NodeFile: Sendable {
   }
   /// Empty, and locked while the node's process runs.
   package static let lock = NodeFile(name: "lock", audience: .owner) { _ in 0 }
-  /// Empty. It exists while a worker's program has worked on one request for more than a second.
-  package static let busy = NodeFile(name: "busy") { _ in 0 }
+  /// Lines of `StatusEvent`, which may quote the errors of the user's program.
+  package static let events = NodeFile(name: "events.jsonl", grows: true, isTrimmed: true, audience: .owner) { _ in
+    2 * trimmedSize
+  }
+  /// The node's last `Heartbeat`.
+  package static let heartbeat = NodeFile(name: "heartbeat.json", audience: .owner) { _ in Heartbeat.maxBytes }
 
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
-    metrics, recent, log, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    localResults, terms, evidence, signatures, privateSummary, summary, list, lock, busy, exitStatus,
+    metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
+    localResults, terms, evidence, signatures, privateSummary, summary, list, lock, heartbeat, exitStatus,
   ]
 }
 

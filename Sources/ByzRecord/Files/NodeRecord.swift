@@ -51,7 +51,12 @@ package final class NodeRecord {
   private var unevaluatedModel: Vector?
   /// What the node's metrics say of the processes before this one.
   package let earlierProcesses: ProcessHistory
+  private let earlierStep: Int
   package var step: Int { known.step }
+  /// `step`, or that of the previous process until this one has made a step.
+  package var reachedStep: Int { known.firstStep == nil ? max(step, earlierStep) : step }
+  /// Why metrics cannot be written; nil if they can.
+  package var writeFailure: String? { metrics.permanent.writeFailure }
 
   /// From so many parameters on, a pass over a model takes longer than to wake a thread.
   private static let minHeavyDimension = 1 << 18
@@ -89,6 +94,7 @@ package final class NodeRecord {
     var earlier = directory.metricsFollower(of: id, in: topology)
     earlier.update()
     earlierProcesses = earlier.processes
+    earlierStep = earlier.step
     fallbacks = earlier.processes.fallbacks
     writtenFallbacks = fallbacks
     repeated = earlier.processes.repeated

@@ -31,7 +31,6 @@ public struct RunDirectory: Sendable {
   public func log(of node: NodeID) -> String { path(of: .log, node) }
   package func validation(of node: NodeID) -> String { path(of: .validation, node) }
   package func exitFile(of node: NodeID) -> String { path(of: .exitStatus, node) }
-  package func busyFile(of node: NodeID) -> String { path(of: .busy, node) }
   package func output(of node: NodeID) -> String { path(of: .output, node) }
   package func programState(of node: NodeID) -> String { path(of: .programState, node) }
 
@@ -60,7 +59,7 @@ public struct RunDirectory: Sendable {
   }
 
   /// Rejects links that lead out of this directory.
-  private func refuseLink(to node: NodeID) throws(RunDirectoryFailure) {
+  func refuseLink(to node: NodeID) throws(RunDirectoryFailure) {
     try refuseLink(at: "\(path)/nodes")
     try refuseLink(at: nodeDirectory(of: node))
   }
@@ -93,9 +92,7 @@ public struct RunDirectory: Sendable {
   /// - Parameter node: the node to resume; nil for all in this directory.
   /// - Throws: `RunDirectoryFailure` if one of these nodes still runs.
   package func reopen(for node: NodeID? = nil) throws(RunDirectoryFailure) {
-    let nodes =
-      node.map { [$0] }
-      ?? UntrustedDirectory.names(at: "\(path)/nodes", beneath: root).compactMap { NodeID($0) }
+    let nodes = node.map { [$0] } ?? presentNodes
     for node in nodes { try refuseLink(to: node) }
     // A killed process holds its lock until the kernel has cleaned up.
     let end = ContinuousClock.now + .seconds(2)
@@ -157,6 +154,11 @@ extension RunDirectory {
     } catch {
       throw RunDirectoryFailure(description: "cannot read \(path): \(error)")
     }
+  }
+
+  /// The nodes that have a directory here.
+  package var presentNodes: [NodeID] {
+    UntrustedDirectory.names(at: "\(path)/nodes", beneath: root).compactMap { NodeID($0) }
   }
 
   package func names(of node: NodeID) -> [String] {

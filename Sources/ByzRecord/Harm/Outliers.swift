@@ -26,11 +26,15 @@ package struct Outliers {
   /// - Parameters:
   ///   - summaries: those of the workers, as far as they are known.
   ///   - lost: the nodes that did not reach the end.
+  ///   - away: the nodes that an incident has kept from some steps. That they were late needs no other explanation.
   ///   - isModelUseless: if so, any worker may stand out, and that says nothing about its data.
-  init?(of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, isModelUseless: Bool) {
+  init?(
+    of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, away: Set<NodeID> = [], isModelUseless: Bool
+  ) {
     let observations = run.observations(with: summaries)
     if observations.isEmpty { return nil }
     let underused = observations.compactMap { Underuse(of: $0.worker, $0.seen) }
+      .filter { !$0.wasAbsent || !away.contains($0.worker) }
     let silentWorkers = observations.filter { $0.seen.inTime == 0 }.map { $0.worker }
     let distances = run.serverDistances
     // Ten times the median server's distance, and at least a hundredth of the model's norm.
@@ -42,7 +46,7 @@ package struct Outliers {
     servers = distances.filter { $0.distance > maxDistance }
     usualDistance = distances.map { $0.distance }.filter { $0 <= maxDistance }.max() ?? 0
     workers = underused
-    let explained = Set(distances.map { $0.id } + underused.map(\.worker))
+    let explained = Set(distances.map { $0.id } + underused.map(\.worker) + away)
     silent = (run.topology.quorums.serverIDs + silentWorkers).filter { !explained.contains($0) }
     attackers = run.topology.faults.filter { $0.value.forgesVectors(by: run.step) }.map(\.key)
   }

@@ -7,12 +7,15 @@ package struct RunFindings {
   package let warnings: [String]
   package let outliers: Outliers?
   package let recovery: Recovery?
+  package let diagnosis: Diagnosis
 
   package init(of run: RunHistory) {
     let summaries = run.summary?.workers ?? []
     let lost = Set((run.summary?.lost ?? []).compactMap { NodeID($0) })
     let useless = run.summary?.uselessModelWarning
-    let outliers = Outliers(of: run, summaries: summaries, lost: lost, isModelUseless: useless != nil)
+    diagnosis = run.diagnosis()
+    let outliers = Outliers(
+      of: run, summaries: summaries, lost: lost, away: diagnosis.incidents.absentNodes, isModelUseless: useless != nil)
     let openings = (outliers?.workers ?? []).map(\.opening) + [outliers?.advice].compactMap(\.self)
     // The summary may be from a partner who has removed the warnings about the topology.
     let first = [useless].compactMap(\.self) + run.topology.warnings

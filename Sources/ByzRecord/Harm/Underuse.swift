@@ -109,6 +109,8 @@ package struct Underuse {
     return share * steps < min(expected / 2, expected - 3 * expected.squareRoot())
   }
 
+  var wasAbsent: Bool { if case .absent = cause { true } else { false } }
+
   /// Whether the rule has filtered its momentums out. Otherwise they came too late, which says nothing about its data.
   var isFiltered: Bool {
     switch cause {

@@ -21,6 +21,7 @@ public struct RunHistory: Sendable {
   /// All nodes of the run, or those of `site`.
   package private(set) var nodes: [NodeID: NodeHistory]
   package private(set) var rounds: RoundResults
+  private(set) var accountReaders: [NodeID: AccountReader] = [:]
 
   /// - Throws: if the directory has no valid topology.
   public init(in directory: RunDirectory) throws { try self.init(of: directory.readTopology(), in: directory) }
@@ -37,6 +38,7 @@ public struct RunHistory: Sendable {
         let metrics = directory.metricsFollower(of: $0, in: topology)
         return ($0, NodeHistory(of: $0.role, in: topology.quorums, topology.training, reading: metrics))
       })
+    for node in nodes.keys { accountReaders[node] = AccountReader(of: node, in: directory, topology.quorums) }
   }
 
   /// Files that were not read completely, a sentence each.
@@ -54,7 +56,11 @@ public struct RunHistory: Sendable {
   ///
   /// - Parameter portion: after about so many bytes of a node's metrics, the rest is left for the next call.
   public mutating func update(portion: Int = .max) {
-    for node in nodes.keys { nodes[node]?.update(portion: portion) }
+    for node in nodes.keys {
+      // Events take far longer to parse than metrics, most of which are skipped.
+      accountReaders[node]?.update(portion: portion / 8)
+      nodes[node]?.update(portion: portion)
+    }
     rounds = rounds.updated(portion: portion)
     do {
       summary = try directory.findSummary()
@@ -112,7 +118,7 @@ public struct RunHistory: Sendable {
   package var leadingNodes: [(id: NodeID, history: NodeHistory)] { hasServers ? honestServers : honestWorkers }
 
   /// The median of the steps of `leadingNodes`.
-  package var step: Int { leadingNodes.map(\.history.step).sorted().middle ?? 0 }
+  package var step: Int { leadingNodes.map { step(of: $0.id) }.sorted().middle ?? 0 }
 
   /// The honest servers' evaluations: for each step, the medians of `value` and of the times, in seconds since the
   /// run's start.

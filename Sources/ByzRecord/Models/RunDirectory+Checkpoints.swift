@@ -47,17 +47,6 @@ extension RunDirectory {
     }
   }
 
-  package static func logText(ofCheckpointFailure reason: String) -> String { reason + checkpointRetry }
-
-  /// The reason in a log line that `logText(ofCheckpointFailure:)` has made; nil for other lines.
-  package static func checkpointFailure(inLogLine line: String) -> String? {
-    // The reason follows time and level.
-    line.hasSuffix(checkpointRetry)
-      ? line.dropLast(checkpointRetry.count).split(separator: " ", maxSplits: 2).last.map(String.init) : nil
-  }
-
-  private static let checkpointRetry = "; the node continues, and tries again at the next checkpoint"
-
   /// The steps of the files of one kind that `node` has saved, in order.
   func steps(of file: NodeFile, _ node: NodeID, in topology: Topology) -> [Int] {
     file.steps(among: names(of: node), in: topology)

@@ -11,6 +11,8 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     public var count = 0
     /// The longest time by which one of them followed n - f others; nil if none has arrived.
     public var maxMilliseconds: Int?
+    /// How many of them have arrived later; nil for none. A server that is away does not vote at all.
+    public var arrived: Int?
   }
 
   /// The agreements that needed relays or a fetched vector.
@@ -40,8 +42,10 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     case .gaveUp: failed += 1
     case .missedDeadline(let server): lateVotes["\(server)", default: LateVotes()].count += 1
     case .lateVote(let server, let milliseconds):
-      let known = lateVotes["\(server)"]?.maxMilliseconds ?? 0
-      lateVotes["\(server)", default: LateVotes()].maxMilliseconds = max(known, milliseconds)
+      var votes = lateVotes["\(server)"] ?? LateVotes()
+      votes.maxMilliseconds = max(votes.maxMilliseconds ?? 0, milliseconds)
+      votes.arrived = (votes.arrived ?? 0) + 1
+      lateVotes["\(server)"] = votes
     case .clearedMemory: memoryClearedAt = memoryClearedAt.suffix(Self.maxClearings - 1) + [step + 1]
     }
   }
@@ -69,7 +73,8 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
     for late in Set(all.flatMap(\.lateVotes.keys)) {
       let seen = servers.filter { $0.id != late }.map { $0.counts.lateVotes[late] ?? LateVotes() }
       let votes = LateVotes(
-        count: median(seen.map(\.count)), maxMilliseconds: median(seen.map { $0.maxMilliseconds ?? 0 }).ifPositive)
+        count: median(seen.map(\.count)), maxMilliseconds: median(seen.map { $0.maxMilliseconds ?? 0 }).ifPositive,
+        arrived: median(seen.map { $0.arrived ?? 0 }).ifPositive)
       if votes.count > 0 { lateVotes[late] = votes }
     }
   }
@@ -97,6 +102,8 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
 
   /// From this share of failures on, a run warns.
   private static let maxFailures = 0.05
+  /// A setting is advised only for what has happened so often. One absence can have several effects.
+  private static let minRecurrences = 5
   private static let maxShownClearings = 5
 
   /// Nil unless the run agrees on inputs, and has an honest server here.
@@ -121,8 +128,11 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
 
   /// A sentence for each finding, without a full stop.
   ///
-  /// - Parameter steps: how many steps the run has made.
-  package func sentences(after steps: Int) -> [String] {
+  /// - Parameters:
+  ///   - steps: how many steps the run has made.
+  ///   - away: the nodes that an incident has kept from some steps.
+  package func sentences(after steps: Int, away: Set<NodeID> = []) -> [String] {
+    let away = Set(away.map(\.description))
     var sentences: [String] = []
     if comparedSteps > 0 {
       let share = equalSteps == comparedSteps ? "all" : "\(equalSteps) of"
@@ -130,11 +140,12 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
       sentences.append("the honest servers held the same model in \(share) \(comparedSteps) \(noun)")
     }
     if counts.failed > 0 { sentences.append("they gave up \(counts.failed) of their agreements on inputs") }
-    for (server, count) in failures.sorted(by: { $0.key < $1.key }) {
+    for (server, count) in failures.sorted(by: { $0.key < $1.key }) where !away.contains(server) {
       sentences.append("\(server) gave up \(count) of its agreements, since votes or vectors did not reach it in time")
     }
     for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
-      let advice = count == 1 ? "" : "; if it is far away, raise quorum.retained_steps"
+      let advice =
+        count < Self.minRecurrences || away.contains(server) ? "" : "; if it is far away, raise quorum.retained_steps"
       sentences.append(
         "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and then counts among the f servers until "
           + "the memories are cleared\(advice)")
@@ -162,12 +173,15 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
   }
 
   /// A warning if the agreement has often failed while votes were often late. Restarts have their own.
-  func warning(after steps: Int, in topology: Topology) -> String? {
+  ///
+  /// - Parameter away: the nodes that an incident has kept from some steps. Their votes say nothing about Delta.
+  func warning(after steps: Int, in topology: Topology, away: Set<NodeID> = []) -> String? {
     let hasFailed =
       Double(counts.failed) > Self.maxFailures * Double(steps)
       || Double(comparedSteps - equalSteps) > Self.maxFailures * Double(comparedSteps)
     let oftenLate = counts.lateVotes.filter { server, votes in
-      Double(votes.count) > Self.maxFailures * Double(steps) && NodeID(server).flatMap { topology.faults[$0] } == nil
+      guard let server = NodeID(server), topology.faults[server] == nil, !away.contains(server) else { return false }
+      return Double(votes.count) > Self.maxFailures * Double(steps) && votes.arrived ?? 0 >= Self.minRecurrences
     }
     guard hasFailed, let delay = oftenLate.values.compactMap(\.maxMilliseconds).max() else { return nil }
     let delta = topology.protocolConfiguration.agreementDeltaMilliseconds

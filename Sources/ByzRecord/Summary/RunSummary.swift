@@ -114,6 +114,8 @@ public struct RunSummary: Codable, Sendable {
   public var convicted: [Conviction]? = nil
   /// What restarts have cost the run; nil if it has neither begun a new generation nor repeated a step.
   public var recovery: Recovery? = nil
+  /// When nodes were paused, unreachable, restarting or otherwise in trouble, in the order of time; nil if none was.
+  public var incidents: [Period]? = nil
   /// When the launcher did not see hosts; nil if it always did, or there was none.
   public var outages: [Outage]? = nil
   /// What all honest nodes have sent, by kind of message.
@@ -203,8 +205,10 @@ extension RunDirectory {
     guard let summary = readSummary(of: node, in: topology) else {
       var metrics = metricsFollower(of: node, in: topology)
       metrics.update()
+      // A full disk may have room only for the node's events.
+      let error = readAccount(of: node, in: topology).periods.last?.error
       var outcome = NodeOutcome(
-        nodeExit == .stopped ? .interrupted(nil) : .lost(nodeExit.map { "it \($0)" }),
+        nodeExit == .stopped ? .interrupted(nil) : .lost(error ?? nodeExit.map { "it \($0)" }),
         restarts: metrics.processes.restarts)
       outcome.hasMadeAllSteps = metrics.step == topology.training.steps
       return outcome
@@ -244,6 +248,8 @@ struct SummaryBuilder {
   let directory: RunDirectory
   let launchedAt: Double?
   let result: RunResult
+
+  private static let maxIncidents = 2_000
 
   func build() -> RunSummary {
     let history = RunHistory(of: topology, in: directory).updated()
@@ -285,14 +291,18 @@ struct SummaryBuilder {
     }
     let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
     let useless = UselessModel(in: history, servers: servers).warning
-    let outliers = Outliers(of: history, summaries: workerNodes, lost: result.lost, isModelUseless: useless != nil)
+    let incidents = history.diagnosis(with: Sight(isRunOver: true)).incidents
+    let outliers = Outliers(
+      of: history, summaries: workerNodes, lost: result.lost, away: incidents.absentNodes,
+      isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
     let modelSpread = directory.modelSpread(of: finished, in: topology)
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences,
       SiteSizes(of: workerNodes, in: topology)?.warnings ?? [], outliers?.warnings ?? [],
-      [recovery?.warning, agreement?.warning(after: steps, in: topology)].compactMap(\.self),
+      [recovery?.warning, agreement?.warning(after: steps, in: topology, away: incidents.absentNodes)].compactMap(
+        \.self),
       directory.collectionWarnings(in: topology),
       // Last, since a Byzantine node chooses these, and a terminal shows only the first warnings.
       (servers + workers).programWarnings,
@@ -307,7 +317,9 @@ struct SummaryBuilder {
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement, waited: waits(of: servers),
       missedServers: missedServers(of: workers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
-      lost: result.lost.sorted().map(\.description), recovery: recovery, messagesSent: sent.mapValues(\.messages),
+      lost: result.lost.sorted().map(\.description), recovery: recovery,
+      incidents: incidents.isEmpty ? nil : incidents.suffix(Self.maxIncidents),
+      messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
       memory: roles.compactMapValues(largestMemory), memoryOverTime: memoryOverTime(summaries.values),
@@ -366,7 +378,7 @@ struct SummaryBuilder {
     let fallbacks = history.nodes[id]?.processes.fallbacks
     return RunSummary.Node(
       id: "\(id)", honest: topology.faults[id] == nil, fault: topology.faults[id]?.description,
-      step: summary?.step ?? history.nodes[id]?.step ?? 0, restarts: result.nodeOutcomes[id]?.restarts ?? 0,
+      step: summary?.step ?? history.step(of: id), restarts: result.nodeOutcomes[id]?.restarts ?? 0,
       accuracy: summary?.accuracy, loss: summary?.loss, arrived: arrived, selected: selected,
       forged: summary?.forged, nonfinite: summary?.nonfinite ?? fallbacks?.nonfinite.ifPositive,
       unusableExamples: summary?.unusableExamples ?? fallbacks?.unusableExamples.ifPositive,

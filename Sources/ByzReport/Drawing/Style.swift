@@ -40,7 +40,8 @@ enum Style {
     let lane = values[4]
     return """
       svg .paper{fill:\(paper)}svg text{fill:\(faint)}svg .title{fill:\(ink)}svg .rule{stroke:\(rule)}\
-      svg .axis,svg .link{stroke:\(faint)}svg .lane{fill:\(lane)}svg .panels text{fill:\(ink)}
+      svg .axis,svg .link{stroke:\(faint)}svg .lane{fill:\(lane)}svg .panels text{fill:\(ink)}\
+      svg .halo{fill:\(ink);stroke:\(lane);stroke-width:3;paint-order:stroke}
       \(zip(colours, values).dropFirst(5).map { colour, value -> Markup in
         """
         svg .line.\(colour.name){stroke:\(value)}svg .area.\(colour.name),svg .node.\(colour.name){fill:\(value)}
@@ -62,6 +63,8 @@ enum Style {
     figcaption{color:var(--faint);font-size:.85rem;margin-top:.4rem}
     .verdict{border-left:.3rem solid var(--faint);padding-left:1rem;align-items:start}.poor{border-color:var(--c5)}
     .poor h1{color:var(--c5)}.verdict table{margin:.8rem 0;font-size:.85rem}
+    #incidents{max-width:75rem}#incidents table{margin:.6rem 0;font-size:.9rem}
+    #timeline{overflow-x:auto}#timeline svg{min-width:44rem}
     .notes{color:var(--faint);font-size:.85rem}
     table{border-collapse:collapse;font-variant-numeric:tabular-nums}
     th,td{text-align:left;padding:.2rem .9rem .2rem 0;border-bottom:1px solid var(--rule);vertical-align:top}

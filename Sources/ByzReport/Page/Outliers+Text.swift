@@ -3,14 +3,17 @@ import ByzRecord
 
 extension Outliers {
   /// The paragraphs of a report's section "Nodes that stand out".
-  var paragraphs: [String] {
+  func paragraphs(hasTimeline: Bool = false) -> [String] {
     let others = usualDistance > 0 ? "differ by at most \(multipleText(usualDistance)) it" : "do not differ from it"
     var paragraphs: [String] = servers.map {
       "\($0.id) sent models far from the others: they differ from the median model by "
         + "\(multipleText($0.distance)) its norm. The other servers' models typically \(others)."
     }
     paragraphs += workers.map(sentence).groupingSimilar.map(\.asSentence)
-    if paragraphs.isEmpty { paragraphs.append("No node stands out.") }
+    if paragraphs.isEmpty {
+      paragraphs.append(
+        hasTimeline ? "These checks find nothing beyond the incidents of the timeline." : "No node stands out.")
+    }
     if let advice { paragraphs.append(advice.asSentence) }
     if !silent.isEmpty { paragraphs.append("Nothing arrived in time from \(list(silent)).") }
     return paragraphs + [causes.joined(separator: " ")]

@@ -58,7 +58,9 @@ public struct ReportPage {
   public var pictures: [(name: String, content: String)] {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
-    return ((verdict?.figures ?? []) + figures).flatMap { figure -> [(name: String, content: String)] in
+    let timeline = subject.flatMap { Timeline($0.diagnosis(), isLive: $0.summary == nil)?.figure }
+    return ((verdict?.figures ?? []) + figures + [timeline].compactMap(\.self)).flatMap {
+      figure -> [(name: String, content: String)] in
       let name = figure.id.addingPercentEncoding(withAllowedCharacters: usual) ?? "figure"
       return [("\(name).svg", figure.file)] + (figure.csv.map { [("\(name).csv", $0)] } ?? [])
     }
@@ -99,7 +101,10 @@ public struct ReportPage {
 
   var fragments: [Fragment] {
     var figures = figures[...]
-    let overview = subject.map { RunOverview(run: $0, baseline: baseline, figure: figures.popFirst()) }
+    let findings = subject.map(RunFindings.init)
+    let overview = subject.map {
+      RunOverview(run: $0, diagnosis: findings?.diagnosis, baseline: baseline, figure: figures.popFirst())
+    }
     let first = sweep?.markup ?? overview?.markup ?? comparison
     var fragments = [Fragment(id: "result", content: "\(verdict?.markup ?? "")\(first)")]
     func add(_ id: String, _ heading: Markup, _ paragraphs: [Markup]) {
@@ -108,9 +113,10 @@ public struct ReportPage {
         Fragment(id: id, content: "<h2>\(heading)</h2>\(paragraphs.map { text -> Markup in "<p>\(text)</p>" })"))
     }
     add("view", "One site's view", runs.compactMap(\.site).map { "\(viewSentence(of: $0))" })
-    if let run = subject {
-      let findings = RunFindings(of: run)
+    if let run = subject, let findings {
       add("warnings", "Warnings", findings.warnings.map { "\($0.asSentence)" })
+      let timeline = Timeline(findings.diagnosis, isLive: run.summary == nil)
+      if let timeline { fragments.append(Fragment(id: "incidents", content: timeline.markup)) }
       let convictions: [Markup] = run.convictions.map { "<strong>\($0.sentence).</strong> \($0.whereProven)" }
       add("convicted", "Nodes that equivocated", convictions)
       let changes: [Markup] = run.memberRecords.map {
@@ -123,7 +129,9 @@ public struct ReportPage {
         let details = recovery.details.map { text -> Markup in "\(text.asSentence)" }
         add("restarts", "Restarts", ["<strong>\(recovery.headline).</strong> \(meaning)"] + details)
       }
-      add("outliers", "Nodes that stand out", (findings.outliers?.paragraphs ?? []).map { "\($0)" })
+      add(
+        "outliers", "Nodes that stand out",
+        (findings.outliers?.paragraphs(hasTimeline: timeline != nil) ?? []).map { "\($0)" })
     }
     let problems = runs.flatMap { run in run.problems { run.name + $0.dropFirst(run.directory.path.count) } }
     add("unread", "Files that were not read", problems.map { "\($0)" })

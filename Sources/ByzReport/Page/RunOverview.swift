@@ -7,12 +7,14 @@ import Foundation
 /// The start of a run's report: the result and the injected faults, beside a figure.
 struct RunOverview {
   let run: RunHistory
+  let diagnosis: Diagnosis?
   /// The same run without its faults.
   let baseline: RunHistory?
   let figure: Figure?
 
   var markup: Markup {
-    let reasons = (run.summary?.reasons ?? []).groupingSimilar.map { reason -> Markup in "<p>\(reason.asSentence)</p>" }
+    let sentences = run.summary?.reasons.groupingSimilar ?? [diagnosis?.holdUp].compactMap(\.self)
+    let reasons = sentences.map { reason -> Markup in "<p>\(reason.asSentence)</p>" }
     return """
       <div class="figures overview"><div><h1>\(run.topology.name)</h1><p class="lead">\(result)</p>\(reasons)\
       \(facts)</div>\(figure?.element ?? "")</div>
@@ -29,10 +31,19 @@ struct RunOverview {
     return "Without the attack, \(sentence.prefix(1).lowercased())\(sentence.dropFirst())"
   }
 
+  private var injectedCount: Int { diagnosis?.incidents.count(where: \.isInjected) ?? 0 }
+
+  private var incidents: Markup {
+    guard let all = diagnosis?.incidents, !all.isEmpty else { return "" }
+    let injected = injectedCount > 0 ? " (\(injectedCount) injected)" : ""
+    return "\(all.count)\(injected), at \(nodeRanges(all.map(\.node))); see the <a href=\"#timeline\">timeline</a>"
+  }
+
   private var facts: Markup {
     let quorums = run.topology.quorums
     let facts: [(name: String, value: Markup)] = [
-      ("Injected faults", run.faultsMarkup),
+      ("Injected faults", run.topology.faults.isEmpty && injectedCount > 0 ? "" : run.faultsMarkup),
+      ("Incidents", incidents),
       ("Aggregation rule", "\(run.topology.aggregation.description)"),
       ("Servers", "\(quorums.servers.count), of which \(run.topology.maxLiars(of: .server)) may be Byzantine"),
       ("Workers", "\(quorums.workers.count), of which \(run.topology.maxLiars(of: .worker)) may be Byzantine"),

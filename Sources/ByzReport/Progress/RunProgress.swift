@@ -5,17 +5,35 @@ import ByzText
 import ByzTopology
 import Foundation
 
+/// The progress of a run in a terminal or a log.
 package struct RunProgress {
   private var run: RunHistory
   private var shown: MonotonicTime?
   private let created = MonotonicTime.now
+  private var updated = MonotonicTime.now
+  /// The steps between which the speed is measured, and when each was first seen.
   private var began: (time: MonotonicTime, step: Int)?
+  private var latest: (time: MonotonicTime, step: Int)?
   private var hasShownSpeed = false
-  private var stall = RunStall()
-  /// Nil in a simulation, whose time is not that of the clock.
-  package var sight: RunStall.Sight?
+  private var diagnosis: Diagnosis?
+  private var nextDiagnosis = MonotonicTime(milliseconds: 0)
+  private var announcer = IncidentAnnouncer()
+  private var hasShownCaveat = false
+  /// The step at which a site was told that it may have missed the end.
+  private var advisedStep: Int?
+  /// What the launcher knows of its nodes; nil in a simulation, whose nodes record no events.
+  package var sight: Sight?
+
+  /// Diagnoses get at most one part in so many of the launcher's time, however large the run or a hostile record is.
+  private static let diagnosisShare = 50
 
   package init(of topology: Topology, in directory: RunDirectory) { run = RunHistory(of: topology, in: directory) }
+
+  /// Keeps the incidents of earlier launches from being announced.
+  package mutating func skipEarlierIncidents() {
+    let accounts = run.nodes.keys.map { run.directory.readAccount(of: $0, in: run.topology) }
+    announcer.skip(Diagnosis(of: accounts, in: run.topology, isOfSite: run.site != nil).incidents)
+  }
 
   /// Reads the nodes' files, and shows the progress.
   ///
@@ -25,20 +43,44 @@ package struct RunProgress {
     let now = MonotonicTime.now
     if !isDue, let shown, now.milliseconds - shown.milliseconds < Display.refreshMilliseconds { return }
     shown = now
-    update()
+    if isDue { nextDiagnosis = now }
+    for message in update() { display.show(message) }
     // A log shows at once that training has begun.
     let isFirstSpeed = !hasShownSpeed && step > began?.step ?? .max
     hasShownSpeed = hasShownSpeed || isFirstSpeed
     display.show(progress: line, isMilestone: isFirstSpeed, view: view)
   }
 
-  /// - Parameter now: in seconds since 1970.
-  mutating func update(now: Double = Date().timeIntervalSince1970) {
+  /// Reads the nodes' files. Returns a message for each incident that has begun or ended.
+  @discardableResult mutating func update(now: MonotonicTime = .now) -> [String] {
     // A launcher must watch its nodes and hosts while it reads the history of a long run.
     run.update(portion: 2 << 20)
-    if let sight { stall.update(run, sight, now: now) }
+    updated = now
+    let messages = now < nextDiagnosis ? [] : diagnose()
+    if step != latest?.step { latest = (now, step) }
     // The speed is measured anew after a stall.
-    if step > 0, stall.text != nil || step < began?.step ?? .max { began = (.now, step) }
+    if step > 0, diagnosis?.isStalled == true || step < began?.step ?? .max { began = (now, step) }
+    return messages
+  }
+
+  private mutating func diagnose() -> [String] {
+    guard let sight else { return [] }
+    let start = MonotonicTime.now.milliseconds
+    let diagnosis = run.diagnosis(with: sight)
+    self.diagnosis = diagnosis
+    var messages = announcer.news(in: diagnosis.incidents)
+    let mayHaveMissedEnd = diagnosis.mayHaveMissedEnd(of: run)
+    if !hasShownCaveat, mayHaveMissedEnd || diagnosis.openIncidents.contains(where: { run.nodes[$0.node] == nil }) {
+      hasShownCaveat = true
+      messages.append(caveat(aboutUnrecorded: diagnosis.unrecorded))
+    }
+    if mayHaveMissedEnd, advisedStep != step {
+      advisedStep = step
+      messages.append(Topology.adviceAfterMissedEnd)
+    }
+    let cost = MonotonicTime.now.milliseconds - start
+    nextDiagnosis = MonotonicTime(milliseconds: updated.milliseconds + Self.diagnosisShare * cost)
+    return messages
   }
 
   /// The median of the honest servers' steps, so that lost or fast servers don't matter.
@@ -78,22 +120,25 @@ package struct RunProgress {
     if let last = run.evaluations(\.accuracy).last {
       parts.append(String(format: "accuracy %.4f at %d", last.value, last.step))
     }
-    if let text = stall.text {
+    if let text = diagnosis?.holdUp {
       // A terminal cuts off the end of a long line.
       parts = [parts[0], text]
     } else if step == 0 {
       parts.append(startingText)
     } else if step == total {
       parts.append("finishing")
-    } else if let began, step > began.step {
-      let seconds = Double(MonotonicTime.now.milliseconds - began.time.milliseconds) / 1000
-      let rate = Double(step - began.step) / max(seconds, 0.001)
-      parts.append(speedText(rate))
-      parts.append(String(format: "%.0f s left", Double(total - step) / rate))
+    } else if let began, let latest, step > began.step {
+      let stepSeconds =
+        max(Double(latest.time.milliseconds - began.time.milliseconds) / 1000, 0.001) / Double(step - began.step)
+      let spentOnStep = min(Double(updated.milliseconds - latest.time.milliseconds) / 1000, stepSeconds)
+      parts.append(speedText(1 / stepSeconds))
+      parts.append(String(format: "%.0f s left", Double(total - step) * stepSeconds - spentOnStep))
     }
     return (run.site.map { "\($0.shown()): " } ?? "") + parts.joined(separator: "  ")
   }
 
   /// The progress with a row for each node, for a terminal.
-  func view(in size: Display.Size) -> [String] { RunView.lines(of: run, headedBy: line, in: size) }
+  func view(in size: Display.Size) -> [String] {
+    RunView.lines(of: run, incidents: diagnosis?.openIncidents ?? [], headedBy: line, in: size)
+  }
 }

@@ -9,9 +9,10 @@ enum RunView {
   private static let gap = 2
 
   /// - Parameters:
+  ///   - incidents: those that still last.
   ///   - head: the progress in one line.
   ///   - size: the terminal's size. If there is no room for nodes, the head is the only line.
-  static func lines(of run: RunHistory, headedBy head: String, in size: Display.Size) -> [String] {
+  static func lines(of run: RunHistory, incidents: [Period], headedBy head: String, in size: Display.Size) -> [String] {
     let done = Double(run.step) / Double(max(run.topology.training.steps, 1))
     let head = String(head.prefix(size.columns))
     let above = [bar(done, width: min(size.columns, 60)), head, ""]
@@ -21,7 +22,7 @@ enum RunView {
     let needed = run.nodes.count + 2
     let columns = min(maxCount, (needed + rows - 1) / rows)
     let width = min((size.columns + gap) / columns - gap, 100)
-    var cells = cells(of: run, width: width, atMost: rows * columns)
+    var cells = cells(of: run, incidents: incidents, width: width, atMost: rows * columns)
     if needed > rows * columns {
       let shown = rows * columns - 1
       cells.removeLast(cells.count - shown)
@@ -48,7 +49,7 @@ enum RunView {
   }
 
   /// - Parameter maxCount: the number of rows that fit. Workers beyond them are skipped.
-  private static func cells(of run: RunHistory, width: Int, atMost maxCount: Int) -> [String] {
+  private static func cells(of run: RunHistory, incidents: [Period], width: Int, atMost maxCount: Int) -> [String] {
     let quorums = run.topology.quorums
     let workerCount = run.site == nil ? max(0, maxCount - quorums.servers.count - 2) : quorums.workers.count
     func line(_ name: String, _ step: String, _ metric: String, _ rest: [String?], _ colour: Colour) -> String {
@@ -58,13 +59,14 @@ enum RunView {
       return cell(text, width: width, colour)
     }
     func state(_ node: NodeID) -> String? {
+      if let incident = incidents.last(where: { $0.node == node }) { return incident.state.label }
       let isRestarted = (run.nodes[node]?.processes.restarts ?? 0) > 0
       return run.topology.faults[node]?.description ?? (isRestarted ? "restarted" : nil)
     }
     func row(_ node: NodeID, _ metric: String?, _ rest: String?) -> String {
       let word = state(node)
       let colour = run.topology.faults[node] != nil ? Colour.red : word != nil ? .yellow : .plain
-      return line("\(node)", "\(run.nodes[node]?.step ?? 0)", metric ?? "", [rest, word], colour)
+      return line("\(node)", "\(run.step(of: node))", metric ?? "", [rest, word], colour)
     }
     let servers = quorums.serverIDs.filter(run.nodes.keys.contains).map { node in
       let last = run.nodes[node]?.evaluations.sorted.last?.value

@@ -12,7 +12,7 @@ extension Sequence {
 /// A list such as `server-4, worker-0 to 5, 9 and 31 more`.
 ///
 /// - Parameter width: the maximum number of characters. The first range is named even if it does not fit.
-func nodeRanges(_ nodes: [NodeID], width: Int = 60) -> String {
+package func nodeRanges(_ nodes: [NodeID], width: Int = 60) -> String {
   var ranges: [[NodeID]] = []
   for node in Set(nodes).sorted() {
     if ranges.last?.last == NodeID(node.role, node.index - 1) {

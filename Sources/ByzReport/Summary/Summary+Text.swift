@@ -9,7 +9,10 @@ import Foundation
 extension RunSummary {
   /// Prints the summary on standard output, as JSON or text.
   public func print(asJSON: Bool, directory: RunDirectory) throws {
-    try StandardOutput.write(asJSON ? JSON.text(of: self) : Data("\(text(directory: directory))\n".utf8))
+    if asJSON { return try StandardOutput.write(JSON.text(of: self)) }
+    var summary = self
+    summary.warnings.removeAll(where: Display.hasShownBesideOutput)
+    try StandardOutput.write(Data("\(summary.text(directory: directory))\n".utf8))
   }
 
   /// The number of columns of the text.
@@ -25,6 +28,7 @@ extension RunSummary {
     if let site { lines.append("  \(viewSentence(of: site))") }
     lines += shortened(reasons).map { "  \($0)" }
     lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
+    lines += incidentLines
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
     if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
     lines += validationLines(in: topology) + outageLines + recoveryLines
@@ -43,7 +47,7 @@ extension RunSummary {
   }
 
   /// Sanitizes and wraps `text`, which may come from another organisation's run.
-  private static func fitted(_ text: String) -> String {
+  static func fitted(_ text: String) -> String {
     text.split(separator: "\n", omittingEmptySubsequences: false).map { untrusted in
       let line = String(untrusted).sanitized(atMost: 4_000)
       if line.count <= width { return line }
@@ -140,7 +144,7 @@ extension RunSummary {
 
   /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.
   var agreementLines: [String] {
-    let lines = agreement?.sentences(after: steps) ?? []
+    let lines = agreement?.sentences(after: steps, away: incidents?.absentNodes ?? []) ?? []
     guard let modelSpread, modelSpread > 0 else { return lines }
     return lines + ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
   }
@@ -176,6 +180,23 @@ extension RunSummary {
       ModelChecks(joint: result, names: names).findings.first.map { "the model is poor for \(worker): it \($0)" }
     }
     return [heading] + TextTable(rows).lines + findings.groupingSimilar.limited(to: Self.maxEntries).map { "  \($0)" }
+  }
+
+  private var incidentLines: [String] {
+    let own = Set((servers + workers).map(\.id))
+    let foreign = (incidents ?? []).map(\.node).filter { !own.contains("\($0)") }
+    let shown = (incidents ?? []).map { original in
+      var incident = original
+      // The summary begins with the errors that have ended the run.
+      if incident.state == .down, incident.exit != nil, let error = incident.error,
+        reasons.contains(where: { $0.contains(error) })
+      {
+        incident.error = nil
+      }
+      return incident
+    }
+    return shown.lines(under: "incidents", atMost: Self.maxEntries)
+      + (foreign.isEmpty ? [] : ["  \(caveat(aboutUnrecorded: foreign))"])
   }
 
   private var recoveryLines: [String] {

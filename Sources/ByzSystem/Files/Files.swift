@@ -71,6 +71,11 @@ extension FileHandle {
     return String(decoding: try readToEnd() ?? Data(), as: UTF8.self)
   }
 
+  /// Keeps the contents of the file, which is created if it is missing.
+  package static func updating(_ path: String) throws(WriteFailure) -> FileHandle {
+    FileHandle(fileDescriptor: try openOrCreate(at: path, mode: 0o666), closeOnDealloc: true)
+  }
+
   /// Several processes may append to the file, which is created if it is missing.
   package static func appending(to path: String) throws(WriteFailure) -> FileHandle {
     FileHandle(fileDescriptor: try openOrCreate(at: path, O_APPEND, mode: 0o666), closeOnDealloc: true)
@@ -136,6 +141,14 @@ package enum JSON {
     encoder.keyEncodingStrategy = .convertToSnakeCase
     encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
     return try encoder.encode(value) + Data("\n".utf8)
+  }
+
+  /// The same in a single line, with its line feed.
+  package static func line(of value: some Encodable) throws -> String {
+    let encoder = JSONEncoder()
+    encoder.keyEncodingStrategy = .convertToSnakeCase
+    encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+    return String(decoding: try encoder.encode(value), as: UTF8.self) + "\n"
   }
 
   package static func value<Value: Decodable>(_ type: Value.Type, in data: Data) throws -> Value {

@@ -1,3 +1,4 @@
+import CProcess
 import Foundation
 import Synchronization
 
@@ -34,6 +35,9 @@ package final class LineFile: Sendable {
       }
     }
   }
+
+  /// Sets disk space aside, so that so many more bytes fit even if the disk fills up. Not all file systems can.
+  package func reserve(bytes: Int) { byz_reserve_space(file.fileDescriptor, off_t(bytes)) }
 
   private func write(_ bytes: UnsafeRawBufferPointer) -> Int { writePrefix(of: bytes, to: file.fileDescriptor) }
 }

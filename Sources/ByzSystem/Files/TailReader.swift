@@ -11,6 +11,8 @@ package struct TailReader: Sendable {
   private var head = Data()
   /// Why the file, or the rest of it, cannot be read; nil while it is missing.
   package private(set) var problem: ReadFailure?
+  /// How often it has started again.
+  package private(set) var rewinds = 0
 
   /// Only the end of a longer line is read. Nodes write shorter ones.
   private static let pieceSize = 1 << 18
@@ -43,7 +45,10 @@ package struct TailReader: Sendable {
     }
     let previous = head
     head = file.head
-    if file.size < offset || !head.starts(with: previous) { offset = 0 }
+    if file.size < offset || !head.starts(with: previous) {
+      offset = 0
+      rewinds += 1
+    }
     guard file.size > offset else { return }
     if offset == 0 { offset = max(0, file.size - last) }
     let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Self.pieceSize, alignment: 1)

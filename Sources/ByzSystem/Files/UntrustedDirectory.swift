@@ -101,7 +101,8 @@ package final class UntrustedFile {
 
   package struct Version: Equatable, CustomStringConvertible {
     let number: UInt
-    let seconds: Int
+    /// The time of the last change, since 1970.
+    package let seconds: Int
     let nanoseconds: Int
 
     package var description: String { "\(number)-\(seconds)-\(nanoseconds)" }

@@ -209,17 +209,5 @@ package func lastLines(ofLog path: String, beneath root: String? = nil) -> Strin
   return text.split(separator: "\n").suffix(5).map { "\n    \(String($0).sanitized)" }.joined()
 }
 
-/// The command line of this process.
-///
-/// Swift's `CommandLine.arguments` is empty if a preloaded library has moved the environment.
-public var programArguments: [String] {
-  guard let data = FileManager.default.contents(atPath: "/proc/self/cmdline"), !data.isEmpty else {
-    return CommandLine.arguments
-  }
-  return data.dropLast().split(separator: 0, omittingEmptySubsequences: false).map {
-    String(decoding: $0, as: UTF8.self)
-  }
-}
-
 /// Ends this process when its parent, with the process ID `parent`, ends.
 public func dieWithParent(_ parent: Int32) { _ = byz_die_with_parent(parent) }

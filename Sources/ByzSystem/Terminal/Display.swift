@@ -1,4 +1,5 @@
 import Foundation
+import Synchronization
 
 /// Shows progress: on a terminal as rewritten lines, in a log as one line every two seconds at most.
 public final class Display {
@@ -75,6 +76,22 @@ public final class Display {
   public func show(_ message: String) {
     writer.write(shown.isEmpty ? "\(message)\n" : rewinding + "\u{1B}[J\(message)\n" + shown.joined(separator: "\n"))
     if !isTerminal { line = "" }
+  }
+
+  private static let shownWarnings = Mutex<Set<String>>([])
+
+  /// Shows a warning, unless this process has already done so.
+  package func warn(_ warning: String) {
+    if Self.shownWarnings.withLock({ $0.insert(warning).inserted }) { show("warning: \(warning)") }
+  }
+
+  /// Whether the reader of standard output has seen `warning`, since standard error goes to the same terminal or file.
+  package static func hasShownBesideOutput(_ warning: String) -> Bool {
+    var output = stat()
+    var errors = stat()
+    guard fstat(STDOUT_FILENO, &output) == 0, fstat(STDERR_FILENO, &errors) == 0 else { return false }
+    return (output.st_dev, output.st_ino) == (errors.st_dev, errors.st_ino)
+      && shownWarnings.withLock { $0.contains(warning) }
   }
 
   /// Ends the progress and leaves its one-line form.

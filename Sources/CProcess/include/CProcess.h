@@ -28,6 +28,15 @@ ssize_t byz_send_with_file(int socket, const void *bytes, size_t count, int file
 // inherit it.
 ssize_t byz_receive_with_file(int socket, void *bytes, size_t count, int *file);
 
+// Allocates `count` bytes of disk space after the end of a file, without changing its size. Ignores failures.
+void byz_reserve_space(int descriptor, off_t count);
+
+// `pidfd_open`: a descriptor that refers to this process even if its ID is reused; -1 with errno set.
+int byz_open_process(pid_t process);
+
+// `pidfd_send_signal`. Returns 0, or -1 with errno set.
+int byz_signal_process(int descriptor, int signal);
+
 // Whether the file system of `path` keeps its files in memory.
 int byz_is_in_memory(const char *path);
 

@@ -40,7 +40,7 @@ struct TerminalOptions: ParsableArguments {
   /// A display that already shows the warnings of the topology.
   func display(for topology: Topology, isQuiet: Bool = false) -> Display {
     let display = Display(isQuiet: quiet || isQuiet)
-    for warning in topology.warnings { display.show("warning: \(warning)") }
+    for warning in topology.warnings { display.warn(warning) }
     return display
   }
 

@@ -32,6 +32,33 @@ extension FuzzTarget {
       "reading the file in two pieces gives another result")
   }
 
+  /// A node's `events.jsonl`, whose first line is also its `heartbeat.json`. Status and report can be made of any.
+  static let events = FuzzTarget(
+    name: "events",
+    seeds: {
+      let heartbeat = Heartbeat(time: 90, step: 2, state: .waiting, since: 3, peers: [.worker(0)], stepSeconds: 1)
+      let events = StatusEvent.Kind.allCases.enumerated().map { index, kind in
+        StatusEvent(
+          kind, at: 7 * Double(index), peers: [.worker(0)], error: "full", exit: .returning(.exited(75)), isLate: true)
+      }
+      return [Array(try (JSON.line(of: heartbeat) + events.map(JSON.line).joined()).utf8)]
+    }
+  ) { input in
+    let topology = SampleRun.topology
+    let directory = RunDirectory(path: "\(Scratch.path)/events")
+    try directory.makeDirectories(for: topology)
+    for server in topology.quorums.serverIDs {
+      for file in [NodeFile.events, .heartbeat] {
+        try Data(input).write(to: URL(filePath: directory.path(of: file, server)))
+      }
+    }
+    let run = RunHistory(of: topology, in: directory).updated()
+    let status = RunStatus(of: run)
+    _ = try JSON.text(of: status)
+    try demand(!status.text.contains("\u{1B}"), "the status has a control character")
+    try demand(!ReportPage([run]).page.contains("<script"), "the report has a script")
+  }
+
   /// A node's `summary.json`. With an accepted one, the summary of the run can be written and shown.
   static let summary = FuzzTarget(
     name: "summary", seeds: { try SampleRun.summaries().map { try Array(JSON.text(of: $0)) } }

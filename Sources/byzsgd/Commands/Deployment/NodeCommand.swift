@@ -83,6 +83,24 @@ struct NodeCommand: Command {
 
   func perform() throws -> Int32 {
     launcher.endWithParent()
+    // A second process of a running node must not write to its events. A launcher starts none.
+    var directory = launcher.launchedBy == nil ? nil : runDirectory.map { RunDirectory(path: $0) }
+    func recordFailure(_ error: any Error) {
+      guard let node = NodeID(id) else { return }
+      directory?.record(StatusEvent(.ended, error: error.inWords, outcome: .failed), of: node)
+    }
+    do {
+      return try runNode(claimed: { directory = $0 }, failed: recordFailure)
+    } catch {
+      recordFailure(error)
+      throw error
+    }
+  }
+
+  /// - Parameters:
+  ///   - claimed: gets the run directory once no other process of the node can run in it.
+  ///   - failed: gets an error that is logged instead of thrown.
+  private func runNode(claimed: (RunDirectory) -> Void, failed: (any Error) -> Void) throws -> Int32 {
     // A Python program may choose its device by this variable.
     setenv("BYZSGD_NODE", id, 1)
     PrivateRun.declareTerminal(of: quiet ? nil : "node")
@@ -127,6 +145,8 @@ struct NodeCommand: Command {
       ? adviceOnReusedID(of: topology, by: node, recordsIn: recordDirectory) : nil
     if let reusedID, !resume { throw UsageFailure(description: reusedID) }
     try claim(node, in: directory, of: topology)
+    claimed(directory)
+    directory.recordStart(of: node)
     try record(terms, of: node, in: directory, keyDirectory)
     shareProcess(of: node, in: directory, of: topology)
     let logger = try openLog(of: node, in: directory, of: topology)
@@ -142,6 +162,7 @@ struct NodeCommand: Command {
       return process.exitStatus
     } catch  where !quiet {
       logger.error("\(error)")
+      failed(error)
       return exitStatus(after: error)
     }
   }

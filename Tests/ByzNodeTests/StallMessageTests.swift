@@ -5,8 +5,7 @@ import Testing
 @testable import ByzNode
 @testable import ByzTransport
 
-@Suite struct PeerWatchTests {
-  private let start = ContinuousClock.now
+@Suite struct StallMessageTests {
   private let topology: Topology
 
   init() throws {
@@ -23,29 +22,13 @@ import Testing
     self.topology = topology
   }
 
-  /// A node checks every five seconds at most, and only after new steps.
-  @Test func silenceIsMeasuredInTimeAndSteps() {
-    var watch = PeerWatch()
-    let checks = (0..<10).map { watch.silence(at: $0, now: start + .seconds($0)) }
-    #expect(checks == [nil, nil, .seconds(10), nil, nil, nil, nil, .seconds(10), nil, nil])
-    #expect(watch.silence(at: 9, now: start + .seconds(60)) == nil)
-    // Steps of a minute: a peer may be silent for two.
-    #expect(watch.silence(at: 10, now: start + .seconds(69)) == .seconds(61))
-    #expect(watch.silence(at: 11, now: start + .seconds(129)) == .seconds(120))
-  }
-
   @Test func aMissingHostIsNamedWithWhatTheRunCanStillLose() {
-    var watch = PeerWatch()
-    #expect(watch.changes(silent: [], in: topology).isEmpty)
     #expect(
-      watch.changes(silent: [.server(1), .worker(1)], in: topology) == [
-        "no messages from beta (server-1, worker-1); the run can lose 0 more servers and 1 more worker"
-      ])
-    #expect(watch.changes(silent: [.server(1), .worker(1)], in: topology).isEmpty)
+      topology.silenceMessage(about: [.server(1), .worker(1)], among: [.server(1), .worker(1)])
+        == "no messages from beta (server-1, worker-1); the run can lose 0 more servers and 1 more worker")
     #expect(
-      watch.changes(silent: [.worker(1), .worker(6)], in: topology) == [
-        "no messages from worker-6; the run can lose 0 more workers", "messages again from beta (server-1)",
-      ])
+      topology.silenceMessage(about: [.worker(6)], among: [.worker(1), .worker(6)])
+        == "no messages from worker-6; the run can lose 0 more workers")
   }
 
   @Test func theNetworkIsNotBlamedWhileProgramsLoad() {

@@ -1,0 +1,164 @@
+import ByzProtocol
+import ByzSystem
+
+/// What the records of one node say, by its own clock: its states, and which peers it has not heard.
+///
+/// Each list has its own bound, so that a peer that keeps falling silent cannot push other things out.
+package struct NodeAccount: Sendable {
+  let node: NodeID
+  /// In the order of time and without gaps. The last one is open.
+  private(set) var periods: [Period] = []
+  private(set) var writeFailures: [Period] = []
+  /// By peer: the times in which this node has heard nothing from it.
+  private(set) var silences: [NodeID: [Period]] = [:]
+  package var heartbeat: Heartbeat?
+  /// Of the last heartbeats of its earlier processes, the first with the highest step.
+  private(set) var furthestHeartbeat: Heartbeat?
+  /// When it has completed some of its steps, in ascending order.
+  package var steps: [(step: Int, time: Double)] = []
+  private(set) var lastEventTime = 0.0
+  private var processStart = 0.0
+  /// Whether the user has announced the next end of its process.
+  private var isEndInjected = false
+
+  private static let maxPeriods = 200
+  private static let maxSilencesOfPeer = 20
+  /// A node may write one more heartbeat while the signal for a pause is on its way.
+  private static let signalSeconds = 1.0
+
+  package init(of node: NodeID) { self.node = node }
+
+  /// The time of its last record.
+  var lastTime: Double { max(lastEventTime, heartbeat?.time ?? 0) }
+
+  /// Nil unless the last heartbeat is from the last process.
+  var currentHeartbeat: Heartbeat? { heartbeat.flatMap { $0.time >= processStart ? $0 : nil } }
+
+  /// Whether the user has ended the node on purpose.
+  package var isDownOnPurpose: Bool { periods.last.map { $0.state == .down && $0.isInjected } ?? false }
+
+  private var state: NodeState? { periods.last?.state }
+
+  /// - Parameter quorums: the nodes of the run. Any others that `event` names are ignored.
+  package mutating func note(_ event: StatusEvent, in quorums: Quorums) {
+    let time = event.time
+    let peers = Set(event.peers ?? []).filter { $0 != node && quorums.contains($0) }.sorted()
+    switch event.event {
+    case .started: noteStart(event)
+    case .training: if state != .training { enter(.training, at: time) }
+    case .computing: enter(.computing, at: time) { $0.isIncident = event.isLate == true }
+    case .waiting: update(.waiting, at: time) { $0.peers = Set($0.peers + peers).sorted() }
+    case .programFailed: update(.restarting, at: time) { $0.error = event.error }
+    case .silence:
+      for peer in peers where silences[peer]?.last?.isOpen != true {
+        let earlier = silences[peer, default: []].suffix(Self.maxSilencesOfPeer - 1)
+        silences[peer] = earlier + [Period(of: peer, .unreachable, from: max(time, earlier.last?.end ?? time))]
+      }
+    case .contact: for peer in peers { silences[peer]?.closeLast(at: time) }
+    case .writeFailed where writeFailures.last?.isOpen != true:
+      var failure = Period(of: node, .unableToWrite, from: time)
+      failure.isIncident = true
+      failure.error = event.error
+      writeFailures = writeFailures.suffix(Self.maxPeriods - 1) + [failure]
+    case .writeFailed: break
+    case .writeSucceeded: writeFailures.closeLast(at: time)
+    case .ended: noteEnd(event)
+    case .exited: if let exit = event.nodeExit { note(exit, at: time) }
+    case .paused: update(.paused, at: time) { $0.isInjected = $0.isInjected || event.isInjected == true }
+    case .continued: endPause(at: time)
+    case .kill, .restart: isEndInjected = state?.hasEnded != true
+    }
+    lastEventTime = max(lastEventTime, time)
+  }
+
+  private mutating func noteStart(_ event: StatusEvent) {
+    noteDisappearance(at: max(lastEventTime, event.previousHeartbeat?.time ?? 0))
+    if let previous = event.previousHeartbeat, previous.step > furthestHeartbeat?.step ?? 0 {
+      furthestHeartbeat = previous
+    }
+    processStart = event.time
+    if state != .restarting { enter(.starting, at: event.time) }
+    // The new process says so if these last.
+    writeFailures.closeLast(at: event.time)
+    endSilences(at: lastEventTime)
+  }
+
+  private mutating func endSilences(at time: Double) {
+    for peer in silences.keys { silences[peer]?.closeLast(at: time) }
+  }
+
+  private mutating func noteEnd(_ event: StatusEvent) {
+    switch event.outcome {
+    case .completed, .left: enter(.finished, at: event.time)
+    case .interrupted, .stopped: enter(.stopped, at: event.time)
+    case .failed, .diverged, nil: update(.down, at: event.time) { $0.error = $0.error ?? event.error }
+    }
+  }
+
+  private mutating func note(_ exit: NodeExit, at time: Double) {
+    let isInjected = exchange(&isEndInjected, with: false)
+    switch exit {
+    case .ended(.exited(ExitStatus.completed)):
+      if state != .finished { enter(.finished, at: time) }
+    case .ended(.exited) where state == .stopped, .restarted, .late, .unknown:
+      break
+    case .ended(let reason), .returning(let reason):
+      update(.down, at: time) {
+        $0.state = exit.isReturning ? .restarting : .down
+        $0.exit = reason.description
+        $0.isInjected = isInjected
+      }
+    case .stopped:
+      if state?.hasEnded != true { enter(.stopped, at: time) }
+    case .unseen:
+      isEndInjected = isInjected
+      noteDisappearance(at: time)
+    }
+  }
+
+  /// Notes that its process is gone, unless that is known.
+  private mutating func noteDisappearance(at time: Double) {
+    let isInjected = exchange(&isEndInjected, with: false)
+    guard let last = periods.last, !last.state.hasEnded, last.exit == nil else { return }
+    enter(.down, at: time) { $0.isInjected = isInjected }
+  }
+
+  private mutating func endPause(at time: Double) {
+    guard state == .paused else { return }
+    enter(periods.dropLast().last?.state == .starting ? .starting : .training, at: time)
+  }
+
+  private mutating func enter(_ state: NodeState, at time: Double, _ change: (inout Period) -> Void = { _ in }) {
+    periods.closeLast(at: time)
+    // A node that is down cannot say when it would hear a peer again.
+    if state == .down { endSilences(at: time) }
+    var period = Period(of: node, state, from: periods.last?.end ?? time)
+    period.isIncident = [.paused, .restarting, .down].contains(state)
+    change(&period)
+    if periods.count == Self.maxPeriods { periods.removeFirst() }
+    periods.append(period)
+  }
+
+  /// Changes the last period if it has this `state`, and otherwise begins one.
+  private mutating func update(_ state: NodeState, at time: Double, _ change: (inout Period) -> Void) {
+    if self.state == state { change(&periods[periods.count - 1]) } else { enter(state, at: time, change) }
+  }
+
+  /// Adds what no event says, since no process was there to write it.
+  mutating func complete(with sight: Sight) {
+    if let heartbeat, let last = periods.last, heartbeat.time > last.start + Self.signalSeconds {
+      endPause(at: heartbeat.time)
+    }
+    guard state?.hasEnded != true else { return }
+    if sight.gone.contains(node) {
+      let isInjected = isEndInjected
+      enter(.down, at: lastTime) { $0.isInjected = isInjected }
+    } else if sight.outOfSight.contains(node) || sight.isRunOver {
+      enter(.unknown, at: lastTime) { $0.isIncident = !sight.isRunOver }
+    }
+  }
+}
+
+extension [Period] {
+  fileprivate mutating func closeLast(at time: Double) { if !isEmpty { self[count - 1].close(at: time) } }
+}

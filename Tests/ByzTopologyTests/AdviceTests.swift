@@ -1,0 +1,40 @@
+import ByzReport
+import Testing
+
+@testable import ByzTopology
+
+/// What `init` and `check` tell users who plan a federation.
+@Suite struct AdviceTests {
+  private func report(hosts: Int, servers: Int? = nil) throws -> TopologyReport {
+    let template = TopologyTemplate(hosts: (0..<hosts).map { "h\($0)" }, servers: servers, workers: hosts)
+    return try TopologyReport(
+      TopologyDraft(yaml: template.yaml(file: "t.yaml"), file: "t.yaml").topology, file: "t.yaml")
+  }
+
+  @Test(arguments: 2...12) func theChosenServersTolerateWhatTheHostsPermit(hosts: Int) throws {
+    let ofFew = [2: "no host may crash or lie", 3: "any one host may crash, and no host may lie"]
+    #expect(try report(hosts: hosts).toleranceOfHosts == ofFew[hosts] ?? "any one host may crash or lie")
+    #expect(try report(hosts: hosts).serverHint == nil)
+  }
+
+  @Test(arguments: [4, 5]) func fourSitesAreAdvisedEightServers(servers: Int) throws {
+    #expect(try report(hosts: 4, servers: servers).overview.contains("hint: with 8 servers"))
+  }
+
+  private static let hundred =
+    "{model: {analytic: quadratic}, servers: {count: 1}, workers: {count: 100, byzantine: 2}}"
+
+  @Test(arguments: [
+    ("training.clients_per_round=10", "no client sampling"), ("workers={count: 1000, byzantine: 100}", "median"),
+    ("faults.worker-0=pause", "mean 'hang'"), ("faults.worker-0=kill", "mean 'crash'"),
+    ("faults.worker-0=gaussian", "mean 'random'"), ("faults.worker-0=badnets", "mean 'backdoor'"),
+  ])
+  func aRefusalNamesTheAlternative(field: String, advice: String) {
+    #expect(Examples.problems(Self.hundred, set: [field]).joined().contains(advice))
+  }
+
+  @Test func aSmallQuorumIsNoSample() throws {
+    let warnings = try Examples.read(Self.hundred, set: ["quorum.workers=10"]).warnings
+    #expect(warnings.contains { $0.contains("is not client sampling") })
+  }
+}
