@@ -80,22 +80,21 @@ import Testing
     (
       "", .worker(0), [:],
       """
-      there is no fault '' (join several faults with ' + ', including the spaces); faults for workers: \(names(.worker))
+      there is no fault '' (join several faults with ' + ', including the spaces); byzsgd faults lists the faults
       """
     ),
     (
       "zero+slow", .worker(0), [:],
-      "there is no fault 'zero+slow' (join several faults with ' + ', including the spaces); faults for workers: "
-        + names(.worker)
+      "there is no fault 'zero+slow' (join several faults with ' + ', including the spaces); byzsgd faults lists the faults"
     ),
     ("zero", .worker(0), ["from": 20, "until": 20], "'until' of 'zero' must be above 'from', which is 20"),
     ("zero", .worker(0), ["until": 0], "'until' of 'zero' must be above 'from', which is 0"),
     ("hang", .worker(0), ["step": 5, "end": 5], "'end' of 'hang' must be above 'step', which is 5"),
-    ("anti-cge", .server(2), [:], "'anti-cge' is not for servers; faults for servers: \(names(.server))"),
-    ("two-faced", .worker(2), [:], "'two-faced' is not for workers; faults for workers: \(names(.worker))"),
-    ("drift", .worker(2), [:], "'drift' is not for workers; faults for workers: \(names(.worker))"),
-    ("before-gather", .worker(2), [:], "'before-gather' is not for workers; faults for workers: \(names(.worker))"),
-    ("unfair", .worker(2), [:], "'unfair' is not for workers; faults for workers: \(names(.worker))"),
+    ("anti-cge", .server(2), [:], "'anti-cge' is not for servers; byzsgd faults lists the faults"),
+    ("two-faced", .worker(2), [:], "'two-faced' is not for workers; byzsgd faults lists the faults"),
+    ("drift", .worker(2), [:], "'drift' is not for workers; byzsgd faults lists the faults"),
+    ("before-gather", .worker(2), [:], "'before-gather' is not for workers; byzsgd faults lists the faults"),
+    ("unfair", .worker(2), [:], "'unfair' is not for workers; byzsgd faults lists the faults"),
     ("drift", .server(0), ["share": 1.5], "'share' of 'drift' must be from 0 to 1, not 1.5"),
     ("dawdle", .worker(0), ["ms": 5], "'dawdle' has no parameter 'ms'; it has share, victims, from, until"),
     ("unfair", .server(0), ["share": 1], "'unfair' has no parameter 'share'; it has scale, from, until"),

@@ -42,15 +42,6 @@ enum Examples {
     workers: {count: 3}
     """
 
-  /// The faults of servers, as messages list them.
-  static let faultsOfServers =
-    "reversed, sign-flip, random, zero, nan, infinite, huge-norm, bias, partial-drop, stale, frozen, late-gather, "
-    + "equivocation, split, two-faced, false-accusation, forged-signatures, buried-equivocation, false-checkpoint, "
-    + "false-arrivals, arbitrary, false-votes, shut-out, withheld-models, early-votes, straggle, "
-    + "complain, replay, rollback, divide, drift, before-gather, "
-    + "unfair, little-is-enough, split-view, split-growth, wedge, python, silent, intermittent, partial, slow, "
-    + "dawdle, drop, duplicate, reorder, corrupt, flood, greedy, partition, crash, hang, restart"
-
   /// The smallest topology without data.
   static let analytic = """
     model: {analytic: quadratic}

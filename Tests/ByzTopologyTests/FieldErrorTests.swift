@@ -56,7 +56,7 @@ struct Mistake: CustomTestStringConvertible {
       model: must be a mapping with the keys architecture, analytic, dimension, noise, examples, python, flower, \
       server, client, run_config, node_config, roles, \
       loss, optimizer, loop, tensors, statistics, process, processes, arguments, \
-      last_arguments, columns, classes, not 'mlp'
+      last_arguments, columns, classes, step_limit_ms, not 'mlp'
       """
     ),
     Mistake(
@@ -203,7 +203,7 @@ struct Mistake: CustomTestStringConvertible {
       "faults.server-4: there is no fault 'revresed'; did you mean 'reversed'?"),
     Mistake(
       20, "  server-4: anti-cge",
-      "faults.server-4: 'anti-cge' is not for servers; faults for servers: " + Examples.faultsOfServers),
+      "faults.server-4: 'anti-cge' is not for servers; byzsgd faults lists the faults"),
     Mistake(20, "  server-5: reversed", "faults.server-5: there is no server-5; there are server-0 to server-4"),
     Mistake(
       20, "  sever-4: reversed",
@@ -227,7 +227,7 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(20, "  server-4: [reversed, ~]", "faults.server-4.1: missing; give a fault such as reversed"),
     Mistake(
       20, "  server-4: reversed + slowly",
-      "faults.server-4: there is no fault 'slowly'; faults for servers: " + Examples.faultsOfServers),
+      "faults.server-4: there is no fault 'slowly'; byzsgd faults lists the faults"),
     Mistake(
       20, "  server-4: {reversed: {scale: big}}", "faults.server-4.reversed.scale: must be a finite number, not 'big'"),
     Mistake(

@@ -140,7 +140,7 @@ import Testing
     ),
     (
       "server-3=anti-cge",
-      "faults.server-3: 'anti-cge' is not for servers; faults for servers: \(Examples.faultsOfServers)"
+      "faults.server-3: 'anti-cge' is not for servers; byzsgd faults lists the faults"
     ),
     ("worker-7=none", "faults.worker-7: there is no worker-7; there are worker-0 to worker-6"),
     (

@@ -7,6 +7,7 @@ import TestSupport
 import Testing
 
 @testable import ByzSimulation
+@testable import ByzSimulationTests
 
 /// What `Topology.tolerance(of:)` promises of a site is what happens to drawn runs.
 @Suite struct ToleranceTests {
@@ -56,11 +57,12 @@ import Testing
     let fields = drawFields(seed: seed)
     let promised = try topology(Self.quadratic, fields)
     for site in promised.sites where site.nodes.count < promised.nodes.count {
-      let summary = try run(topology(Self.quadratic, fields, fault: "crash:step=7", of: site.nodes))
+      let crashing = try topology(Self.quadratic, fields, fault: "crash:step=7", of: site.nodes)
+      let summary = try run(crashing)
       let mayCrash = promised.tolerance(of: site.nodes).mayCrash
       #expect((summary.outcome == .completed) == mayCrash, "\(site.name) of \(fields): \(summary.reasons)")
-      // The outcome relies on the promise, but the servers' steps do not.
-      #expect(summary.servers.contains { $0.step == 25 } == mayCrash, "\(site.name) of \(fields)")
+      // That run is ended early according to the promise. The bare machines know nothing of it.
+      #expect(watch(crashing).0.steps.values.contains(25) == mayCrash, "\(site.name) of \(fields)")
     }
   }
 

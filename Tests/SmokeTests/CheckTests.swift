@@ -16,8 +16,8 @@ import Testing
   }
 
   @Test(arguments: [
-    (["training.aggregation={rule: average, before: [{clip: 1e30}]}"], "2 of 7 are declared, but nothing is proven"),
-    (["faults=null", "servers={count: 1}"], "2 of 7, but silent ones can stall the run"),
+    (["training.aggregation={rule: average, before: [{clip: 1e30}]}"], "0 of 7 may lie, since nothing is proven"),
+    (["faults=null", "servers={count: 1}"], "2 of 7 may lie; 0 may crash"),
     (["model={python: digits.py}", "data=null"], "these nodes have one: server-4"),
   ]) func theOverviewHasItsCaveats(assignments: [String], caveat: String) throws {
     let result = try Running(["check", mnist] + assignments.flatMap { ["--set", $0] }).wait()

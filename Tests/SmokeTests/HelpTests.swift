@@ -24,7 +24,7 @@ import Testing
   @Test func commandsAreGroupedByTask() throws {
     let groups = [
       "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
-      "TRAINING SUBCOMMANDS:": ["launch", "resume", "follow"],
+      "TRAINING SUBCOMMANDS:": ["launch", "status", "inject", "resume", "follow"],
       "RESULT SUBCOMMANDS:": ["report", "verdict", "evaluate", "export", "verify"],
       "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "pack", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],

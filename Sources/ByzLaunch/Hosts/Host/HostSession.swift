@@ -107,7 +107,7 @@ extension HostSession {
       lastReceived = .now
     }
     // The system may not report a broken connection.
-    if !holdsNodes && MonotonicTime.now.milliseconds - lastReceived.milliseconds > Heartbeat.timeout {
+    if !holdsNodes && MonotonicTime.now.milliseconds - lastReceived.milliseconds > KeepAlive.timeout {
       throw SessionEnd.disconnected
     }
   }
@@ -286,7 +286,7 @@ extension HostSession {
 
   /// Sends `status` if it has changed, or if a heartbeat is due.
   private func report(_ status: HostStatus) throws {
-    guard status != sent || MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds else {
+    guard status != sent || MonotonicTime.now.milliseconds - lastSent.milliseconds >= KeepAlive.milliseconds else {
       return
     }
     try send(.status(status))
@@ -301,7 +301,7 @@ extension HostSession {
     while !rest.isEmpty {
       // A launcher that does not read times out, too. Writing up to PIPE_BUF bytes to a ready pipe does not block.
       var descriptor = pollfd(fd: STDOUT_FILENO, events: Int16(POLLOUT), revents: 0)
-      let isReady = poll(&descriptor, 1, Int32(Heartbeat.timeout))
+      let isReady = poll(&descriptor, 1, Int32(KeepAlive.timeout))
       if isReady < 0 && errno == EINTR || isReady == 0 && holdsNodes { continue }
       guard isReady > 0, rest.prefix(Int(PIPE_BUF)).withUnsafeBytes({ writeAll($0, to: STDOUT_FILENO) }) else {
         throw SessionEnd.disconnected

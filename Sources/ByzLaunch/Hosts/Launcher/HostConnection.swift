@@ -95,7 +95,7 @@ final class HostConnection {
   func apply(_ desired: DesiredHostState) {
     // Small files that are replaced as a whole are sent again: another version may have the same length.
     let lengths = files.lengths.filter { key, _ in
-      ![NodeFile.summary, .list, .exitStatus].contains { key.hasSuffix("/\($0.name)") }
+      ![NodeFile.summary, .list, .heartbeat, .exitStatus].contains { key.hasSuffix("/\($0.name)") }
     }
     send(.apply(desired, nodes: host.nodes.map(\.description), lengths: lengths))
   }
@@ -139,7 +139,7 @@ extension HostConnection {
       isActive = hasAnswered
       end(as: .failed("\(error); the connection was closed"))
     }
-    if MonotonicTime.now.milliseconds - lastSent.milliseconds >= Heartbeat.milliseconds {
+    if MonotonicTime.now.milliseconds - lastSent.milliseconds >= KeepAlive.milliseconds {
       lastSent = .now
       send(.alive)
       if files.checkpointPieceAt != nil { send(.model(step: files.modelStep)) }

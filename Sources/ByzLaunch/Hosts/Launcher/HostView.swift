@@ -53,7 +53,7 @@ struct HostView {
   /// Whether it has answered on the open connection, and has not fallen silent.
   func isTalking(at now: Int) -> Bool {
     guard case .open(_, let activeAt) = link else { return false }
-    return hasAnswered && now - activeAt < Heartbeat.silence
+    return hasAnswered && now - activeAt < KeepAlive.silence
   }
 
   /// Whether the launcher does not see the host, and tries to.

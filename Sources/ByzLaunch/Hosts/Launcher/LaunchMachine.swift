@@ -131,8 +131,8 @@ extension LaunchMachine {
   /// Nil if closing the connection would end the nodes. Otherwise a new connection is the fastest way to a host that
   /// has restarted.
   private func maxSilence(of host: HostView) -> Int? {
-    guard host.isSeen, desired.goal == .running, !host.hasEnded else { return Heartbeat.timeout }
-    return isDetached ? Heartbeat.silence : nil
+    guard host.isSeen, desired.goal == .running, !host.hasEnded else { return KeepAlive.timeout }
+    return isDetached ? KeepAlive.silence : nil
   }
 }
 
@@ -148,23 +148,23 @@ extension LaunchMachine {
   func awaits(_ host: HostView, at now: Int) -> Bool {
     guard concerns(host), host.reachedAt == nil, host.link != .abandoned, !isSuperseded(host), !cannotDeliver(host)
     else { return false }
-    let isExpected = host.hasPassed && isRunning && now < since + Heartbeat.timeout
+    let isExpected = host.hasPassed && isRunning && now < since + KeepAlive.timeout
     return (host.failures < Self.attempts || isExpected || host.isTalking(at: now)) && now < deadline(of: host)
   }
 
   /// No host is waited for after this time: that for a login, for nodes to save, and for the files at 1 Mbit/s.
-  var lastDeadline: Int { since + Heartbeat.timeout + ChildProcess.saveTimeout + work + 10 * transfer }
+  var lastDeadline: Int { since + KeepAlive.timeout + ChildProcess.saveTimeout + work + 10 * transfer }
 
   /// The least time that a host gets after its login.
   private var work: Int {
-    Heartbeat.silence + (desired.goal == .checked || isRunning && hasOrder ? PreflightReport.maxMilliseconds : 0)
+    KeepAlive.silence + (desired.goal == .checked || isRunning && hasOrder ? PreflightReport.maxMilliseconds : 0)
   }
 
   private var hasOrder: Bool { hosts.contains { !$0.hasLaunch } }
 
   private func deadline(of host: HostView) -> Int {
     guard let enoughAt else { return lastDeadline }
-    let start = max(enoughAt, host.answeredAt ?? since + Heartbeat.timeout)
+    let start = max(enoughAt, host.answeredAt ?? since + KeepAlive.timeout)
     return min(lastDeadline, start + max(work, 2 * (enoughAt - since)) + transfer)
   }
 

@@ -59,7 +59,7 @@ enum HostEvent: Codable {
 }
 
 /// Times in milliseconds.
-enum Heartbeat {
+enum KeepAlive {
   /// The interval between heartbeats.
   static let milliseconds = 5_000
   /// After this time without any, a host counts as unreachable.
