@@ -26,7 +26,9 @@ let package = Package(
   ],
   dependencies: [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
+    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+    .package(url: "https://github.com/apple/swift-system", from: "1.8.1"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
   // Each module uses only those above it. Documentation/internals/code.md says what they are for.
@@ -57,61 +59,66 @@ let package = Package(
       linkerSettings: [
         .unsafeFlags(["-static-stdlib", "-L", linking, "-Xlinker", "--version-script=\(linking)/exports.map"])
       ]),
-    .target(name: "ByzSystem", dependencies: ["ByzText", "CProcess", logging]),
-    .target(name: "ByzWeb", dependencies: ["ByzSystem"]),
+    .target(name: "ByzPOSIX", dependencies: [.product(name: "SystemPackage", package: "swift-system")]),
+    .target(name: "ByzSystem", dependencies: ["ByzPOSIX", "ByzText", "CProcess", logging]),
+    .target(name: "ByzWeb", dependencies: ["ByzPOSIX", "ByzSystem"]),
     .target(
       name: "ByzWorkload",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL", "CKernels",
-        "CProcess", "CZlib",
+        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "CDNNL",
+        "CKernels", "CProcess", "CZlib",
       ]),
     .target(
       name: "ByzPython",
       dependencies: [
-        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzText", "ByzWorkload", "CProcess",
+        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzText", "ByzWorkload",
+        "CProcess",
       ], resources: [.copy("../Python")]),
-    .target(name: "ByzKeys", dependencies: ["ByzProtocol", "ByzText", "CSodium"]),
+    .target(name: "ByzKeys", dependencies: ["ByzPOSIX", "ByzProtocol", "ByzText", "CSodium"]),
     .target(
       name: "ByzTopology",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython",
         "ByzSystem", "ByzText", "ByzWorkload", "CSodium", "Yams",
       ]),
-    .target(name: "ByzTransport", dependencies: ["ByzKeys", "ByzNumerics", "ByzProtocol", "CProcess", "CZeroMQ"]),
+    .target(
+      name: "ByzTransport", dependencies: ["ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "CProcess", "CZeroMQ"]),
     .target(
       name: "ByzMetrics",
-      dependencies: ["ByzAggregation", "ByzFields", "ByzNumerics", "ByzProtocol", "ByzSystem", "ByzWorkload", logging]),
+      dependencies: [
+        "ByzAggregation", "ByzFields", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzSystem", "ByzWorkload", logging,
+      ]),
     .target(
       name: "ByzRecord",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol",
-        "ByzPython", "ByzSystem",
-        "ByzText", "ByzTopology", "ByzWorkload", "CZlib", logging,
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzPOSIX",
+        "ByzProtocol", "ByzPython", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "CZlib", logging,
       ], resources: [.embedInCode("../Python/byzsgd/VERSION")]),
     .target(
       name: "ByzReport",
       dependencies: [
-        "ByzAggregation", "ByzMetrics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWeb", "ByzWorkload",
+        "ByzAggregation", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzWeb", "ByzWorkload",
       ]),
     .target(
       name: "ByzNode",
       dependencies: [
-        "ByzAdversary", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzSystem",
-        "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", logging,
+        "ByzAdversary", "ByzKeys", "ByzMetrics", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython", "ByzRecord",
+        "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", logging,
       ]),
     .target(
       name: "ByzLaunch",
       dependencies: [
-        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzProtocol", "ByzPython",
+        "ByzAdversary", "ByzAggregation", "ByzFields", "ByzKeys", "ByzNumerics", "ByzPOSIX", "ByzProtocol", "ByzPython",
         "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload",
-        "CProcess",
+        "CProcess", "Yams",
       ]),
     .target(
       name: "ByzSimulation",
       dependencies: [
         "ByzAdversary", "ByzAggregation", "ByzMetrics", "ByzNode", "ByzNumerics", "ByzProtocol", "ByzPython",
         "ByzRecord", "ByzReport", "ByzSystem", "ByzText", "ByzTopology", "ByzTransport", "ByzWorkload",
+        .product(name: "HeapModule", package: "swift-collections"),
       ]),
     .target(
       name: "ByzSwarm",
@@ -122,8 +129,8 @@ let package = Package(
     .target(
       name: "ByzSweep",
       dependencies: [
-        "ByzAdversary", "ByzFields", "ByzMetrics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport", "ByzSystem",
-        "ByzText", "ByzTopology", "ByzWorkload",
+        "ByzAdversary", "ByzFields", "ByzMetrics", "ByzNumerics", "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport",
+        "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload",
       ]),
     .target(
       name: "ByzCommandLine",
@@ -134,14 +141,14 @@ let package = Package(
     .executableTarget(
       name: "byzsgd",
       dependencies: [
-        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
-        "ByzPython", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText", "ByzTopology",
-        "ByzWeb", "ByzWorkload", argumentParser, logging,
+        "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX",
+        "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText",
+        "ByzTopology", "ByzWeb", "ByzWorkload", argumentParser, logging,
       ]),
     .executableTarget(
       name: "byzsgd-bench",
       dependencies: [
-        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzProtocol",
+        "ByzAggregation", "ByzCommandLine", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX", "ByzProtocol",
         "ByzPython", "ByzRecord", "ByzSwarm", "ByzSystem", "ByzText", "ByzTopology", "ByzWorkload", "CZeroMQ",
         argumentParser,
       ]),

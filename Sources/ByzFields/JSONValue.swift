@@ -18,6 +18,11 @@ package indirect enum JSONValue: Sendable, Equatable {
     }
   }
 
+  /// An object with these members, in the order of their names.
+  package init(_ members: [String: JSONValue]) {
+    self = .object(members.sorted { $0.key < $1.key }.map(Member.init))
+  }
+
   package var members: [Member] { if case .object(let members) = self { members } else { [] } }
 
   package subscript(name: String) -> JSONValue? { members.first { $0.name == name }?.value }
@@ -28,7 +33,7 @@ package indirect enum JSONValue: Sendable, Equatable {
   }
 }
 
-extension JSONValue: ExpressibleByStringLiteral, ExpressibleByIntegerLiteral, ExpressibleByBooleanLiteral {
+extension JSONValue: ExpressibleByStringInterpolation, ExpressibleByIntegerLiteral, ExpressibleByBooleanLiteral {
   package init(stringLiteral text: String) { self = .text(text) }
   package init(integerLiteral number: Int) { self = .integer(number) }
   package init(booleanLiteral value: Bool) { self = .bool(value) }

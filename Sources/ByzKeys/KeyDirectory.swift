@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Glibc
 
 /// A directory of nodes' secret keys: `server-0.secret` and so on, each readable only by its owner.
@@ -15,7 +16,7 @@ public struct KeyDirectory: Sendable {
   /// Whether the file for the secret key of the node `name` exists, even if invalid.
   public func holdsSecretKey(of name: String) -> Bool {
     var status = stat()
-    return lstat(file(of: name), &status) == 0 || errno != ENOENT && errno != ENOTDIR
+    return lstat(file(of: name), &status) == 0 || ![.noSuchFileOrDirectory, .notDirectory].contains(Errno.last)
   }
 
   private static let largestSize = 4096
@@ -52,27 +53,24 @@ public struct KeyDirectory: Sendable {
 
   private func lines(of name: String) throws(KeyFailure) -> [String] {
     let path = file(of: name)
-    let descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      let hint = errno == ENOENT ? "; run byzsgd keys --node \(name), and send its public key to the others" : ""
-      throw KeyFailure(description: "cannot read the secret key \(path): \(String(cString: strerror(errno)))\(hint)")
+    let descriptor: OwnedDescriptor
+    do { descriptor = try OwnedDescriptor(path, options: .nonBlocking) } catch {
+      let hint = "; run byzsgd keys --node \(name), and send its public key to the others"
+      throw KeyFailure(
+        description: "cannot read the secret key \(path): \(error)\(error == .noSuchFileOrDirectory ? hint : "")")
     }
-    defer { close(descriptor) }
-    var status = stat()
-    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+    guard let status = descriptor.regularFile?.rawValue else {
       throw KeyFailure(description: "the secret key \(path) is not a file")
     }
     // A Secret of Kubernetes is mounted read-only, belongs to root, and reaches the pod's user through its group.
     var system = statvfs()
     let isMounted =
-      status.st_uid != geteuid() && fstatvfs(descriptor, &system) == 0 && system.f_flag & UInt(ST_RDONLY) != 0
+      status.st_uid != geteuid() && fstatvfs(descriptor.rawValue, &system) == 0 && system.f_flag & UInt(ST_RDONLY) != 0
     guard status.st_mode & (isMounted ? 0o007 : 0o077) == 0 else {
       throw KeyFailure(
         description: "other users can read the secret key \(path): run chmod 600, or better, make a new key")
     }
-    var bytes = [UInt8](repeating: 0, count: Self.largestSize)
-    let count = read(descriptor, &bytes, bytes.count)
-    let text = String(decoding: bytes.prefix(max(count, 0)), as: UTF8.self)
+    let text = String(decoding: (try? descriptor.read(upTo: Self.largestSize)) ?? [], as: UTF8.self)
     return text.split(whereSeparator: \.isNewline).map(String.init)
   }
 
@@ -86,7 +84,7 @@ public struct KeyDirectory: Sendable {
   }
 
   package func write(_ key: SecretKey, of name: String) throws(KeyFailure) {
-    guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw failure(making: path) }
+    guard mkdir(path, 0o700) == 0 || Errno.last == .fileExists else { throw failure(making: path) }
     let file = file(of: name)
     var status = stat()
     guard lstat(file, &status) != 0 else {
@@ -97,19 +95,13 @@ public struct KeyDirectory: Sendable {
   }
 
   private func write(_ contents: String, toNewFile file: String) throws(KeyFailure) {
-    let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw failure(making: file) }
-    defer { close(descriptor) }
-    let text = Array(contents.utf8)
-    guard Glibc.write(descriptor, text, text.count) == text.count, fsync(descriptor) == 0 else {
-      let failure = failure(making: file)
-      unlink(file)
-      throw failure
+    do { try OwnedDescriptor.create(file, permissions: 0o600) { try $0.write(contentsOf: contents.utf8) } } catch {
+      throw failure(making: file, error)
     }
   }
 
-  private func failure(making path: String) -> KeyFailure {
-    KeyFailure(description: "cannot create \(path): \(String(cString: strerror(errno)))")
+  private func failure(making path: String, _ error: any Error = Errno.last) -> KeyFailure {
+    KeyFailure(description: "cannot create \(path): \(error)")
   }
 }
 

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import Foundation
 
@@ -10,29 +11,22 @@ public func editFile(at path: String, from previous: String, to text: String) th
   guard FileManager.default.contents(atPath: path)?.elementsEqual(previous.utf8) == true else {
     throw Failure(description: "\(path) was changed by another program; run the command again")
   }
-  func failure() -> Failure {
-    Failure(description: "cannot write \(path): \(String(cString: strerror(errno)))")
-  }
-  guard let real = realpath(path, nil) else { throw failure() }
-  defer { free(real) }
-  var status = stat()
-  guard stat(real, &status) == 0 else { throw failure() }
-  guard status.st_mode & S_IFMT == S_IFREG else {
-    throw Failure(description: "cannot write \(path): it is not a file")
-  }
-  var temporary = Array("\(String(cString: real)).XXXXXX".utf8CString)
-  let descriptor = mkstemp(&temporary)
-  guard descriptor >= 0 else { throw failure() }
-  defer { close(descriptor) }
-  // Only root may change the owner.
-  if fchown(descriptor, status.st_uid, status.st_gid) != 0 { _ = fchown(descriptor, uid_t.max, status.st_gid) }
-  var bytes = text
-  let isWritten =
-    bytes.withUTF8 { writeAll(UnsafeRawBufferPointer($0), to: descriptor) }
-    && fchmod(descriptor, status.st_mode & 0o7777) == 0 && fsync(descriptor) == 0
-  guard isWritten, rename(temporary, real) == 0 else {
-    let error = failure()
+  let real = realPath(path)
+  let temporary = "\(real).\(UUID().uuidString.prefix(6))"
+  do {
+    guard case let status = try FilePath(real).stat(), status.type == .regular else {
+      throw ReadFailure("it is not a file")
+    }
+    try OwnedDescriptor.create(temporary, permissions: 0o600) { file in
+      // Only root may change the owner.
+      _ = fchown(file.rawValue, uid_t.max, status.groupID.rawValue)
+      _ = fchown(file.rawValue, status.userID.rawValue, gid_t.max)
+      try file.write(contentsOf: text.utf8)
+      try Errno.check(fchmod(file.rawValue, status.permissions.rawValue))
+    }
+    try Errno.check(rename(temporary, real))
+  } catch {
     unlink(temporary)
-    throw error
+    throw Failure(description: "cannot write \(path): \(error)")
   }
 }

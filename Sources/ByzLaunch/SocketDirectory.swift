@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -20,7 +21,7 @@ package final class SocketDirectory {
 
     init?(lockedAt path: String) {
       guard let directory = PrivateDirectory(path),
-        flock(directory.descriptor, LOCK_EX) == 0 || (try? directory.claims.take()) == true
+        flock(directory.descriptor.rawValue, LOCK_EX) == 0 || (try? directory.claims.take()) == true
       else { return nil }
       self.path = path
       self.directory = directory
@@ -36,7 +37,7 @@ package final class SocketDirectory {
     for parent in Self.parents { Self.removeOrphans(in: parent) }
     guard let sockets = Self.makeLockedDirectory(in: "/tmp") ?? Self.makeLockedDirectory(in: "/dev/shm") else {
       throw Failure(
-        description: "cannot make a directory for sockets in /tmp or /dev/shm: \(String(cString: strerror(errno)))")
+        description: "cannot make a directory for sockets in /tmp or /dev/shm: \(Errno.last)")
     }
     self.sockets = sockets
     let vectors = Transport.memoryDirectory(ofSocketsIn: sockets.path)
@@ -69,7 +70,7 @@ package final class SocketDirectory {
       guard let directory = PrivateDirectory(path) else { continue }
       // An empty directory may belong to a launcher that has not locked it yet.
       let isOrphan =
-        flock(directory.descriptor, LOCK_EX | LOCK_NB) == 0
+        flock(directory.descriptor.rawValue, LOCK_EX | LOCK_NB) == 0
         ? !UntrustedDirectory.names(in: directory.descriptor).isEmpty && directory.claims.holder == nil
         : directory.claims.isAbandoned
       if isOrphan { remove(directory, at: path) }
@@ -81,7 +82,7 @@ package final class SocketDirectory {
     directory.removeEntries(S_IFSOCK)
     if let vectors = PrivateDirectory(Transport.vectorDirectory, in: directory) {
       vectors.removeEntries(S_IFREG)
-      unlinkat(directory.descriptor, Transport.vectorDirectory, AT_REMOVEDIR)
+      unlinkat(directory.descriptor.rawValue, Transport.vectorDirectory, AT_REMOVEDIR)
     }
     directory.claims.remove()
     rmdir(path)
@@ -90,15 +91,16 @@ package final class SocketDirectory {
 
 extension PrivateDirectory {
   /// The lock on a file system without locks. Its path cannot be redirected by a link.
-  fileprivate var claims: LockClaims { LockClaims(path: "/proc/self/fd/\(descriptor)/lock") }
+  fileprivate var claims: LockClaims { LockClaims(path: "/proc/self/fd/\(descriptor.rawValue)/lock") }
 
   fileprivate func removeEntries(_ type: mode_t) {
     for name in UntrustedDirectory.names(in: descriptor) {
       var status = stat()
-      guard fstatat(descriptor, name, &status, AT_SYMLINK_NOFOLLOW) == 0, status.st_mode & S_IFMT == type else {
+      guard fstatat(descriptor.rawValue, name, &status, AT_SYMLINK_NOFOLLOW) == 0, status.st_mode & S_IFMT == type
+      else {
         continue
       }
-      unlinkat(descriptor, name, 0)
+      unlinkat(descriptor.rawValue, name, 0)
     }
   }
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import Foundation
 import Logging
@@ -48,7 +49,7 @@ package final class MetricsLog {
     self.clock = clock
     self.logger = logger
     // Before the file is read, since this throws for a pipe or a device.
-    file = LineFile(try FileHandle.appending(to: path))
+    file = LineFile(try OwnedDescriptor.appending(to: path))
     size = (try? UntrustedFile(path).size) ?? 0
     // An untrusted file may have any size.
     var previous = MetricsFollower(TailReader(path: path, last: 1 << 30))
@@ -73,7 +74,8 @@ package final class MetricsLog {
     if case .limit(let limit) = bound, length > limit - size {
       return drop("it has reached its limit of \(limit) bytes")
     }
-    let reason = file.append(text) ? nil : String(cString: strerror(errno))
+    var reason: String?
+    do { try file.append(text) } catch { reason = "\(error)" }
     failure.withLock { $0 = reason }
     if let reason { return drop(reason) }
     size += length

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import Foundation
@@ -26,6 +27,7 @@ public final class RestartRecord {
   /// The node has signed nothing from this position on: line 4.
   private var signed = SigningPosition()
   /// Never closed, since that would release the lock.
+  /// Never closed, since that would release the lock on the file.
   private let descriptor: Int32
   /// The node's incarnation: random bits that identify its part in this run.
   public let incarnation: Statement.Hash
@@ -47,7 +49,7 @@ public final class RestartRecord {
   ) throws {
     path = "\(directory)/\(run)"
     bootID = uptime?.trimmingCharacters(in: .whitespacesAndNewlines)
-    guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw Self.failure(at: directory) }
+    guard mkdir(directory, 0o700) == 0 || Errno.last == .fileExists else { throw Self.failure(at: directory) }
     let lock = FileLock(path: path, isAlwaysClaimed: true)
     // A killed process holds the lock until the kernel has removed it.
     guard try !locks || lock.take(timeout: .seconds(2)) else {
@@ -99,10 +101,8 @@ public final class RestartRecord {
 
   /// Whether the record of a run shows that its node may have signed a vector. The parameters are those of `init`.
   package static func mayHaveSigned(in directory: String, run: String) -> Bool {
-    let descriptor = open("\(directory)/\(run)", O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
-    guard descriptor >= 0 else { return false }
-    defer { close(descriptor) }
-    let line = lines(of: descriptor)[2]
+    guard let file = try? OwnedDescriptor("\(directory)/\(run)", options: .noFollow) else { return false }
+    let line = lines(of: file.rawValue)[2]
     return !line.isEmpty && pair(in: line, of: reserving).map(SigningPosition.init) != SigningPosition()
   }
 
@@ -233,6 +233,6 @@ extension RestartRecord {
   }
 
   private static func failure(at path: String) -> WriteFailure {
-    WriteFailure(path: path, reason: String(cString: strerror(errno)))
+    WriteFailure(path: path, Errno.last)
   }
 }

@@ -137,7 +137,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       } ?? []
     let vectors = first + further.flatMap(\.rows)
     let size = (vectors.count + 1) * length
-    if (memory?.count ?? 0) < size { memory = SlotFile(process.memory, count: size) }
+    if (memory?.count ?? 0) < size { memory = SlotFile(process.memory.rawValue, count: size) }
     // This is the only vector in the file, so it starts at offset 0.
     let shared = memory?.makeVector { elements in
       for (index, vector) in vectors.enumerated() {

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import ByzText
 import CProcess
@@ -6,9 +7,9 @@ import Foundation
 /// A Python process that runs a program. It ends when this object or this process ends.
 final class PythonProcess {
   /// The memory file that both processes map.
-  let memory: Int32
+  let memory: OwnedDescriptor
   private let program: String
-  private let socket: Int32
+  private let socket: OwnedDescriptor
   private let process: ChildProcess
   let isSandboxed: Bool
   private var received = Data()
@@ -79,15 +80,13 @@ final class PythonProcess {
   /// - Parameter name: the program's name in errors, if that is not its path.
   private init(_ path: String, _ options: ProgramOptions = ProgramOptions(), called name: String? = nil) throws {
     program = name ?? path
-    var ends: [Int32] = [0, 0]
-    let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
-    memory = byz_open_memory()
-    guard memory >= 0, socketpair(AF_UNIX, kind, 0, &ends) == 0 else {
-      throw PythonError(
-        program: path, problem: "cannot create its socket and memory: \(String(cString: strerror(errno)))")
+    let input: OwnedDescriptor
+    do {
+      memory = try OwnedDescriptor(result: byz_open_memory())
+      (socket, input) = try OwnedDescriptor.socketPair()
+    } catch {
+      throw PythonError(program: path, problem: "cannot create its socket and memory: \(error)")
     }
-    defer { close(ends[1]) }
-    socket = ends[0]
     let sandbox = Confinement.current?.sandbox
     isSandboxed = sandbox != nil
     var variables = Self.withoutOwnLibraries(sandbox?.environment)
@@ -102,7 +101,8 @@ final class PythonProcess {
     let command = (python ?? [Self.interpreter]) + [try Self.package(), Confinement.location(of: path)]
     process = try ChildProcess(
       "\(Self.interpreter), the Python for \(name.map { _ in "your functions" } ?? path)", command + options.arguments,
-      input: ends[1], output: memory, errorOutput: sandbox?.errorOutput ?? STDERR_FILENO, environment: variables)
+      input: input.rawValue, output: memory.rawValue, errorOutput: sandbox?.errorOutput ?? STDERR_FILENO,
+      environment: variables)
   }
 
   /// bubblewrap reports a signal as a shell does.
@@ -128,11 +128,7 @@ final class PythonProcess {
     return error(exitText)
   }
 
-  deinit {
-    process.kill()
-    close(socket)
-    close(memory)
-  }
+  deinit { process.kill() }
 
   /// The Python interpreter: BYZSGD_PYTHON, or that of an active virtual environment, or the first one in PATH.
   static var interpreter: String {
@@ -175,14 +171,16 @@ final class PythonProcess {
     throws -> Answer
   {
     for path in files {
-      let file = open(path, O_RDWR | O_CLOEXEC)
-      guard file >= 0 else { throw error("cannot open a vector for it: \(ReadFailure(errno))") }
-      defer { close(file) }
-      guard byz_send_with_file(socket, " ", 1, file) == 1 else { throw death() }
+      let file: OwnedDescriptor
+      do { file = try OwnedDescriptor(path, .readWrite) } catch {
+        throw self.error("cannot open a vector for it: \(error)")
+      }
+      guard byz_send_with_file(socket.rawValue, " ", 1, file.rawValue) == 1 else { throw death() }
     }
     let encoder = JSONEncoder()
     encoder.keyEncodingStrategy = .convertToSnakeCase
-    try write(try encoder.encode(request) + Data("\n".utf8))
+    let line = try encoder.encode(request) + Data("\n".utf8)
+    do { try socket.send(ArraySlice(line)) } catch { throw death() }
     return try Self.answer(in: try readLine(within: limit), of: program)
   }
 
@@ -198,16 +196,6 @@ final class PythonProcess {
     throw PythonError(program: program, problem: "invalid answer '\(text)'")
   }
 
-  private func write(_ data: Data) throws {
-    var rest = data[...]
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { send(socket, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
-      if count < 0 && errno == EINTR { continue }
-      guard count > 0 else { throw death() }
-      rest = rest.dropFirst(count)
-    }
-  }
-
   private static let pollMilliseconds = 100
 
   /// Counts polls instead of reading a clock, so that a pause of the node or its host takes only one from `limit`.
@@ -219,7 +207,7 @@ final class PythonProcess {
         return Data(received[..<end])
       }
       // A child of the program, such as one that loads data, keeps the socket open after the program died.
-      var event = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
+      var event = pollfd(fd: socket.rawValue, events: Int16(POLLIN), revents: 0)
       if case let ready = poll(&event, 1, Int32(Self.pollMilliseconds)), ready < 1, isRunning {
         if ready == 0, !process.isPaused { waitedMilliseconds += Self.pollMilliseconds }
         guard let limit, waitedMilliseconds > limit else { continue }
@@ -228,9 +216,8 @@ final class PythonProcess {
           program: program, problem: "a step took longer than step_limit_ms: \(limit)", isOverLimit: true)
       }
       var buffer = [UInt8](repeating: 0, count: 1 << 16)
-      let count = recv(socket, &buffer, buffer.count, Int32(MSG_DONTWAIT))
-      if count < 0 && errno == EINTR { continue }
-      guard count > 0 else { throw death() }
+      let count = try? Errno.check(recv(socket.rawValue, &buffer, buffer.count, Int32(MSG_DONTWAIT)))
+      guard let count, count > 0 else { throw death() }
       received += buffer[..<count]
     }
   }

@@ -193,7 +193,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
     let (process, description) = try PythonProcess.start(source, placed, seed: seed)
     startCount += 1
     ProgramEvent.started.send()
-    let memory = SlotFile(process.memory, count: description.dimension)
+    let memory = SlotFile(process.memory.rawValue, count: description.dimension)
     // New vectors are allocated in this memory, so that they need not be copied. A proposed program must not see those
     // of other nodes.
     if !process.isSandboxed { SlotFile.shared.withLock { $0 = memory } }

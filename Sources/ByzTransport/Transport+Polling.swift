@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import CZeroMQ
 import Glibc
@@ -60,7 +61,7 @@ extension Transport {
     var items = descriptors + (other.map { [$0] } ?? [])
     let timeout = sockets.contains(where: \.isReady) ? 0 : Int32(clamping: max(0, milliseconds))
     guard Glibc.poll(&items, nfds_t(items.count), timeout) >= 0 else {
-      guard errno == EINTR else { throw LinkFailure(cannot: "wait for messages") }
+      guard Errno.last == .interrupted else { throw LinkFailure(cannot: "wait for messages") }
       return
     }
     if items[sockets.count].revents != 0 { waker.drain() }

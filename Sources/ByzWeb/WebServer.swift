@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import Foundation
 import Synchronization
@@ -41,13 +42,14 @@ package final class WebServer: Sendable {
   }
 
   package let port: UInt16
-  private let listener: Int32
+  private let listener: OwnedDescriptor
   private let isLocal: Bool
   private let answer: @Sendable (Request) -> Response
   private let connections = Mutex<[Connection]>([])
 
   private struct Connection {
-    let descriptor: Int32
+    let socket: OwnedDescriptor
+    var descriptor: Int32 { socket.rawValue }
     var hasRequest = false
     var isClosing = false
   }
@@ -65,17 +67,16 @@ package final class WebServer: Sendable {
     let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
     let dualStack = webAddress.host == WebAddress.everywhere ? socket(AF_INET6, kind, 0) : -1
     let listener = dualStack >= 0 ? dualStack : socket(AF_INET, kind, 0)
+    self.listener = OwnedDescriptor(FileDescriptor(rawValue: listener))
     var yes: Int32 = 1
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &yes, socklen_t(MemoryLayout<Int32>.size))
     let port =
       dualStack >= 0 ? Self.listen(onIPv6: listener, port: webAddress.port) : Self.listen(onIPv4: listener, webAddress)
     guard let port else {
-      let reason = String(cString: strerror(errno))
-      close(listener)
+      let reason = Errno.last.description
       throw Failure(
         description: "cannot listen at \(webAddress): \(reason); choose another port", nodeStatus: ExitStatus.temporary)
     }
-    self.listener = listener
     self.port = port
     isLocal = webAddress.isLocal
     self.answer = answer
@@ -84,7 +85,7 @@ package final class WebServer: Sendable {
     thread.start()
   }
 
-  /// Returns the port; nil after an error, which is in `errno`.
+  /// Returns the port; nil after an error, which is in `Errno.last`.
   private static func listen(onIPv4 listener: Int32, _ webAddress: WebAddress) -> UInt16? {
     var address = sockaddr_in()
     address.sin_family = sa_family_t(AF_INET)
@@ -94,7 +95,7 @@ package final class WebServer: Sendable {
     return UInt16(bigEndian: address.sin_port)
   }
 
-  /// Listens at all addresses, also those of IPv4. Returns the port; nil after an error, which is in `errno`.
+  /// Listens at all addresses, also those of IPv4. Returns the port; nil after an error, which is in `Errno.last`.
   private static func listen(onIPv6 listener: Int32, port: UInt16) -> UInt16? {
     var no: Int32 = 0
     setsockopt(listener, Int32(IPPROTO_IPV6), IPV6_V6ONLY, &no, socklen_t(MemoryLayout<Int32>.size))
@@ -118,30 +119,27 @@ package final class WebServer: Sendable {
   ///
   /// - Parameter finishingAnswers: whether to wait up to a second for open connections.
   package func stop(finishingAnswers: Bool = false) {
-    shutdown(listener, Int32(SHUT_RDWR))
+    shutdown(listener.rawValue, Int32(SHUT_RDWR))
     let end = ContinuousClock.now + .seconds(1)
     while finishingAnswers, connections.withLock({ !$0.isEmpty }), ContinuousClock.now < end { usleep(10_000) }
   }
 
   private func acceptAll() {
     while true {
-      let connection = accept(listener, nil, nil)
-      if connection < 0 {
+      let socket: OwnedDescriptor
+      do { socket = try OwnedDescriptor(result: accept(listener.rawValue, nil, nil)) } catch {
         // EINVAL: `stop` was called. All other errors are temporary: an aborted connection, no free descriptor, no
         // memory.
-        if errno == EINVAL { return }
+        if error == .invalidArgument { return }
         usleep(10_000)
         continue
       }
-      _ = fcntl(connection, F_SETFD, FD_CLOEXEC)
-      while !admit(connection) { usleep(1_000) }
+      _ = fcntl(socket.rawValue, F_SETFD, FD_CLOEXEC)
+      let connection = socket.rawValue
+      while !admit(socket) { usleep(1_000) }
       let thread = Thread { [self] in
         serve(connection)
-        connections.withLock { connections in
-          connections.removeAll { $0.descriptor == connection }
-          // Closed last: a new connection could get the same descriptor.
-          close(connection)
-        }
+        connections.withLock { $0.removeAll { $0.descriptor == connection } }
       }
       thread.stackSize = 1 << 20
       thread.start()
@@ -150,10 +148,10 @@ package final class WebServer: Sendable {
 
   /// Registers a connection if there is room. Otherwise shuts down another one, whose thread ends soon, and returns
   /// false.
-  private func admit(_ connection: Int32) -> Bool {
+  private func admit(_ socket: OwnedDescriptor) -> Bool {
     connections.withLock { connections in
       guard connections.count >= Self.maxConnections else {
-        connections.append(Connection(descriptor: connection))
+        connections.append(Connection(socket: socket))
         return true
       }
       if !connections.contains(where: \.isClosing) {

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -31,7 +32,9 @@ package struct Ledger: Sendable, Equatable {
   private var limitPath: String { "\(path)/limit.json" }
   /// True also if that cannot be found out in a ledger that exists. The whole home directory may be
   /// another user's, as under `sudo -E -u`.
-  private var hasLimit: Bool { access(limitPath, F_OK) == 0 || errno != ENOENT && errno != ENOTDIR && exists }
+  private var hasLimit: Bool {
+    access(limitPath, F_OK) == 0 || ![.noSuchFileOrDirectory, .notDirectory].contains(Errno.last) && exists
+  }
   package var exists: Bool { access(path, F_OK) == 0 }
 
   private static var root: String { "\(stateDirectory)/ledgers" }
@@ -94,7 +97,7 @@ package struct Ledger: Sendable, Equatable {
       try FileManager.default.createDirectory(
         atPath: directory, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
     }
-    _ = try FileHandle.appending(to: charges)
+    _ = try OwnedDescriptor.appending(to: charges)
     return [charges, plans]
   }
 

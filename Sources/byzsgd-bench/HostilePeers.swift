@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzPOSIX
 import ByzTopology
 import CZeroMQ
 import Foundation
@@ -49,23 +50,22 @@ final class HostilePeers: Sendable {
   private struct Attack {
     let port: UInt16
     let key: PublicKey
-    private(set) var silent: [Int32] = []
-    private(set) var trickling: [Int32] = []
+    private(set) var silent: [OwnedDescriptor] = []
+    private(set) var trickling: [OwnedDescriptor] = []
     private(set) var handshaking: [UnsafeMutableRawPointer?] = []
 
     mutating func advance(in context: UnsafeMutableRawPointer?) {
       for _ in 0..<silentPerRound { silent.append(connected([])) }
-      silent = closing(silent, downTo: maxSilent)
-      close(connected((0..<300).map { _ in UInt8.random(in: 0...255) }))
-      close(connected(Self.greeting + [6, 0, 0, 0, 0, 0x80, 0, 0, 0] + [UInt8](repeating: 0, count: 100)))
-      for descriptor in trickling { send(descriptor, [0xFF], 1, Int32(MSG_NOSIGNAL | MSG_DONTWAIT)) }
-      trickling = closing(trickling + [connected([0xFF])], downTo: 100)
+      silent = silent.suffix(maxSilent)
+      _ = connected((0..<300).map { _ in UInt8.random(in: 0...255) })
+      _ = connected(Self.greeting + [6, 0, 0, 0, 0, 0x80, 0, 0, 0] + [UInt8](repeating: 0, count: 100))
+      for descriptor in trickling { send(descriptor.rawValue, [0xFF], 1, Int32(MSG_NOSIGNAL | MSG_DONTWAIT)) }
+      trickling = (trickling + [connected([0xFF])]).suffix(100)
       handshaking += [zeroMQPeer(in: context, hasKey: false), zeroMQPeer(in: context, hasKey: true)]
       while handshaking.count > maxHandshaking { zmq_close(handshaking.removeFirst()) }
     }
 
     func end() {
-      for descriptor in silent + trickling { close(descriptor) }
       for socket in handshaking { zmq_close(socket) }
     }
 
@@ -74,16 +74,11 @@ final class HostilePeers: Sendable {
       [0xFF, 0, 0, 0, 0, 0, 0, 0, 1, 0x7F, 3, 0] + Array("CURVE".utf8) + [UInt8](repeating: 0, count: 47)
 
     /// A new connection that has sent `bytes`, or the first of them.
-    private func connected(_ bytes: [UInt8]) -> Int32 {
+    private func connected(_ bytes: [UInt8]) -> OwnedDescriptor {
       let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_NONBLOCK.rawValue), 0)
       withLocalAddress(port: port) { connect(descriptor, $0, $1) }
       if !bytes.isEmpty { send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) }
-      return descriptor
-    }
-
-    private func closing(_ descriptors: [Int32], downTo count: Int) -> [Int32] {
-      for descriptor in descriptors.dropLast(count) { close(descriptor) }
-      return descriptors.suffix(count)
+      return OwnedDescriptor(FileDescriptor(rawValue: descriptor))
     }
 
     private func zeroMQPeer(in context: UnsafeMutableRawPointer?, hasKey: Bool) -> UnsafeMutableRawPointer? {

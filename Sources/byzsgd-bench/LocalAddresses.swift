@@ -1,5 +1,6 @@
 import ByzKeys
 import ByzLaunch
+import ByzPOSIX
 import ByzSystem
 import Foundation
 
@@ -26,13 +27,12 @@ final class LocalAddresses {
   }
 
   private static func freePort() throws -> UInt16 {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-    defer { close(descriptor) }
+    let probe = try OwnedDescriptor(result: socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0))
     let port = withLocalAddress(port: 0) { address, length in
-      bind(descriptor, address, length) == 0 ? getsockname(descriptor, address, &length) : -1
+      bind(probe.rawValue, address, length) == 0 ? getsockname(probe.rawValue, address, &length) : -1
     }
     guard let port else {
-      throw Failure(description: "no port is free on 127.0.0.1: \(String(cString: strerror(errno)))")
+      throw Failure(description: "no port is free on 127.0.0.1: \(Errno.last)")
     }
     return port
   }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzWorkload
@@ -192,7 +193,7 @@ import Testing
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
     follower.update()
     #expect(follower.step == 2)
-    try FileHandle.appending(to: path).write(contentsOf: Data("\"}\n{\"seconds\":1,\"step\":3}\n".utf8))
+    try OwnedDescriptor.appending(to: path).write(contentsOf: Data("\"}\n{\"seconds\":1,\"step\":3}\n".utf8))
     follower.update()
     #expect(follower.step == 3)
   }
@@ -228,7 +229,7 @@ import Testing
     try Data("{\"seconds\":1,\"step\":4}\n{\"seconds\":1,\"step\":".utf8).write(to: URL(filePath: path))
     follower.update()
     #expect(follower.step == 4)
-    try FileHandle.appending(to: path).write(contentsOf: Data("5}\nno JSON\n".utf8))
+    try OwnedDescriptor.appending(to: path).write(contentsOf: Data("5}\nno JSON\n".utf8))
     follower.update()
     #expect(follower.step == 5)
   }

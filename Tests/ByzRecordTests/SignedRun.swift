@@ -1,5 +1,6 @@
 import ByzKeys
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -58,7 +59,7 @@ final class SignedRun {
   }
 
   func append(_ text: String, to path: String) throws {
-    try FileHandle.appending(to: path).write(contentsOf: Data(text.utf8))
+    try OwnedDescriptor.appending(to: path).write(contentsOf: Data(text.utf8))
   }
 
   /// Collects the directories of `sites` into that of `result`.
@@ -66,7 +67,8 @@ final class SignedRun {
     -> (summary: RunSummary, messages: String)
   {
     let path = root["\(result).txt"]
-    let display = Display(isQuiet: true, output: try FileHandle.appending(to: path))
+    let output = try OwnedDescriptor.appending(to: path)
+    let display = Display(isQuiet: true, output: FileHandle(fileDescriptor: output.rawValue))
     let collection = try RunCollection(
       topology, from: sites.map { self[$0].path }, into: self[result], display: display)
     return (try collection.run(), try String(contentsOfFile: path, encoding: .utf8))

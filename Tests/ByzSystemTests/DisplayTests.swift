@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 import Testing
 
@@ -43,19 +44,18 @@ import Testing
 /// A terminal after Ctrl-S, or a pager that has read enough, may block for long.
 @Suite struct BlockedDisplayTests {
   @Test(.timeLimit(.minutes(1))) func blockedOutputDelaysNothing() throws {
-    let pipe = try PrivatePipe()
-    defer { close(pipe.reading) }
-    _ = fcntl(pipe.writing, F_SETFL, O_NONBLOCK)
+    let pipe = try OwnedDescriptor.pipe()
+    _ = fcntl(pipe.writeEnd.rawValue, F_SETFL, O_NONBLOCK)
     let zeros = [UInt8](repeating: 0, count: 4096)
-    while write(pipe.writing, zeros, zeros.count) > 0 {}
-    _ = fcntl(pipe.writing, F_SETFL, 0)
+    while write(pipe.writeEnd.rawValue, zeros, zeros.count) > 0 {}
+    _ = fcntl(pipe.writeEnd.rawValue, F_SETFL, 0)
 
-    let display = Display(isQuiet: false, output: FileHandle(fileDescriptor: pipe.writing, closeOnDealloc: true))
+    let display = Display(isQuiet: false, output: FileHandle(fileDescriptor: pipe.writeEnd.rawValue))
     display.show("news")
     display.show(progress: "1/3", isMilestone: true)
-    #expect(try text(from: pipe.reading, to: "news\n") == "news\n")
+    #expect(try text(from: pipe.readEnd.rawValue, to: "news\n") == "news\n")
     display.show("end")
-    #expect(try text(from: pipe.reading, to: "end\n") == "end\n")
+    #expect(try text(from: pipe.readEnd.rawValue, to: "end\n") == "end\n")
   }
 
   /// Reads until the text ends with `end`, and drops zeros.

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 import TestSupport
 import Testing
@@ -15,11 +16,11 @@ import Testing
   /// The writer keeps its descriptor, as a node's program does. The reader may pause for several trims.
   @Test(arguments: [(1_000, 7), (1_000, 450), (140_000, 9_001)]) func theNewestLinesStay(limit: Int, pause: Int) throws
   {
-    let file = LineFile(try FileHandle.appending(to: path))
+    let file = LineFile(try OwnedDescriptor.appending(to: path))
     var reader = TailReader(path: path)
     var last = ""
     for number in 1...limit / 2 {
-      _ = file.append("line \(number)\n")
+      try file.append("line \(number)\n")
       trimFile(at: path, above: limit, firstLine: "trimmed at \(number)")
       guard number.isMultiple(of: pause) else { continue }
       reader.read { last = String(decoding: $0, as: UTF8.self) }
@@ -33,12 +34,12 @@ import Testing
 
   /// The file has grown beyond the reader's offset again.
   @Test func aReaderStartsAgain() throws {
-    let file = LineFile(try FileHandle.appending(to: path))
+    let file = LineFile(try OwnedDescriptor.appending(to: path))
     var reader = TailReader(path: path)
     var found = [String]()
-    #expect(file.append("one\n"))
+    try file.append("one\n")
     reader.read { _ in }
-    #expect(file.append("two\nthree\nfour\n"))
+    try file.append("two\nthree\nfour\n")
     trimFile(at: path, above: 14, firstLine: "gone")
     reader.read { found.append(String(decoding: $0, as: UTF8.self)) }
     #expect(found == ["gone", "four"])

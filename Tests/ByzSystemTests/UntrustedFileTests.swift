@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 import TestSupport
 import Testing
@@ -58,7 +59,7 @@ import Testing
     for (index, trap) in Self.traps.enumerated() {
       let path = directory["\(index)"]
       try #require(trap(path) == 0)
-      #expect(throws: WriteFailure.self) { try FileHandle.appending(to: path) }
+      #expect(throws: WriteFailure.self) { try OwnedDescriptor.appending(to: path) }
       #expect(throws: WriteFailure.self) { try FileLock(path: path).take() }
       #expect(FileLock(path: path).holder == nil)
       #expect(throws: WriteFailure.self) { try ChildProcess("a test", ["/bin/echo"], errors: path) }
@@ -106,7 +107,7 @@ import Testing
   @Test func holesAreSkipped() throws {
     try Data("one\n".utf8).write(to: URL(filePath: file))
     try #require(truncate(file, 1 << 40) == 0)
-    try FileHandle.appending(to: file).write(contentsOf: Data("\ntwo\n".utf8))
+    try OwnedDescriptor.appending(to: file).write(contentsOf: Data("\ntwo\n".utf8))
     let (found, problem) = lines()
     #expect(found.first == "one" && found.last == "two" && problem == nil)
     #expect(lines(1 << 20) == (["one"], "it is larger than the limit of \(1 << 20) bytes"))

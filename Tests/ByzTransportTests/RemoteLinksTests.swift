@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import Foundation
 import Testing
@@ -38,7 +39,7 @@ private final class ScriptedProcess: LinkProcess {
   private let channel: Channel
 
   init(on socket: Int32, saying channelMessages: [ChannelMessage]) throws {
-    channel = Channel(dup(socket))
+    channel = Channel(OwnedDescriptor(FileDescriptor(rawValue: dup(socket))))
     for channelMessage in channelMessages { _ = try channel.write(channelMessage) }
   }
 
@@ -227,8 +228,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
   @Test func partsOfRecordsCountAsActivity() throws {
     var ends: [Int32] = [0, 0]
     try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
-    let here = Channel(ends[0])
-    let there = Channel(ends[1])
+    let here = Channel(OwnedDescriptor(FileDescriptor(rawValue: ends[0])))
+    let there = Channel(OwnedDescriptor(FileDescriptor(rawValue: ends[1])))
     let start = here.lastReceivedAt
     _ = try there.write(ChannelMessage(kind: .message, payload: SharedBytes([UInt8](repeating: 7, count: 32 << 20))))
     #expect(there.isWriting)

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import Foundation
 import TestSupport
 import Testing
@@ -63,8 +64,8 @@ import Testing
   @Test func aChannelPassesFilesWithoutCopies() throws {
     var ends: [Int32] = [0, 0]
     try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
-    let here = Channel(ends[0])
-    let there = Channel(ends[1])
+    let here = Channel(OwnedDescriptor(FileDescriptor(rawValue: ends[0])))
+    let there = Channel(OwnedDescriptor(FileDescriptor(rawValue: ends[1])))
     let files = try [file(of: 1), file(of: 2)]
     let payloads = [SharedBytes([3]), SharedBytes(files[0]), SharedBytes(files[1]), SharedBytes([4])]
     for payload in payloads { #expect(try there.write(ChannelMessage(kind: .message, payload: payload))) }

@@ -75,13 +75,13 @@ import Testing
 
   @Test func aPodRunsOnlyTheTerms() throws {
     let yaml = try manifests("--site", "beta", "--keys", root["keys"], "--no-sandbox").output
-    #expect(yaml.contains("\"--no-sandbox\", \"--allow-path\", \"\(root["site/data"])\"]"))
-    for file in yaml.matches(of: #/"([\w.]+)": \|\+\n((?:    .*\n|\n)*)/#) {
+    #expect(yaml.contains("--no-sandbox, --allow-path, \(root["site/data"])]"))
+    for file in yaml.matches(of: #/([\w.]+): \|\+?\n((?:    .*\n|\n)*)/#) {
       let text = file.2.split(separator: "\n").map { "\($0.dropFirst(4))\n" }.joined()
       try mount(
         text.replacing("/etc/byzsgd", with: root["pod"]), as: String(file.1).replacing("..", with: "/"), in: "pod")
     }
-    for item in yaml.matches(of: #/\{key: ([\w.-]+), path/#) {
+    for item in yaml.matches(of: #/\{key: ([\w-]+\.secret|terms\.txt), path/#) {
       try mount(String(contentsOfFile: root["keys/\(item.1)"], encoding: .utf8), as: String(item.1), in: "secret")
     }
     #expect(

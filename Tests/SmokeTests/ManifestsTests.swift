@@ -59,7 +59,7 @@ import Testing
 
   @Test func chosenResourcesAreRequested() throws {
     let output = try manifests(["--data", "/d", "--cpus", "8", "--memory", "2Gi"]).output
-    #expect(output.contains("{requests: {cpu: 8, memory: 2Gi}, limits: {cpu: 8, memory: 2Gi}}"))
+    #expect(output.contains(#/requests: \{cpu: 8, memory: "2Gi"\}\s+limits: \{cpu: 8, memory: "2Gi"\}/#))
   }
 
   /// Vectors of this size are always in memory.
@@ -75,7 +75,7 @@ import Testing
         workers: {count: 10, byzantine: \(byzantine)}
         """, to: "small.yaml")
       let result = try Program.run("manifests", path, "--image", "byzsgd")
-      let mebibytes = result.output.firstMatch(of: #/memory: (\d+)Mi/#).flatMap { Int($0.1) }
+      let mebibytes = result.output.firstMatch(of: #/memory: "(\d+)Mi/#).flatMap { Int($0.1) }
       return try #require(mebibytes, "\(result.errors)")
     }
     #expect(try serverRequest(byzantine: 0) < serverRequest(byzantine: 3))
@@ -134,8 +134,8 @@ import Testing
   @Test func aListedFileKeepsItsDirectory() throws {
     try directory.write("friendly\n", to: "text/words.txt")
     let result = try manifests(["--data", "/d", "--set", "launch.files=[text]"])
-    #expect(result.output.contains(#"{key: "text..words.txt", path: "text/words.txt"}"#), "\(result.errors)")
-    #expect(result.output.contains(#"  "text..words.txt": |+"#))
+    #expect(result.output.contains("{key: text..words.txt, path: text/words.txt}"), "\(result.errors)")
+    #expect(result.output.contains("  text..words.txt: "))
   }
 
   @Test(.needsNumPy) func aPodThatLacksAFileSaysWhereToListIt() throws {

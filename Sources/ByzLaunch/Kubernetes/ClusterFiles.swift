@@ -1,9 +1,11 @@
 import ByzFields
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
 import ByzTopology
 import Foundation
+import Yams
 
 /// Copies the directories of a run's nodes out of their claims, with the user's `kubectl`.
 ///
@@ -83,9 +85,9 @@ package final class ClusterFiles {
       defer { unlink("\(path).new") }
       try run(
         ["tar", "--extract", "--to-stdout", "--occurrence", "./\(name)"], input: archive,
-        output: FileHandle.appending(to: "\(path).new"), atMost: file.limit(in: topology))
+        output: OwnedDescriptor.appending(to: "\(path).new"), atMost: file.limit(in: topology))
       guard rename("\(path).new", path) == 0 else {
-        throw WriteFailure(path: path, reason: String(cString: strerror(errno)))
+        throw WriteFailure(path: path, Errno.last)
       }
     }
   }
@@ -102,25 +104,21 @@ package final class ClusterFiles {
       .split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     let annotation = "--output=jsonpath={.metadata.annotations.\(Pod.imageAnnotation)}"
     let image = try values[0].isEmpty ? output(of: ["get", "pvc", name, annotation]) : values[0]
-    let fields = zip(inherited, values.dropFirst()).filter { !$1.isEmpty }.map { "\($0): \($1)" }
-    return """
-      apiVersion: v1
-      kind: Pod
-      metadata: {name: \(name)-fetch}
-      spec:
-        \(Pod.indented(Pod.fields + fields, by: 2))
-        activeDeadlineSeconds: 3600
-        terminationGracePeriodSeconds: 1
-        containers:
-          - name: reader
-            image: \(image.yamlScalar)
-            command: [sleep, "3600"]
-            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 1, memory: 256Mi}}
-            \(Pod.containerSecurity)
-            volumeMounts: [{name: state, mountPath: \(Pod.state), readOnly: true}]
-        volumes: [{name: state, persistentVolumeClaim: {claimName: \(name)}}]
-
-      """
+    let container: JSONValue = [
+      "name": "reader", "image": .text(image), "command": ["sleep", "3600"], "securityContext": Pod.containerSecurity,
+      "resources": ["requests": ["cpu": "10m", "memory": "32Mi"], "limits": ["cpu": 1, "memory": "256Mi"]],
+      "volumeMounts": [["name": "state", "mountPath": .text(Pod.state), "readOnly": true]],
+    ]
+    let spec = Pod.spec.adding([
+      "activeDeadlineSeconds": 3600, "terminationGracePeriodSeconds": 1, "containers": [container],
+      "volumes": [["name": "state", "persistentVolumeClaim": ["claimName": .text(name)]]],
+    ])
+    let pod: JSONValue = ["apiVersion": "v1", "kind": "Pod", "metadata": ["name": "\(name)-fetch"], "spec": spec]
+    var document = pod.yamlNode
+    for (field, json) in zip(inherited, values.dropFirst()) where !json.isEmpty {
+      document["spec"]?[field] = try compose(yaml: json)
+    }
+    return try serialize(node: document)
   }
 
   private func output(of arguments: [String], input text: String = "") throws -> String {
@@ -135,27 +133,25 @@ package final class ClusterFiles {
   ///
   /// - Throws: if it fails, or writes more than `limit` bytes.
   private func run(
-    _ command: [String], input: FileHandle? = nil, output: FileHandle? = nil, atMost limit: Int = 1 << 20,
+    _ command: [String], input: OwnedDescriptor? = nil, output: OwnedDescriptor? = nil, atMost limit: Int = 1 << 20,
     isInterruptible: Bool = true
   ) throws {
-    try input?.seek(toOffset: 0)
+    try input?.borrowed.seek(offset: 0, from: .start)
     let process = try ChildProcess(
-      command[0], command, input: input?.fileDescriptor, output: output?.fileDescriptor, errorOutput: STDERR_FILENO)
+      command[0], command, input: input?.rawValue, output: output?.rawValue, errorOutput: STDERR_FILENO)
     defer { process.kill() }
     let name = command.prefix(3).joined(separator: " ")
     repeat {
       process.wait(atMostMilliseconds: 100)
       if isInterruptible, isInterrupted { throw Failure(description: "interrupted") }
-      if try output?.offset() ?? 0 > limit { throw Failure(description: "\(name) gave more than \(limit) bytes") }
+      if output?.regularFile?.size ?? 0 > limit { throw Failure(description: "\(name) gave more than \(limit) bytes") }
     } while process.isRunning
     guard process.exitReason == .exited(0) else { throw Failure(description: "\(name) \(process)") }
   }
 
-  private static func temporaryFile(in directory: String = NSTemporaryDirectory()) throws -> FileHandle {
+  private static func temporaryFile(in directory: String = NSTemporaryDirectory()) throws -> OwnedDescriptor {
     var path = Array("\(directory)/byzsgd-XXXXXX".utf8CString)
-    let descriptor = mkstemp(&path)
-    guard descriptor >= 0 else { throw WriteFailure(path: directory, reason: String(cString: strerror(errno))) }
-    unlink(path)
-    return FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+    defer { unlink(path) }
+    do { return try OwnedDescriptor(result: mkstemp(&path)) } catch { throw WriteFailure(path: directory, error) }
   }
 }

@@ -1,3 +1,4 @@
+import ByzFields
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -47,15 +48,13 @@ package struct Manifests {
   }
 
   /// All objects but the claims, for `kubectl apply`. They can be deleted and replaced without a loss.
-  package var yaml: String {
+  package func yaml() throws -> String {
     let own = nodes.flatMap { [service(of: $0), job(of: $0)].compactMap(\.self) }
-    return Self.documents([configMap, networkPolicy] + own)
+    return try ([configMap, networkPolicy] + own).map { try $0.yamlDocument() }.joined()
   }
 
   /// The claims, which hold all that the nodes must not forget.
-  package var claimsYAML: String { Self.documents(nodes.map(claim)) }
-
-  private static func documents(_ objects: [String]) -> String { objects.map { "---\n\($0)\n" }.joined() }
+  package func claimsYAML() throws -> String { try nodes.map { try claim(of: $0).yamlDocument() }.joined() }
 
   /// What the pods get, and what the user has to do beside applying the manifests.
   package func notes(keysIn directory: String) -> [String] {
@@ -76,56 +75,49 @@ package struct Manifests {
 }
 
 extension Manifests {
-  private var selection: String { "byzsgd/run: \(names.run), byzsgd/site: \"\(site)\"" }
+  /// The labels of this site's objects, or of those of one role or one node.
+  private func labels(role: Role? = nil, node: NodeID? = nil) -> JSONValue {
+    let common: JSONValue = ["byzsgd/run": .text(names.run), "byzsgd/site": .text(site)]
+    return common.adding(["byzsgd/role": role.map { .text($0.rawValue) }, "byzsgd/node": node.map { "\($0)" }])
+  }
 
-  private func selection(of role: Role) -> String { "\(selection), byzsgd/role: \(role.rawValue)" }
-
-  private func labels(of node: NodeID) -> String { "{\(selection(of: node.role)), byzsgd/node: \(node)}" }
-
-  private func head(_ kind: String, _ version: String, _ name: String, of node: NodeID? = nil) -> String {
-    """
-    apiVersion: \(version)
-    kind: \(kind)
-    metadata:
-      name: \(name)
-      labels: \(node.map(labels) ?? "{\(selection)}")
-    """
+  private func object(
+    _ kind: String, version: String = "v1", name: String, of node: NodeID? = nil, annotations: JSONValue? = nil
+  ) -> JSONValue {
+    let metadata: JSONValue = ["name": .text(name), "labels": labels(role: node?.role, node: node)]
+    return [
+      "apiVersion": .text(version), "kind": .text(kind), "metadata": metadata.adding(["annotations": annotations]),
+    ]
   }
 
   /// The digest that the partners have compared, and that of this site's files.
   private var configMapName: String { "\(names.run)-\(topology.digestText.prefix(8))-\(files.digest.prefix(8))" }
 
-  private var configMap: String { "\(head("ConfigMap", "v1", configMapName))\nimmutable: true\n\(files.yaml)" }
+  private var configMap: JSONValue {
+    object("ConfigMap", name: configMapName).adding(["immutable": true]).adding(files.configMapData)
+  }
 
   /// Only servers have a port called `links`.
-  private var networkPolicy: String {
-    """
-    \(head("NetworkPolicy", "networking.k8s.io/v1", "\(names.run)-\(site)"))
-    spec:
-      podSelector: {matchLabels: {\(selection)}}
-      policyTypes: [Ingress]
-      ingress:
-        - ports: [{port: links}]
-        - ports: [{port: metrics}]
-          from: [{namespaceSelector: {matchLabels: {byzsgd/metrics: "true"}}}]
-    """
+  private var networkPolicy: JSONValue {
+    let monitors: JSONValue = ["namespaceSelector": ["matchLabels": ["byzsgd/metrics": "true"]]]
+    let spec: JSONValue = [
+      "podSelector": ["matchLabels": labels()], "policyTypes": ["Ingress"],
+      "ingress": [["ports": [["port": "links"]]], ["ports": [["port": "metrics"]], "from": [monitors]]],
+    ]
+    return object("NetworkPolicy", version: "networking.k8s.io/v1", name: "\(names.run)-\(site)").adding(["spec": spec])
   }
 
   /// Only one pod can mount it: two with one key would be convicted.
-  private func claim(of node: NodeID) -> String {
+  private func claim(of node: NodeID) -> JSONValue {
     let needs = topology.footprint(of: node.role)
     // A full disk ends a node, so there is room for all that hostile peers can send.
     let vectors = VectorPlacement(topology).areVectorsLarge ? needs.vectors + topology.hostileBytes(at: node.role) : 0
     let bytes = needs.checkpoints + needs.checkpoint + vectors
-    let fields =
-      ["accessModes: [ReadWriteOncePod]", "resources: {requests: {storage: \(Int(bytes / 0x1p30) + 2)Gi}}"]
-      + (settings.storageClass.map { ["storageClassName: \"\($0)\""] } ?? [])
-    return """
-      \(head("PersistentVolumeClaim", "v1", names.name(of: node), of: node))
-        annotations: {\(Pod.imageAnnotation): "\(settings.image)"}
-      spec:
-        \(Pod.indented(fields, by: 2))
-      """
+    let storage = "\(Int(bytes / 0x1p30) + 2)Gi"
+    let spec: JSONValue = ["accessModes": ["ReadWriteOncePod"], "resources": ["requests": ["storage": .text(storage)]]]
+    let annotations: JSONValue = [Pod.imageAnnotation: .text(settings.image)]
+    return object("PersistentVolumeClaim", name: names.name(of: node), of: node, annotations: annotations)
+      .adding(["spec": spec.adding(["storageClassName": settings.storageClass.map(JSONValue.text)])])
   }
 
   /// Whether the address of `server` names its Service: as NAME, as NAME.NAMESPACE, or with `.svc` after these two.
@@ -136,16 +128,13 @@ extension Manifests {
   }
 
   /// A server that is not ready waits for its peers, so they must reach it.
-  private func service(of node: NodeID) -> String? {
+  private func service(of node: NodeID) -> JSONValue? {
     guard let port = topology.nodes[node]?.port else { return nil }
-    return """
-      \(head("Service", "v1", names.name(of: node), of: node))
-      spec:
-        type: \(isService(node) ? "ClusterIP" : "LoadBalancer")
-        selector: {\(selection), byzsgd/node: \(node)}
-        publishNotReadyAddresses: true
-        ports: [{name: links, port: \(port)}]
-      """
+    let spec: JSONValue = [
+      "type": isService(node) ? "ClusterIP" : "LoadBalancer", "selector": labels(node: node),
+      "publishNotReadyAddresses": true, "ports": [["name": "links", "port": .integer(port)]],
+    ]
+    return object("Service", name: names.name(of: node), of: node).adding(["spec": spec])
   }
 
   /// How often a pod is replaced after failures of an unknown cause. Kubernetes spreads them over about 90 minutes.
@@ -156,41 +145,37 @@ extension Manifests {
   private static let uncountedStatuses: [Int32] =
     (RestartEffect.helpful.failureStatuses + [SIGABRT, SIGBUS, SIGKILL, SIGTERM].map { 128 + $0 }).sorted()
 
-  private func job(of node: NodeID) -> String {
-    let grace = ChildProcess.saveTimeout / 1_000 + 10
-    return """
-      \(head("Job", "batch/v1", names.name(of: node), of: node))
-      spec:
-        backoffLimit: \(Self.maxUnknownFailures)
-        podReplacementPolicy: Failed
-        podFailurePolicy:
-          rules:
-            - action: FailJob
-              onExitCodes: {operator: In, values: \(RestartEffect.useless.failureStatuses)}
-            - action: Ignore
-              onPodConditions: [{type: DisruptionTarget, status: "True"}]
-            - action: Ignore
-              onExitCodes: {operator: In, values: \(Self.uncountedStatuses)}
-        template:
-          metadata:
-            labels: \(labels(of: node))
-            annotations: {prometheus.io/scrape: "true", prometheus.io/port: "\(Pod.metricsPort)"}
-          spec:
-            \(Pod.indented(Pod.fields, by: 6))
-            terminationGracePeriodSeconds: \(grace)
-            topologySpreadConstraints:
-              - maxSkew: 1
-                topologyKey: kubernetes.io/hostname
-                whenUnsatisfiable: ScheduleAnyway
-                labelSelector: {matchLabels: {\(selection(of: node.role))}}
-            containers:
-              - \(Pod.indented(container(of: node), by: 10))
-            volumes:
-              \(Pod.indented(volumes(of: node).map { "- {name: \($0.name), \($0.source)}" }, by: 8))
-      """
+  private func job(of node: NodeID) -> JSONValue {
+    func exits(with statuses: [Int32]) -> JSONValue {
+      ["operator": "In", "values": .list(statuses.map { .integer(Int($0)) })]
+    }
+    let rules: JSONValue = [
+      ["action": "FailJob", "onExitCodes": exits(with: RestartEffect.useless.failureStatuses)],
+      ["action": "Ignore", "onPodConditions": [["type": "DisruptionTarget", "status": "True"]]],
+      ["action": "Ignore", "onExitCodes": exits(with: Self.uncountedStatuses)],
+    ]
+    let spec: JSONValue = [
+      "backoffLimit": .integer(Self.maxUnknownFailures), "podReplacementPolicy": "Failed",
+      "podFailurePolicy": ["rules": rules], "template": pod(of: node),
+    ]
+    return object("Job", version: "batch/v1", name: names.name(of: node), of: node).adding(["spec": spec])
   }
 
-  private func container(of node: NodeID) -> [String] {
+  private func pod(of node: NodeID) -> JSONValue {
+    let annotations: JSONValue = ["prometheus.io/scrape": "true", "prometheus.io/port": "\(Pod.metricsPort)"]
+    let spread: JSONValue = [
+      "maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway",
+      "labelSelector": ["matchLabels": labels(role: node.role)],
+    ]
+    let spec = Pod.spec.adding([
+      "terminationGracePeriodSeconds": .integer(ChildProcess.saveTimeout / 1_000 + 10),
+      "topologySpreadConstraints": [spread], "containers": [container(of: node)],
+      "volumes": .list(volumes(of: node).map { ["name": .text($0.name), $0.kind: $0.source] }),
+    ])
+    return ["metadata": ["labels": labels(role: node.role, node: node), "annotations": annotations], "spec": spec]
+  }
+
+  private func container(of node: NodeID) -> JSONValue {
     var arguments = [
       "node", "\(node)", "\(Pod.configuration)/topology.yaml", "--resume", "--run-directory", Pod.runDirectory,
       "--keys", Pod.keys, "--signing-records", Pod.state, "--metrics", "\(WebAddress.everywhere):\(Pod.metricsPort)",
@@ -198,26 +183,31 @@ extension Manifests {
     if settings.terms?.program != nil {
       arguments += ["--no-sandbox"] + (files.dataPaths[node].map { ["--allow-path", $0] } ?? [])
     }
-    let ports =
-      ["{name: metrics, containerPort: \(Pod.metricsPort)}"]
-      + (topology.nodes[node]?.port.map { ["{name: links, containerPort: \($0)}"] } ?? [])
-    let budget = vectorBudget(of: node).map { ", {name: \(VectorPlacement.memoryVariable), value: \(mebibytes($0))}" }
-    return [
-      "name: node", "image: \"\(settings.image)\"", "command: [byzsgd]",
-      "args: [\(arguments.map(\.debugDescription).joined(separator: ", "))]",
-      "env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: \(Pod.state)}, "
-        + "{name: \(Pod.secretVariable), value: \(names.secret)}\(budget ?? "")]",
-      "ports: [\(ports.joined(separator: ", "))]", "readinessProbe: {httpGet: {path: /health, port: metrics}}",
-      // The page opens within an hour, once the node has loaded its code. It has its own time limit for a hang.
-      "startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}",
-      "livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, "
-        + "terminationGracePeriodSeconds: 5}",
-      "resources: \(resources(of: node))", Pod.containerSecurity, "terminationMessagePolicy: FallbackToLogsOnError",
-      "volumeMounts:",
+    let ports: KeyValuePairs = ["metrics": Pod.metricsPort, "links": topology.nodes[node]?.port]
+    let variables: KeyValuePairs = [
+      "HOME": "/tmp", "XDG_STATE_HOME": Pod.state, Pod.secretVariable: names.secret,
+      VectorPlacement.memoryVariable: vectorBudget(of: node).map(mebibytes),
     ]
-      + volumes(of: node).map {
-        "  - {name: \($0.name), mountPath: \($0.path)\($0.isReadOnly ? ", readOnly: true" : "")}"
-      }
+    let mounts = volumes(of: node).map { volume in
+      let mount: JSONValue = ["name": .text(volume.name), "mountPath": .text(volume.path)]
+      return mount.adding(["readOnly": volume.isReadOnly ? true : nil])
+    }
+    let live: JSONValue = ["path": "/live", "port": "metrics"]
+    return [
+      "name": "node", "image": .text(settings.image), "command": ["byzsgd"],
+      "args": .list(arguments.map(JSONValue.text)),
+      "env": .list(variables.compactMap { name, value in value.map { ["name": .text(name), "value": .text($0)] } }),
+      "ports": .list(
+        ports.compactMap { name, port in port.map { ["name": .text(name), "containerPort": .integer($0)] } }),
+      "readinessProbe": ["httpGet": ["path": "/health", "port": "metrics"]],
+      // The page opens within an hour, once the node has loaded its code. It has its own time limit for a hang.
+      "startupProbe": ["httpGet": live, "periodSeconds": 5, "failureThreshold": 720],
+      "livenessProbe": [
+        "httpGet": live, "timeoutSeconds": 10, "failureThreshold": 6, "terminationGracePeriodSeconds": 5,
+      ],
+      "resources": resources(of: node), "securityContext": Pod.containerSecurity,
+      "terminationMessagePolicy": "FallbackToLogsOnError", "volumeMounts": .list(mounts),
+    ]
   }
 
   /// Without `--memory`, a pod requests no more than this for its vectors, so that common hosts can run it.
@@ -266,31 +256,35 @@ extension Manifests {
         + "more for its data; raise the option, or leave it out")
   }
 
-  private func resources(of node: NodeID) -> String {
+  private func resources(of node: NodeID) -> JSONValue {
     // What hostile peers send beyond a budget goes to the claim.
     let vectors = vectorBudget(of: node) ?? unbudgetedVectors(of: node.role)
     let memory = settings.memory ?? mebibytes(topology.footprint(of: node.role).programs + Self.dataBytes + vectors)
-    let processors = settings.processors?.description ?? "100m"
-    let limits =
-      ["cpu: \(settings.processors ?? 1)"] + (settings.memory.map { ["memory: \($0)"] } ?? [])
-      + (settings.gpus > 0 && node.role == .worker ? ["nvidia.com/gpu: \(settings.gpus)"] : [])
-    return "{requests: {cpu: \(processors), memory: \(memory)}, limits: {\(limits.joined(separator: ", "))}}"
+    let limits = JSONValue(["cpu": .integer(settings.processors ?? 1)]).adding([
+      "memory": settings.memory.map(JSONValue.text),
+      "nvidia.com/gpu": settings.gpus > 0 && node.role == .worker ? .integer(settings.gpus) : nil,
+    ])
+    let cpu: JSONValue = settings.processors.map { .integer($0) } ?? "100m"
+    return ["requests": ["cpu": cpu, "memory": .text(memory)], "limits": limits]
   }
 
   private func secretFiles(of nodes: [NodeID]) -> [String] {
     nodes.map { "\($0).secret" } + (settings.terms == nil ? [] : [Terms.fileName])
   }
 
-  private func volumes(of node: NodeID) -> [(name: String, source: String, path: String, isReadOnly: Bool)] {
-    let items = secretFiles(of: [node]).map { "{key: \($0), path: \($0)}" }.joined(separator: ", ")
+  private typealias Volume = (name: String, kind: String, source: JSONValue, path: String, isReadOnly: Bool)
+
+  private func volumes(of node: NodeID) -> [Volume] {
+    let configuration = JSONValue(["name": .text(configMapName)]).adding(["items": files.volumeItems])
+    let items = JSONValue.list(secretFiles(of: [node]).map { ["key": .text($0), "path": .text($0)] })
     // With an optional Secret the pod starts, and the node says what is missing.
-    let key = "items: [\(items)], defaultMode: 0440, optional: true"
-    let data = settings.dataClaim(of: node).map { "persistentVolumeClaim: {claimName: \"\($0)\", readOnly: true}" }
-    return [
-      ("topology", "configMap: {name: \(configMapName)\(files.volumeFields)}", Pod.configuration, true),
-      ("key", "secret: {secretName: \(names.secret), \(key)}", Pod.keys, true),
-      ("state", "persistentVolumeClaim: {claimName: \(names.name(of: node))}", Pod.state, false),
-      ("tmp", "emptyDir: {}", "/tmp", false), ("shm", "emptyDir: {medium: Memory}", "/dev/shm", false),
-    ] + (data.map { [("data", $0, Pod.data, true)] } ?? [])
+    let key: JSONValue = ["secretName": .text(names.secret), "items": items, "defaultMode": 0o440, "optional": true]
+    let volumes: [Volume] = [
+      ("topology", "configMap", configuration, Pod.configuration, true), ("key", "secret", key, Pod.keys, true),
+      ("state", "persistentVolumeClaim", ["claimName": .text(names.name(of: node))], Pod.state, false),
+      ("tmp", "emptyDir", [:], "/tmp", false), ("shm", "emptyDir", ["medium": "Memory"], "/dev/shm", false),
+    ]
+    guard let claim = settings.dataClaim(of: node) else { return volumes }
+    return volumes + [("data", "persistentVolumeClaim", ["claimName": .text(claim), "readOnly": true], Pod.data, true)]
   }
 }

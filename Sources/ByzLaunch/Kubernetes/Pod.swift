@@ -1,3 +1,5 @@
+import ByzFields
+
 /// What all pods of a run have in common. They pass the "restricted" Pod Security Standard.
 package enum Pod {
   /// The mount points of the ConfigMap, the Secret, the node's claim and the claim with the data.
@@ -13,21 +15,19 @@ package enum Pod {
   /// The variable with the name of the Secret, for the error if that is missing.
   package static let secretVariable = "BYZSGD_SECRET"
 
-  /// Fields of a pod's `spec`, each on one line. The user is that of the image.
+  /// The common fields of a pod's `spec`. The user is that of the image.
   ///
   /// With a shared namespace of processes, the node is not process 1, which would ignore SIGTERM while it starts.
-  static let fields = [
-    "restartPolicy: Never", "automountServiceAccountToken: false", "enableServiceLinks: false",
-    "shareProcessNamespace: true",
-    "securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, "
-      + "fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}",
+  static let spec: JSONValue = [
+    "restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false,
+    "shareProcessNamespace": true,
+    "securityContext": [
+      "runAsNonRoot": true, "runAsUser": 10001, "runAsGroup": 10001, "fsGroup": 10001,
+      "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": ["type": "RuntimeDefault"],
+    ],
   ]
 
-  static let containerSecurity =
-    "securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}"
-
-  /// `lines` with `depth` spaces before all but the first.
-  static func indented(_ lines: [String], by depth: Int) -> String {
-    lines.joined(separator: "\n" + String(repeating: " ", count: depth))
-  }
+  static let containerSecurity: JSONValue = [
+    "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": ["drop": ["ALL"]],
+  ]
 }

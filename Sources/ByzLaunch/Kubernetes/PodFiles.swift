@@ -1,3 +1,4 @@
+import ByzFields
 import ByzProtocol
 import ByzPython
 import ByzRecord
@@ -73,10 +74,9 @@ struct PodFiles {
   private static func key(of name: String) -> String { name.replacing("/", with: "..") }
 
   /// The fields of a pod's volume that put the files into their directories; empty if there are none.
-  var volumeFields: String {
-    guard contents.keys.contains(where: { $0.contains("/") }) else { return "" }
-    let items = contents.keys.sorted().map { "{key: \"\(Self.key(of: $0))\", path: \"\($0)\"}" }
-    return ", items: [\(items.joined(separator: ", "))]"
+  var volumeItems: JSONValue? {
+    guard contents.keys.contains(where: { $0.contains("/") }) else { return nil }
+    return .list(contents.keys.sorted().map { ["key": .text(Self.key(of: $0)), "path": .text($0)] })
   }
 
   private mutating func add(_ path: String, as name: String) throws(Failure) {
@@ -130,21 +130,17 @@ struct PodFiles {
   }
 
   /// The fields `data` and `binaryData`. Plain text stays readable for those who apply it.
-  var yaml: String {
-    var texts = ["data:"]
-    var others = ["binaryData:"]
-    for (path, data) in contents.sorted(by: { $0.key < $1.key }) {
-      let name = Self.key(of: path)
-      let isPlain = data.allSatisfy { $0 == 10 || 32..<127 ~= $0 } && data.last == 10 && data.first ?? 0 > 32
-      guard isPlain else {
-        others.append("  \"\(name)\": \"\(data.base64EncodedString())\"")
-        continue
+  var configMapData: KeyValuePairs<String, JSONValue?> {
+    var texts: [String: JSONValue] = [:]
+    var others: [String: JSONValue] = [:]
+    for (path, data) in contents {
+      if data.allSatisfy({ $0 == 10 || 32..<127 ~= $0 }) {
+        texts[Self.key(of: path)] = .text(String(decoding: data, as: UTF8.self))
+      } else {
+        others[Self.key(of: path)] = .text(data.base64EncodedString())
       }
-      let lines = String(decoding: data.dropLast(), as: UTF8.self).split(
-        separator: "\n", omittingEmptySubsequences: false)
-      texts += ["  \"\(name)\": |+"] + lines.map { $0.isEmpty ? "" : "    \($0)" }
     }
-    return [texts, others].filter { $0.count > 1 }.joined().joined(separator: "\n")
+    return ["data": JSONValue(texts), "binaryData": others.isEmpty ? nil : JSONValue(others)]
   }
 }
 

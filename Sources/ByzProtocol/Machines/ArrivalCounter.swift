@@ -1,3 +1,5 @@
+import ByzNumerics
+
 /// A server's record of when each worker's momentums arrived, and of how often the rule used them.
 struct ArrivalCounter {
   private struct Worker {
@@ -118,7 +120,7 @@ struct ArrivalCounter {
   /// Nil before the first aggregation.
   var counts: [NodeID: MomentumCounts]? {
     guard steps > 0 else { return nil }
-    let usual = byWorker.map(\.counts.used).upperMedian
+    let usual = byWorker.map(\.counts.used).upperMedian ?? 0
     let entries = zip(workers.indices, byWorker).map { index, record in
       var counts = record.counts
       counts.steps = steps

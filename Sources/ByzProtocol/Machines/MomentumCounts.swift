@@ -1,3 +1,5 @@
+import ByzNumerics
+
 /// How many of a worker's momentums arrived in time at a server and were used, since the server's process started.
 ///
 /// `early + grace + late <= steps` and `used <= early + grace`. In the remaining steps, no momentum arrived.
@@ -72,7 +74,7 @@ extension MomentumCounts {
   /// The median of each count over several servers. It is between honest servers' counts if these servers are a
   /// majority.
   init(medianOf servers: some Collection<MomentumCounts>) {
-    for (_, path) in Self.fields { self[keyPath: path] = servers.map { $0[keyPath: path] }.upperMedian }
+    for (_, path) in Self.fields { self[keyPath: path] = servers.map { $0[keyPath: path] }.upperMedian ?? 0 }
     // Medians of different fields can come from different servers, and violate the type's inequalities.
     early = min(early, steps)
     grace = min(grace, steps - early)

@@ -1,3 +1,5 @@
+import ByzNumerics
+
 /// The last few durations. An outlier, as after a lost link, hardly changes their median.
 package struct RecentTimes {
   private var times: [Duration] = []

@@ -1,3 +1,5 @@
+import ByzNumerics
+
 /// Chooses how much a worker computes in a step, so that a slow worker arrives in time.
 ///
 /// Servers report each step's ``Arrival``. The worker decides when 2 f_ps + 1 servers have reported eight steps, and
@@ -108,7 +110,7 @@ struct WorkPolicy {
     }
     // Short computations are late because of the scheduler or the network.
     guard adapts, configuration.adaptsWork(taking: full) else { return restart(with: limit) }
-    func median(_ metric: ([Arrival]) -> Int) -> Int { reports.map(metric).upperMedian }
+    func median(_ metric: ([Arrival]) -> Int) -> Int { reports.map(metric).upperMedian ?? 0 }
     func count(_ timing: Arrival.Timing) -> Int { median { $0.count { $0.timing == timing } } }
     func isUsual(_ timing: Arrival.Timing) -> Bool { 4 * count(timing) >= 3 * Self.window }
     let quorumTime = Duration.microseconds(median { $0[Self.window - 1].quorumMicroseconds })

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -104,7 +105,7 @@ struct SignedFiles {
     try file.copy(first: entry.length, to: unchecked)
     guard try directory.open(unchecked).hash(ofFirst: entry.length) == entry.hash else { throw mismatch }
     guard rename(unchecked, target) == 0 else {
-      throw WriteFailure(path: target, reason: String(cString: strerror(errno)))
+      throw WriteFailure(path: target, Errno.last)
     }
   }
 }

@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import Foundation
@@ -48,10 +49,10 @@ extension RunDirectory {
 
   /// Overwrites the file in place, since that works on a full disk. A node continues if it fails.
   package func write(_ heartbeat: Heartbeat, of node: NodeID) {
-    guard let file = try? FileHandle.updating(path(of: .heartbeat, node)), let line = try? JSON.line(of: heartbeat)
+    guard let file = try? OwnedDescriptor.updating(path(of: .heartbeat, node)), let line = try? JSON.line(of: heartbeat)
     else { return }
-    try? file.write(contentsOf: Data(line.utf8))
-    try? file.truncate(atOffset: UInt64(line.utf8.count))
+    try? file.write(contentsOf: line.utf8)
+    try? file.borrowed.resize(to: Int64(line.utf8.count))
   }
 
   /// Nil if there is none, or if it is being overwritten.

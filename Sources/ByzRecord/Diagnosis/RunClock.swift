@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 
 /// One clock for the records of all hosts: that of the median server.
@@ -36,7 +37,7 @@ struct RunClock {
     let times = leaders.compactMap { leader in
       leader.steps.last(ofPrefix: { $0.step <= step }).flatMap { $0.step == step ? $0.time : nil }
     }
-    return 2 * times.count > leaders.count ? times.sorted().middle : nil
+    return 2 * times.count > leaders.count ? times.upperMedian : nil
   }
 
   /// The step that the median leader had completed at `time`.
@@ -45,7 +46,7 @@ struct RunClock {
       let own = time + offsets[leader.node, default: 0]
       return leader.steps.last(ofPrefix: { $0.time <= own })?.step ?? 0
     }
-    return steps.sorted().middle ?? 0
+    return steps.upperMedian ?? 0
   }
 }
 

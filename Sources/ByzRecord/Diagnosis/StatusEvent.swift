@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -92,12 +93,12 @@ extension RunDirectory {
   /// Appends `event` to the events of `node`. Returns whether it was written: a run continues without its events.
   @discardableResult package func record(_ event: StatusEvent, of node: NodeID) -> Bool {
     let path = path(of: .events, node)
-    guard (try? refuseLink(to: node)) != nil, let file = try? LineFile(FileHandle.appending(to: path)),
+    guard (try? refuseLink(to: node)) != nil, let file = try? LineFile(OwnedDescriptor.appending(to: path)),
       let line = try? JSON.line(of: event)
     else { return false }
     trimFile(at: path, above: NodeFile.trimmedSize, firstLine: "{\"trimmed\":\(event.time)}")
     file.reserve(bytes: Self.reservedEventBytes)
-    return file.append(line)
+    return (try? file.append(line)) != nil
   }
 
   /// A reader of the events of `node`. Of a large file, it skips the oldest.

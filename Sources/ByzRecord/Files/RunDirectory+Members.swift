@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -37,7 +38,7 @@ extension RunDirectory {
       let number = (1...).first { access("\(archive)/\(node)-\($0)", F_OK) != 0 } ?? 1
       guard rename(nodeDirectory(of: node), "\(archive)/\(node)-\(number)") == 0 else {
         throw RunDirectoryFailure(
-          description: "cannot move \(nodeDirectory(of: node)) to \(archive): \(String(cString: strerror(errno)))")
+          description: "cannot move \(nodeDirectory(of: node)) to \(archive): \(Errno.last)")
       }
     }
   }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzPython
 import ByzSystem
@@ -21,9 +22,9 @@ extension RunDirectory {
     of worker: NodeID, in topology: Topology, hasOwnLog: Bool = false
   ) throws -> WorkloadRun.Output? {
     guard topology.hasWorkspace, worker.role == .worker else { return nil }
-    if Confinement.current?.sandbox != nil { _ = try FileHandle.appending(to: "\(path)/sandboxed") }
+    if Confinement.current?.sandbox != nil { _ = try OwnedDescriptor.appending(to: "\(path)/sandboxed") }
     // A sandbox can mount only a file that exists.
-    if hasOwnLog { _ = try FileHandle.appending(to: log(of: worker)) }
+    if hasOwnLog { _ = try OwnedDescriptor.appending(to: log(of: worker)) }
     return WorkloadRun.Output(
       directory: try Self.makePrivateDirectory(at: output(of: worker), isKept: true),
       log: hasOwnLog ? Self.absolute(log(of: worker)) : nil)
@@ -45,10 +46,11 @@ extension RunDirectory {
       }
     }
     mkdir(state, 0o700)
-    let descriptor = Glibc.open(state, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-    defer { close(descriptor) }
-    guard descriptor >= 0, fchmod(descriptor, 0o700) == 0 else {
-      throw RunDirectoryFailure(description: "cannot make the directory \(state): \(String(cString: strerror(errno)))")
+    do {
+      let directory = try OwnedDescriptor(state, options: [.directory, .noFollow])
+      try Errno.check(fchmod(directory.rawValue, 0o700))
+    } catch {
+      throw RunDirectoryFailure(description: "cannot make the directory \(state): \(error)")
     }
     return state
   }

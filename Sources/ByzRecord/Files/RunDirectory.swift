@@ -1,5 +1,6 @@
 import ByzFields
 import ByzMetrics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -272,7 +273,7 @@ extension RunDirectory {
     try? FileManager.default.createDirectory(atPath: absolute("runs"), withIntermediateDirectories: true)
     let numbered = [path] + (2...1000).map { "\(path)-\($0)" }
     // Other errors appear when the first file is written.
-    return numbered.first { mkdir($0, 0o777) == 0 || errno != EEXIST } ?? path
+    return numbered.first { mkdir($0, 0o777) == 0 || Errno.last != .fileExists } ?? path
   }
 
   package static func timestamp() -> String { localTime(time(nil), format: "%Y%m%d-%H%M%S") }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -139,7 +140,7 @@ extension VectorPlacement {
     }
     guard let first = nodes.first, areVectorsLarge else { return nil }
     if let chosenDirectory, access("\(chosenDirectory)/.", W_OK | X_OK) != 0 {
-      let reason = String(cString: strerror(errno))
+      let reason = Errno.last.description
       return "\(Self.directoryVariable): \(chosenDirectory): \(reason); name a directory on a local disk"
     }
     let footprint = topology.footprint(of: nodes)

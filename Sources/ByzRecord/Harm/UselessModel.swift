@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology

@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import Foundation
 
@@ -47,7 +48,7 @@ extension RunHistory {
         guard let used = median(of: shares.map(\.used)), let arrived = median(of: shares.map(\.arrived)) else {
           return nil
         }
-        return MomentumShare(used: used, arrived: max(used, arrived), steps: shares.map(\.steps).sorted().middle ?? 0)
+        return MomentumShare(used: used, arrived: max(used, arrived), steps: shares.map(\.steps).upperMedian ?? 0)
       }
     }
   }

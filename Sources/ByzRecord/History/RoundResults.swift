@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology

@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -118,7 +119,7 @@ public struct RunHistory: Sendable {
   package var leadingNodes: [(id: NodeID, history: NodeHistory)] { hasServers ? honestServers : honestWorkers }
 
   /// The median of the steps of `leadingNodes`.
-  package var step: Int { leadingNodes.map { step(of: $0.id) }.sorted().middle ?? 0 }
+  package var step: Int { leadingNodes.map { step(of: $0.id) }.upperMedian ?? 0 }
 
   /// The honest servers' evaluations: for each step, the medians of `value` and of the times, in seconds since the
   /// run's start.
@@ -137,20 +138,4 @@ public struct RunHistory: Sendable {
       return (step, time, value)
     }
   }
-}
-
-/// The median of `values`, or the mean of the middle two; nil if there are none.
-package func median(of values: [Double]) -> Double? {
-  let sorted = values.sorted()
-  // Halves first: the sum of two untrusted numbers may be infinite.
-  return sorted.isEmpty ? nil : sorted[(sorted.count - 1) / 2] / 2 + sorted[sorted.count / 2] / 2
-}
-
-package func mean(of values: [Double]) -> Double? {
-  values.isEmpty ? nil : values.reduce(0, +) / Double(values.count)
-}
-
-extension Array {
-  /// The middle element of a sorted array, or the upper one of two; nil if it is empty.
-  package var middle: Element? { isEmpty ? nil : self[count / 2] }
 }

@@ -1,5 +1,6 @@
 import ByzAggregation
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzText
@@ -55,7 +56,7 @@ extension RunDirectory {
     } catch {
       // Not synchronised with the disk: a host could send thousands of such files.
       unlink(rejection(of: server))
-      try? FileHandle.appending(to: rejection(of: server)).write(contentsOf: Data("\(error)".prefix(1_000).utf8))
+      try? OwnedDescriptor.appending(to: rejection(of: server)).write(contentsOf: Data("\(error)".prefix(1_000).utf8))
       return false
     }
   }

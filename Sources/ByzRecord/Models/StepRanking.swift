@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzSystem
 import ByzMetrics
 import ByzProtocol

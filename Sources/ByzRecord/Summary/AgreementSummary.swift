@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import ByzText
 import ByzTopology
@@ -62,14 +63,14 @@ public struct AgreementCounts: Codable, Equatable, Sendable {
 
   /// The median of each number. A Byzantine server can write anything into its summary.
   fileprivate init(medianOf servers: [(id: String, counts: AgreementCounts)]) {
-    func median(_ numbers: [Int]) -> Int { numbers.sorted().middle ?? 0 }
+    func median(_ numbers: [Int]) -> Int { numbers.upperMedian ?? 0 }
     let all = servers.map(\.counts)
     disputed = median(all.map(\.disputed))
     fetched = median(all.map(\.fetched))
     requested = median(all.map(\.requested))
     failed = median(all.map(\.failed))
     adopted = median(all.map(\.adopted))
-    memoryClearedAt = all.map(\.memoryClearedAt).sorted { $0.count < $1.count }.middle ?? []
+    memoryClearedAt = all.map(\.memoryClearedAt).upperMedian { $0.count < $1.count } ?? []
     for late in Set(all.flatMap(\.lateVotes.keys)) {
       let seen = servers.filter { $0.id != late }.map { $0.counts.lateVotes[late] ?? LateVotes() }
       let votes = LateVotes(

@@ -1,4 +1,5 @@
 import ByzMetrics
+import ByzNumerics
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -260,10 +261,11 @@ struct SummaryBuilder {
     let workers = topology.quorums.workerIDs.compactMap { honest[$0] }
     let foreign = Set(topology.quorums.nodeIDs).subtracting(history.nodes.keys)
     func isOwn(_ node: RunSummary.Node) -> Bool { NodeID(node.id).map(foreign.contains) != true }
-    let ordered = (history.hasServers ? servers : workers).sorted {
-      ($0.step, -($0.lastStepAt ?? 0)) < ($1.step, -($1.lastStepAt ?? 0))
+    func isBehind(_ one: NodeSummary, _ other: NodeSummary) -> Bool {
+      (one.step, -(one.lastStepAt ?? 0)) < (other.step, -(other.lastStepAt ?? 0))
     }
-    let typical = result.outcome == .completed ? ordered.first : ordered.middle
+    let leading = history.hasServers ? servers : workers
+    let typical = result.outcome == .completed ? leading.min(by: isBehind) : leading.upperMedian(by: isBehind)
     let steps = typical?.step ?? history.step
     let seconds = typical?.seconds
     let sent: [String: TrafficCounters.Sent] = honest.values.reduce(into: [:]) {

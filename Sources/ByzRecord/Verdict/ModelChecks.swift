@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzSystem
 import ByzText
 import ByzWorkload

@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzSystem
 import ByzText
 import ByzMetrics
@@ -310,7 +311,7 @@ extension RunHistory {
   }
 
   var speed: [(x: Double, y: Double)] {
-    let steps = honestServers.map(\.history).sorted { $0.step < $1.step }.middle?.steps.sorted ?? []
+    let steps = honestServers.map(\.history).upperMedian { $0.step < $1.step }?.steps.sorted ?? []
     let part = max(1, steps.count / 50)
     return stride(from: part, to: steps.count, by: part).compactMap { index in
       let from = steps[index - part]

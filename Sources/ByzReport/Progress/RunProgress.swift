@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzProtocol
 import ByzRecord
 import ByzSystem

@@ -1,3 +1,5 @@
+import HeapModule
+
 /// A priority queue of future events. Events of the same time keep their order.
 ///
 /// The heap consists of small entries. The events themselves do not move.
@@ -7,17 +9,15 @@ struct EventQueue<Element> {
     fileprivate let sequence: Int
   }
 
-  private struct Entry {
+  private struct Entry: Comparable {
     let time: VirtualTime
     let sequence: Int
     let slot: Int
 
-    func precedes(_ other: Entry) -> Bool {
-      time == other.time ? sequence < other.sequence : time < other.time
-    }
+    static func < (left: Entry, right: Entry) -> Bool { (left.time, left.sequence) < (right.time, right.sequence) }
   }
 
-  private var heap: [Entry] = []
+  private var heap = Heap<Entry>()
   private var slots: [(sequence: Int, event: Element?)] = []
   private var freeSlots: [Int] = []
   private var nextSequence = 0
@@ -28,9 +28,8 @@ struct EventQueue<Element> {
     if slot == slots.count { slots.append((-1, nil)) }
     slots[slot] = (nextSequence, event)
     let ticket = Ticket(slot: slot, sequence: nextSequence)
-    heap.append(Entry(time: time, sequence: nextSequence, slot: slot))
+    heap.insert(Entry(time: time, sequence: nextSequence, slot: slot))
     nextSequence += 1
-    siftUp(from: heap.count - 1)
     return ticket
   }
 
@@ -42,33 +41,9 @@ struct EventQueue<Element> {
   }
 
   mutating func next() -> (time: VirtualTime, event: Element)? {
-    guard let first = heap.first, let event = slots[first.slot].event else { return nil }
-    heap.swapAt(0, heap.count - 1)
-    heap.removeLast()
-    siftDown()
+    guard let first = heap.popMin(), let event = slots[first.slot].event else { return nil }
     slots[first.slot] = (-1, nil)
     freeSlots.append(first.slot)
     return (first.time, event)
-  }
-
-  private mutating func siftUp(from start: Int) {
-    var index = start
-    while index > 0, heap[index].precedes(heap[(index - 1) / 2]) {
-      heap.swapAt(index, (index - 1) / 2)
-      index = (index - 1) / 2
-    }
-  }
-
-  private mutating func siftDown() {
-    var index = 0
-    while true {
-      var first = index
-      let left = 2 * index + 1
-      if left < heap.count && heap[left].precedes(heap[first]) { first = left }
-      if left + 1 < heap.count && heap[left + 1].precedes(heap[first]) { first = left + 1 }
-      if first == index { return }
-      heap.swapAt(index, first)
-      index = first
-    }
   }
 }

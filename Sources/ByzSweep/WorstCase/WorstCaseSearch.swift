@@ -1,3 +1,4 @@
+import ByzNumerics
 import ByzRecord
 import ByzReport
 import ByzSystem

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 
 /// A lock file that one process holds until it ends.
@@ -28,17 +29,16 @@ package struct FileLock {
   }
 
   private func takeNow() throws -> Bool {
-    let descriptor = try openOrCreate(at: path, mode: 0o600)
+    let descriptor = try OwnedDescriptor.updating(path, permissions: 0o600)
     var lock = Self.wholeFile
-    let code = fcntl(descriptor, F_SETLK, &lock) == 0 ? 0 : errno
-    var isTaken = false
-    defer { if !isTaken { close(descriptor) } }
+    let code = fcntl(descriptor.rawValue, F_SETLK, &lock) == 0 ? nil : Errno.last
     if LockClaims.isConflict(code) { return false }
     let claims = LockClaims(path: path)
-    isTaken = try code == 0 && !isAlwaysClaimed ? claims.confirmedHolder() == nil : claims.take()
-    if isTaken && code != 0 {
+    let isTaken = try code == nil && !isAlwaysClaimed ? claims.confirmedHolder() == nil : claims.take()
+    if isTaken { descriptor.keepOpen() }
+    if isTaken, let code {
       let warning =
-        "warning: cannot lock \(path): \(String(cString: strerror(code))); a claim file takes the lock's place. It "
+        "warning: cannot lock \(path): \(code); a claim file takes the lock's place. It "
         + "excludes processes on other hosts only if clocks agree and no host stalls for \(LockClaims.lease) s\n"
       try? FileHandle.standardError.write(contentsOf: Data(warning.utf8))
     }
@@ -49,11 +49,9 @@ package struct FileLock {
   ///
   /// - Precondition: this process does not hold the lock.
   package var holder: pid_t? {
-    let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
+    guard let descriptor = try? OwnedDescriptor(path, options: [.noFollow, .nonBlocking]) else { return nil }
     var lock = Self.wholeFile
-    guard fcntl(descriptor, F_GETLK, &lock) == 0, lock.l_type != Int16(F_UNLCK) else {
+    guard fcntl(descriptor.rawValue, F_GETLK, &lock) == 0, lock.l_type != Int16(F_UNLCK) else {
       return LockClaims(path: path).holder
     }
     return lock.l_pid

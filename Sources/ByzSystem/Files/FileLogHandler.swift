@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzText
 import Foundation
 import Logging
@@ -10,7 +11,7 @@ public struct FileLogHandler: LogHandler {
   private let standardError: NonblockingOutput?
 
   public init(path: String, alsoToStandardError: Bool) throws {
-    file = LineFile(try FileHandle.appending(to: path))
+    file = LineFile(try OwnedDescriptor.appending(to: path))
     standardError = alsoToStandardError ? NonblockingOutput(.standardError) : nil
   }
 
@@ -23,7 +24,7 @@ public struct FileLogHandler: LogHandler {
     let time = Date().formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))
     let line = "\(time) \(event.level) \("\(event.message)".sanitized(atMost: 4_000))\n"
     // A node continues without its log if the disk is full.
-    _ = file.append(line)
+    try? file.append(line)
     standardError?.write(line)
   }
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzText
 import Foundation
 
@@ -7,7 +8,7 @@ package func makeDirectories(_ path: String) -> String? {
   // Foundation's error would lack the reason.
   for part in path.pathNames {
     made += "/\(part)"
-    guard mkdir(made, 0o777) == 0 || errno == EEXIST else { return String(cString: strerror(errno)) }
+    guard mkdir(made, 0o777) == 0 || Errno.last == .fileExists else { return Errno.last.description }
   }
   return nil
 }
@@ -32,7 +33,7 @@ package func realPath(_ path: String) -> String {
 package func makeTemporaryDirectory() throws -> String {
   var template = Array("\(NSTemporaryDirectory())byzsgd-XXXXXX".utf8CString)
   guard mkdtemp(&template) != nil else {
-    throw WriteFailure(path: NSTemporaryDirectory(), reason: ReadFailure(errno).description)
+    throw WriteFailure(path: NSTemporaryDirectory(), Errno.last)
   }
   let path = realPath(String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self))
   _ = try ChildProcess.startReader(["/bin/sh", "-c", #"read _; rm -rf "$0""#, path])
@@ -54,50 +55,50 @@ package struct WriteFailure: NodeError, CustomStringConvertible {
   package let path: String
   package let reason: String
   /// Whether the disk or the quota of the user is full.
-  package let isDiskFull: Bool
+  package private(set) var isDiskFull = false
 
-  package init(path: String, reason: String, isDiskFull: Bool = false) {
+  package init(path: String, reason: String) {
     self.path = path
     self.reason = reason
-    self.isDiskFull = isDiskFull
+  }
+
+  /// - Parameter error: that of a system call.
+  package init(path: String, _ error: any Error) {
+    self.init(path: path, reason: ReadFailure(error).description)
+    isDiskFull = [.noSpace, .diskQuotaExceeded].contains(error as? Errno)
   }
 
   package var description: String { "cannot write \(path): \(reason)" }
 }
 
-extension FileHandle {
+extension OwnedDescriptor {
   package func wholeText() throws -> String {
-    try seek(toOffset: 0)
-    return String(decoding: try readToEnd() ?? Data(), as: UTF8.self)
+    String(decoding: try read(upTo: Int(borrowed.stat().size), from: 0), as: UTF8.self)
   }
 
-  /// Keeps the contents of the file, which is created if it is missing.
-  package static func updating(_ path: String) throws(WriteFailure) -> FileHandle {
-    FileHandle(fileDescriptor: try openOrCreate(at: path, mode: 0o666), closeOnDealloc: true)
-  }
-
-  /// Several processes may append to the file, which is created if it is missing.
-  package static func appending(to path: String) throws(WriteFailure) -> FileHandle {
-    FileHandle(fileDescriptor: try openOrCreate(at: path, O_APPEND, mode: 0o666), closeOnDealloc: true)
-  }
-}
-
-/// Opens the file at `path` for reading and writing, and creates it if it is missing.
-///
-/// - Throws: also for links, pipes and devices: an untrusted run directory must not lead to files outside it.
-func openOrCreate(at path: String, _ flags: Int32 = 0, mode: mode_t) throws(WriteFailure) -> Int32 {
-  let descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC | flags, mode)
-  guard descriptor >= 0 else { throw WriteFailure(path: path, reason: ReadFailure(errno).description) }
-  guard isFile(descriptor) else {
-    close(descriptor)
+  /// Opens the file at `path` for reading and writing, and creates it if it is missing.
+  ///
+  /// - Throws: also for links, pipes and devices: an untrusted run directory must not lead to files outside it.
+  package static func updating(_ path: String, options: FileDescriptor.OpenOptions = [], permissions: mode_t = 0o666)
+    throws(WriteFailure) -> OwnedDescriptor
+  {
+    do {
+      let options = options.union([.create, .noFollow, .nonBlocking])
+      let file = try OwnedDescriptor(path, .readWrite, options: options, permissions: permissions)
+      if file.regularFile != nil { return file }
+    } catch {
+      throw WriteFailure(path: path, error)
+    }
     throw WriteFailure(path: path, reason: "it is not a file")
   }
-  return descriptor
-}
 
-func isFile(_ descriptor: Int32) -> Bool {
-  var status = stat()
-  return fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+  /// As `updating`, but several processes may append to the file.
+  package static func appending(to path: String) throws(WriteFailure) -> OwnedDescriptor {
+    try updating(path, options: .append)
+  }
+
+  /// Keeps it open until this process ends, and with it any lock on the file.
+  func keepOpen() { _ = Unmanaged.passRetained(self) }
 }
 
 /// Atomically replaces the file at `path` with `data`.
@@ -107,31 +108,19 @@ package func replaceFile(at path: String, with data: Data) throws {
 
 /// Atomically replaces the file at `path` with the concatenated `pieces`. Durable on return.
 package func replaceFile(at path: String, with pieces: [UnsafeRawBufferPointer]) throws(WriteFailure) {
-  func check(_ isDone: Bool, _ cleanUp: () -> Void = {}) throws(WriteFailure) {
-    guard !isDone else { return }
-    let code = errno
-    cleanUp()
-    throw WriteFailure(
-      path: path, reason: String(cString: strerror(code)), isDiskFull: code == ENOSPC || code == EDQUOT)
-  }
   // The temporary file has a fixed name. It replaces what a killed process has left, and pipes and links in an
   // untrusted directory.
   let new = path + ".new"
   unlink(new)
-  let file = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o666)
-  try check(file >= 0)
-  let isWritten = pieces.allSatisfy { writeAll($0, to: file) } && fsync(file) == 0
-  try check(isWritten) {
-    close(file)
+  do {
+    try OwnedDescriptor.create(new) { file in try pieces.forEach(file.write) }
+    try Errno.check(rename(new, path))
+  } catch {
     unlink(new)
+    throw WriteFailure(path: path, error)
   }
-  close(file)
-  try check(rename(new, path) == 0) { unlink(new) }
   // The renaming is durable once the directory is synced.
-  let directory = open(URL(filePath: path).deletingLastPathComponent().path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-  guard directory >= 0 else { return }
-  fsync(directory)
-  close(directory)
+  if let directory = try? OwnedDescriptor("\(path.throughLastSlash).") { fsync(directory.rawValue) }
 }
 
 package enum JSON {

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzText
 import Foundation
 import Synchronization
@@ -35,7 +36,7 @@ package struct LockClaims {
   }
 
   /// Whether `code`, the error of a call that locks, means that the lock is taken, and not that locks are missing.
-  package static func isConflict(_ code: Int32) -> Bool { code == EAGAIN || code == EACCES }
+  package static func isConflict(_ code: Errno?) -> Bool { code == .wouldBlock || code == .permissionDenied }
 
   /// The process that holds the lock; nil if none does, and 0 if it is not visible.
   package var holder: pid_t? { claims.first { $0.isHeld && $0.isLive }?.process }
@@ -51,19 +52,16 @@ package struct LockClaims {
     for _ in 0..<100 {
       if let holder = confirmedHolder() { return holder == getpid() }
       let name = "\(prefix)\(Self.processSpace)_\(getpid())_\(UInt64.random(in: .min ... .max))"
-      let descriptor = try openOrCreate(at: "\(directory)/\(name)", O_EXCL, mode: 0o644)
+      let descriptor = try OwnedDescriptor.updating(
+        "\(directory)/\(name)", options: .exclusiveCreate, permissions: 0o644)
       let others = claims.filter { $0.name != name }
       if !others.contains(where: \.isLive) {
-        guard ftruncate(descriptor, 1) == 0 else {
-          defer { close(descriptor) }
-          throw WriteFailure(path: "\(directory)/\(name)", reason: String(cString: strerror(errno)))
-        }
+        do { try descriptor.borrowed.resize(to: 1) } catch { throw WriteFailure(path: "\(directory)/\(name)", error) }
         // Only the holder removes claims, since one that is being created does not look live yet.
         for claim in others { unlink("\(directory)/\(claim.name)") }
         Self.keep(descriptor, at: "\(directory)/\(name)")
         return true
       }
-      close(descriptor)
       unlink("\(directory)/\(name)")
       usleep(.random(in: 0..<20_000))
     }
@@ -95,8 +93,7 @@ package struct LockClaims {
     var file = stat()
     guard parts.count == 3, let process = pid_t(parts[1]), process > 0 else { return nil }
     // Opening a file makes NFS fetch its attributes.
-    let descriptor = open("\(directory)/\(name)", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    if descriptor >= 0 { close(descriptor) }
+    _ = try? OwnedDescriptor("\(directory)/\(name)", options: [.noFollow, .nonBlocking])
     guard lstat("\(directory)/\(name)", &file) == 0, file.st_mode & S_IFMT == S_IFREG else { return nil }
     let isOpen = parts[0] == Self.processSpace ? Self.isOpen(file, in: process) : nil
     let now = time(nil)
@@ -111,7 +108,8 @@ package struct LockClaims {
     guard let descriptors = names(in: "/proc/\(process)/fd") else {
       // A process that has ended but is not reaped shows its files only to root.
       let status = try? String(contentsOfFile: "/proc/\(process)/status", encoding: .utf8)
-      return status?.contains("\nState:\tZ") == true || (kill(process, 0) != 0 && errno == ESRCH) ? false : nil
+      return status?.contains("\nState:\tZ") == true || (kill(process, 0) != 0 && Errno.last == .noSuchProcess)
+        ? false : nil
     }
     return descriptors.contains { descriptor in
       var other = stat()
@@ -121,10 +119,7 @@ package struct LockClaims {
   }
 
   private static func names(in path: String) -> [String]? {
-    let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    return UntrustedDirectory.names(in: descriptor)
+    (try? OwnedDescriptor(path, options: .directory)).map(UntrustedDirectory.names)
   }
 
   /// The same in all processes that see each other under the same IDs: the boot ID and the PID namespace.
@@ -137,10 +132,10 @@ package struct LockClaims {
     return "\(boot.prefix(36))-\(namespace.st_ino)"
   }()
 
-  private static let kept = Mutex<[(descriptor: Int32, path: String)]>([])
+  private static let kept = Mutex<[(descriptor: OwnedDescriptor, path: String)]>([])
 
   /// Renews a claim while this process runs, and removes it at a normal exit, so that other hosts need not wait.
-  private static func keep(_ descriptor: Int32, at path: String) {
+  private static func keep(_ descriptor: OwnedDescriptor, at path: String) {
     let isFirst = kept.withLock {
       $0.append((descriptor, path))
       return $0.count == 1
@@ -150,7 +145,7 @@ package struct LockClaims {
     Thread.detachNewThread {
       while true {
         sleep(1)
-        for claim in kept.withLock({ $0 }) { futimens(claim.descriptor, nil) }
+        for claim in kept.withLock({ $0 }) { futimens(claim.descriptor.rawValue, nil) }
       }
     }
   }

@@ -55,7 +55,7 @@ package struct TailReader: Sendable {
     defer { buffer.deallocate() }
     let start = offset
     while offset - start < portion, case let room = min(buffer.count, limit - offset), room > 0,
-      case let count = pread(file.descriptor, buffer.baseAddress, room, off_t(offset)), count > 0
+      case let count = pread(file.descriptor.rawValue, buffer.baseAddress, room, off_t(offset)), count > 0
     {
       var rest = UnsafeRawBufferPointer(rebasing: buffer[..<count])
       while let line = rest.baseAddress, let end = memchr(line, Int32(UInt8(ascii: "\n")), rest.count) {
@@ -65,7 +65,7 @@ package struct TailReader: Sendable {
       }
       if rest.count == buffer.count {
         // Skips holes: a sparse file may have any size.
-        offset = Int(byz_next_data(file.descriptor, off_t(offset + count)))
+        offset = Int(byz_next_data(file.descriptor.rawValue, off_t(offset + count)))
       } else if rest.count < count {
         offset += count - rest.count
       } else {

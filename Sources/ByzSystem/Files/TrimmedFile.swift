@@ -1,3 +1,4 @@
+import ByzPOSIX
 import CProcess
 import Foundation
 
@@ -15,28 +16,27 @@ import Foundation
 ///     `UntrustedFile.head`.
 package func trimFile(at path: String, above limit: Int, firstLine: @autoclosure () -> String) {
   var status = stat()
-  guard lstat(path, &status) == 0, status.st_size > limit, let file = try? openOrCreate(at: path, mode: 0o666) else {
+  guard lstat(path, &status) == 0, status.st_size > limit, let owner = try? OwnedDescriptor.updating(path) else {
     return
   }
-  defer { close(file) }
+  let file = owner.borrowed
   // A hole at the start stands for lines from another host, which only the launcher has.
-  guard status.st_size - byz_next_data(file, 0) > limit / 2 else { return }
+  guard status.st_size - byz_next_data(file.rawValue, 0) > limit / 2 else { return }
   let first = Array(firstLine().utf8)
-  var buffer = [UInt8](repeating: 0, count: 1 << 16)
   var source = Int(status.st_size) - limit / 2
   var target = first.count
-  while target < limit, case let count = pread(file, &buffer, buffer.count, off_t(source)), count != 0 {
-    guard count > 0 else { return }
-    source += count
+  while target < limit {
+    guard let bytes = try? owner.read(upTo: 1 << 16, from: source) else { return }
+    if bytes.isEmpty { break }
+    source += bytes.count
     // The copy begins with a line feed, which ends the first line.
-    let part = target > first.count ? buffer[..<count] : buffer[..<count].drop { $0 != UInt8(ascii: "\n") }
-    guard part.withUnsafeBytes({ pwrite(file, $0.baseAddress, $0.count, off_t(target)) }) == part.count else { return }
-    target += part.count
+    let part = target > first.count ? bytes[...] : bytes.drop { $0 != UInt8(ascii: "\n") }
+    guard let count = try? file.writeAll(toAbsoluteOffset: Int64(target), part) else { return }
+    target += count
   }
-  guard ftruncate(file, off_t(target)) == 0 else { return }
+  guard (try? file.resize(to: Int64(target))) != nil else { return }
   // Written last, so that readers that have seen an intermediate state start again.
-  let line = first + [UInt8(ascii: "\n")]
-  pwrite(file, line, line.count, 0)
+  _ = try? owner.borrowed.writeAll(toAbsoluteOffset: 0, first + [UInt8(ascii: "\n")])
 }
 
 extension UntrustedFile {

@@ -1,34 +1,29 @@
+import ByzPOSIX
 import ByzText
 import Foundation
 
 /// Opens `path`, which must be beneath `directory`. Links are followed up to `directory`, which the user has named, but
 /// not beneath it.
-private func openUntrusted(_ path: String, beneath root: String, _ flags: Int32) throws(ReadFailure)
-  -> Int32
+private func openUntrusted(_ path: String, beneath root: String, options: FileDescriptor.OpenOptions = [])
+  throws(ReadFailure) -> OwnedDescriptor
 {
   var names = path.utf8.dropFirst(root.utf8.count).split(separator: UInt8(ascii: "/")).map { String(Substring($0)) }
   guard path.utf8.starts(with: root.utf8), !names.contains("..") else {
     throw ReadFailure("it is not in \(root)")
   }
   let last = names.popLast() ?? "."
-  let isDirectory = O_RDONLY | O_DIRECTORY | O_CLOEXEC
-  var directory = open(root.isEmpty ? "." : root, isDirectory)
-  guard directory >= 0 else { throw ReadFailure(errno) }
-  for name in names {
-    let next = openat(directory, name, isDirectory | O_NOFOLLOW)
-    let reason = errno
-    close(directory)
-    guard next >= 0 else {
-      throw reason == ENOTDIR
-        ? ReadFailure("\(name) is a link or not a directory") : ReadFailure(reason)
+  return try ReadFailure.converting {
+    var directory = try OwnedDescriptor(root.isEmpty ? "." : root, options: .directory)
+    for name in names {
+      do {
+        directory = try OwnedDescriptor(name, options: [.directory, .noFollow], in: directory)
+      } catch Errno.notDirectory {
+        throw ReadFailure("\(name) is a link or not a directory")
+      }
     }
-    directory = next
+    // Without `nonBlocking`, opening a pipe waits for a writer.
+    return try OwnedDescriptor(last, options: options.union([.noFollow, .nonBlocking]), in: directory)
   }
-  defer { close(directory) }
-  // Without O_NONBLOCK, opening a pipe waits for a writer.
-  let descriptor = openat(directory, last, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-  guard descriptor >= 0 else { throw ReadFailure(errno) }
-  return descriptor
 }
 
 /// A directory from an untrusted source. Links in it are not followed.
@@ -37,47 +32,39 @@ package final class UntrustedDirectory {
   package let path: String
   /// The sorted names of its entries, at most `maxNames`. A run has fewer.
   package let names: [String]
-  private let descriptor: Int32
+  private let descriptor: OwnedDescriptor
 
   private static let maxNames = 10_000
-  private static let flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC
 
   private init(_ name: String, in parent: UntrustedDirectory?, path: String) throws(ReadFailure) {
     self.path = path
-    descriptor = openat(parent?.descriptor ?? AT_FDCWD, name, Self.flags)
-    guard descriptor >= 0 else { throw ReadFailure(errno) }
+    descriptor = try ReadFailure.converting {
+      try OwnedDescriptor(name, options: [.directory, .noFollow], in: parent?.descriptor)
+    }
     names = Self.names(in: descriptor)
   }
 
   /// Opens the directory at `path`. Links above it are followed.
   package convenience init(path: String) throws(ReadFailure) { try self.init(path, in: nil, path: path) }
 
-  deinit { close(descriptor) }
-
   package func subdirectory(_ name: String) throws(ReadFailure) -> UntrustedDirectory {
     try UntrustedDirectory(name, in: self, path: "\(path)/\(name)")
   }
 
   package func file(_ name: String) throws(ReadFailure) -> UntrustedFile {
-    let file = openat(descriptor, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard file >= 0 else { throw ReadFailure(errno) }
-    return try UntrustedFile(owning: file)
+    try ReadFailure.converting {
+      try UntrustedFile(owning: OwnedDescriptor(name, options: [.noFollow, .nonBlocking], in: descriptor))
+    }
   }
 
   /// The sorted names in the directory at `path`; none if it cannot be read. Links beneath `root` are not followed.
   package static func names(at path: String, beneath root: String) -> [String] {
-    guard let descriptor = try? openUntrusted(path, beneath: root, O_RDONLY | O_DIRECTORY) else { return [] }
-    defer { close(descriptor) }
-    return names(in: descriptor)
+    (try? openUntrusted(path, beneath: root, options: .directory)).map(names) ?? []
   }
 
-  package static func names(in descriptor: Int32) -> [String] {
-    // A new descriptor starts at the first entry, and is closed with the stream.
-    let own = openat(descriptor, ".", flags)
-    guard let stream = fdopendir(own) else {
-      if own >= 0 { close(own) }
-      return []
-    }
+  package static func names(in descriptor: OwnedDescriptor) -> [String] {
+    // Neither swift-system nor Foundation can list an open directory, or stop after some names.
+    guard let stream = opendir("/proc/self/fd/\(descriptor.rawValue)") else { return [] }
     defer { closedir(stream) }
     var names: [String] = []
     // An entry is not copied as a whole: a `dirent` is allocated only as long as its name.
@@ -93,7 +80,7 @@ package final class UntrustedDirectory {
 /// A file from an untrusted source, such as every file of a run directory. Links are not followed, pipes do not
 /// block, and every reading has a limit.
 package final class UntrustedFile {
-  let descriptor: Int32
+  let descriptor: OwnedDescriptor
   /// The length of the file when it was opened, in bytes.
   package let size: Int
   /// Changes whenever a file is replaced or written.
@@ -108,13 +95,8 @@ package final class UntrustedFile {
     package var description: String { "\(number)-\(seconds)-\(nanoseconds)" }
   }
 
-  /// Takes ownership of `descriptor`, also on failure.
-  fileprivate init(owning descriptor: Int32) throws(ReadFailure) {
-    var status = stat()
-    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-      close(descriptor)
-      throw ReadFailure("it is not a file")
-    }
+  fileprivate init(owning descriptor: OwnedDescriptor) throws(ReadFailure) {
+    guard let status = descriptor.regularFile?.rawValue else { throw ReadFailure("it is not a file") }
     self.descriptor = descriptor
     size = Int(status.st_size)
     version = Version(number: UInt(status.st_ino), seconds: status.st_mtim.tv_sec, nanoseconds: status.st_mtim.tv_nsec)
@@ -126,10 +108,8 @@ package final class UntrustedFile {
   ///   directory of the file.
   package convenience init(_ path: String, beneath root: String? = nil) throws(ReadFailure) {
     let root = root ?? path.throughLastSlash
-    try self.init(owning: openUntrusted(path, beneath: root, O_RDONLY))
+    try self.init(owning: openUntrusted(path, beneath: root))
   }
-
-  deinit { close(descriptor) }
 
   package func read(atMost limit: Int) throws(ReadFailure) -> Data {
     guard size <= limit else { throw Self.tooLarge(limit) }
@@ -142,27 +122,22 @@ package final class UntrustedFile {
 
   package func part(from offset: Int, atMost count: Int) throws(ReadFailure) -> Data {
     if count <= 0 { return Data() }
-    guard let bytes = malloc(count) else { throw ReadFailure(ENOMEM) }
-    var done = 0
-    while done < count {
-      let length = pread(descriptor, bytes + done, count - done, off_t(offset + done))
-      if length < 0 && errno == EINTR { continue }
-      guard length >= 0 else {
-        let reason = errno
-        free(bytes)
-        throw ReadFailure(reason)
-      }
-      if length == 0 { break }
-      done += length
+    // `Data(count:)` would end the process if memory is short.
+    guard let bytes = malloc(count) else { throw ReadFailure(Errno.noMemory) }
+    var data = Data(bytesNoCopy: bytes, count: count, deallocator: .free)
+    data.count = try ReadFailure.converting {
+      try data.withUnsafeMutableBytes { try descriptor.fill($0, from: offset) }
     }
-    return Data(bytesNoCopy: bytes, count: done, deallocator: .free)
+    return data
   }
 
   /// Maps the whole file, so that its pages are read when they are needed; nil if that fails.
   ///
   /// Only for a file that no other party can write: reading a mapping of a truncated file ends the process.
   package func mapped() -> Mapping? {
-    guard let base = mmap(nil, size, PROT_READ, MAP_SHARED, descriptor, 0), base != MAP_FAILED else { return nil }
+    guard let base = mmap(nil, size, PROT_READ, MAP_SHARED, descriptor.rawValue, 0), base != MAP_FAILED else {
+      return nil
+    }
     return Mapping(bytes: UnsafeRawBufferPointer(start: base, count: size))
   }
 
@@ -181,20 +156,16 @@ package final class UntrustedFile {
 
   /// Copies at most `limit` bytes into a new file.
   package func copy(first limit: Int, to path: String) throws(ReadFailure) {
-    let copy = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o644)
-    guard copy >= 0 else { throw ReadFailure("cannot write \(path): \(String(cString: strerror(errno)))") }
-    defer { close(copy) }
-    do throws(ReadFailure) {
-      var offset = 0
-      while case let part = try self.part(from: offset, atMost: min(1 << 18, limit - offset)), !part.isEmpty {
-        guard part.withUnsafeBytes({ writeAll($0, to: copy) }) else {
-          throw ReadFailure("cannot write \(path): \(String(cString: strerror(errno)))")
+    do {
+      try OwnedDescriptor.create(path, permissions: 0o644) { copy in
+        var offset = 0
+        while case let part = try self.part(from: offset, atMost: min(1 << 18, limit - offset)), !part.isEmpty {
+          try copy.write(contentsOf: part)
+          offset += part.count
         }
-        offset += part.count
       }
     } catch {
-      unlink(path)
-      throw error
+      throw error as? ReadFailure ?? ReadFailure("cannot write \(path): \(error)")
     }
   }
 
@@ -209,37 +180,31 @@ package struct ReadFailure: Error, CustomStringConvertible {
 
   package init(_ description: String) { self.description = description }
 
-  package init(_ code: Int32) {
+  /// - Parameter error: that of a system call.
+  package init(_ error: any Error) {
     description =
-      switch code {
-      case ELOOP: "it is a link"
-      // Also for a link to a directory, because of O_DIRECTORY.
-      case ENOTDIR: "it is not a directory"
-      default: String(cString: strerror(code))
+      switch error {
+      case Errno.tooManySymbolicLinkLevels: "it is a link"
+      // Also for a link to a directory, if links are not followed.
+      case Errno.notDirectory: "it is not a directory"
+      default: "\(error)"
       }
-    isMissing = code == ENOENT
+    isMissing = error as? Errno == .noSuchFileOrDirectory
+  }
+
+  fileprivate static func converting<Value>(_ body: () throws -> Value) throws(ReadFailure) -> Value {
+    do { return try body() } catch { throw error as? ReadFailure ?? ReadFailure(error) }
   }
 }
 
 /// Reads a file that the user has named, which may be a link or a pipe. A pipe without a writer is empty.
 package func readNamedFile(_ path: String, atMost limit: Int) throws(ReadFailure) -> Data {
-  let descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
-  guard descriptor >= 0 else { throw ReadFailure(errno) }
-  defer { close(descriptor) }
-  var bytes = [UInt8](repeating: 0, count: limit + 1)
-  var done = 0
-  while done < bytes.count {
-    let count = bytes.withUnsafeMutableBytes { read(descriptor, $0.baseAddress.map { $0 + done }, $0.count - done) }
-    if count < 0 && errno == EAGAIN {
-      var readable = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-      poll(&readable, 1, -1)
-    } else if count < 0 && errno != EINTR {
-      throw ReadFailure(errno)
-    } else if count == 0 {
-      return Data(bytes.prefix(done))
-    } else if count > 0 {
-      done += count
-    }
+  try ReadFailure.converting {
+    let file = try OwnedDescriptor(path, options: .nonBlocking)
+    // Only the opening must not wait.
+    try Errno.check(fcntl(file.rawValue, F_SETFL, 0))
+    let bytes = try file.read(upTo: limit + 1)
+    guard bytes.count <= limit else { throw UntrustedFile.tooLarge(limit) }
+    return Data(bytes)
   }
-  throw UntrustedFile.tooLarge(limit)
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzText
 import CProcess
 import Foundation
@@ -45,13 +46,13 @@ package final class ChildProcess: CustomStringConvertible {
     _ name: String, _ arguments: [String], input: Int32? = nil, output: Int32? = nil, errors: String? = nil,
     errorOutput: Int32? = nil, hasOwnSession: Bool = false, environment: [String: String]? = nil
   ) throws {
-    let errorFile = try errors.map { try FileHandle.appending(to: $0) }
-    defer { try? errorFile?.close() }
+    let errorFile = try errors.map { try OwnedDescriptor.appending(to: $0) }
+    defer { withExtendedLifetime(errorFile) {} }
     var actions = posix_spawn_file_actions_t()
     posix_spawn_file_actions_init(&actions)
     defer { posix_spawn_file_actions_destroy(&actions) }
     let ends = [
-      (STDIN_FILENO, input), (STDOUT_FILENO, output), (STDERR_FILENO, errorOutput ?? errorFile?.fileDescriptor),
+      (STDIN_FILENO, input), (STDOUT_FILENO, output), (STDERR_FILENO, errorOutput ?? errorFile?.rawValue),
     ]
     for (descriptor, source) in ends {
       if let source {
@@ -88,7 +89,7 @@ package final class ChildProcess: CustomStringConvertible {
       ? posix_spawnp(&pid, arguments[0], &actions, &attributes, pointers, environ)
       : posix_spawnp(&pid, arguments[0], &actions, &attributes, pointers, variables)
     guard error == 0 else {
-      throw Failure(description: "cannot start \(name): \(String(cString: strerror(error)))")
+      throw Failure(description: "cannot start \(name): \(Errno(rawValue: error))")
     }
     self.pid = pid
   }
@@ -134,10 +135,10 @@ extension ChildProcess {
   package static func run(_ command: [String], environment: [String: String]? = nil, timeout: Int = .max / 2) throws
     -> (exitReason: ExitReason?, output: String, errors: String)
   {
-    let output = FileHandle(fileDescriptor: byz_open_memory(), closeOnDealloc: true)
-    let errors = FileHandle(fileDescriptor: byz_open_memory(), closeOnDealloc: true)
+    let output = try OwnedDescriptor(result: byz_open_memory())
+    let errors = try OwnedDescriptor(result: byz_open_memory())
     let process = try ChildProcess(
-      command[0], command, output: output.fileDescriptor, errorOutput: errors.fileDescriptor, environment: environment)
+      command[0], command, output: output.rawValue, errorOutput: errors.rawValue, environment: environment)
     process.wait(atMostMilliseconds: timeout)
     if process.isRunning { process.kill() }
     return try (process.exitReason, output.wholeText(), errors.wholeText().trimmingCharacters(in: .newlines))
@@ -146,12 +147,10 @@ extension ChildProcess {
   /// Starts a command that reads from the returned descriptor. Its input ends when this process does, even if that is
   /// killed.
   package static func startReader(_ command: [String], output: Int32? = nil) throws -> Int32 {
-    var ends: [Int32] = [-1, -1]
-    guard pipe(&ends) == 0 else { throw Failure(description: "cannot start \(command[0]): \(ReadFailure(errno))") }
-    defer { close(ends[0]) }
-    _ = fcntl(ends[1], F_SETFD, FD_CLOEXEC)
-    _ = try ChildProcess(command[0], command, input: ends[0], output: output, hasOwnSession: true)
-    return ends[1]
+    let pipe = try OwnedDescriptor.pipe()
+    _ = try ChildProcess(command[0], command, input: pipe.readEnd.rawValue, output: output, hasOwnSession: true)
+    pipe.writeEnd.keepOpen()
+    return pipe.writeEnd.rawValue
   }
 
   /// Calls `handle` on any thread when a child has ended.

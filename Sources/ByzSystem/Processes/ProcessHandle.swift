@@ -1,3 +1,4 @@
+import ByzPOSIX
 import CProcess
 import Foundation
 
@@ -5,16 +6,14 @@ import Foundation
 /// its ID meanwhile.
 package final class ProcessHandle {
   package let pid: pid_t
-  private let file: FileHandle
+  private let file: OwnedDescriptor
 
   /// - Throws: if there is no such process, or Linux is older than 5.3.
   package init(_ pid: pid_t) throws(Failure) {
-    let descriptor = byz_open_process(pid)
-    guard descriptor >= 0 else {
-      throw Failure(description: "cannot open process \(pid): \(String(cString: strerror(errno)))")
-    }
     self.pid = pid
-    file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+    do { file = try OwnedDescriptor(result: byz_open_process(pid)) } catch {
+      throw Failure(description: "cannot open process \(pid): \(error)")
+    }
   }
 
   /// Its command line; empty if it has ended.
@@ -29,13 +28,13 @@ package final class ProcessHandle {
 
   /// - Throws: if the process has ended, or belongs to another user.
   package func send(signal: Int32) throws(Failure) {
-    if byz_signal_process(file.fileDescriptor, signal) == 0 { return }
-    throw Failure(description: "cannot signal process \(pid): \(String(cString: strerror(errno)))")
+    if byz_signal_process(file.rawValue, signal) == 0 { return }
+    throw Failure(description: "cannot signal process \(pid): \(Errno.last)")
   }
 
   /// Returns whether the process has ended within this time.
   package func waitForEnd(milliseconds: Int32) -> Bool {
-    var event = pollfd(fd: file.fileDescriptor, events: Int16(POLLIN), revents: 0)
+    var event = pollfd(fd: file.rawValue, events: Int16(POLLIN), revents: 0)
     return poll(&event, 1, milliseconds) > 0
   }
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 
 /// Standard output, which is for results.
@@ -14,25 +15,8 @@ public enum StandardOutput {
   ///
   /// - Throws: `Failure` if it cannot be written, for example to a closed pipe.
   public static func write(_ data: Data) throws {
-    guard data.withUnsafeBytes({ writeAll($0, to: STDOUT_FILENO) }) else {
-      throw Failure(description: "cannot write to standard output: \(String(cString: strerror(errno)))")
+    do { try FileDescriptor.standardOutput.writeAll(data) } catch {
+      throw Failure(description: "cannot write to standard output: \(error)")
     }
   }
-}
-
-/// Writes all of `bytes`. Returns false and sets errno on failure.
-package func writeAll(_ bytes: UnsafeRawBufferPointer, to descriptor: Int32) -> Bool {
-  writePrefix(of: bytes, to: descriptor) == bytes.count
-}
-
-/// Writes as many of `bytes` as possible and returns their number. Sets errno if some are left.
-package func writePrefix(of bytes: UnsafeRawBufferPointer, to descriptor: Int32) -> Int {
-  var done = 0
-  while done < bytes.count {
-    let count = write(descriptor, bytes.baseAddress.map { $0 + done }, bytes.count - done)
-    if count < 0 && errno == EINTR { continue }
-    guard count >= 0 else { break }
-    done += count
-  }
-  return done
 }

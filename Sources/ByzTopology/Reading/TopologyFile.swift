@@ -1,4 +1,5 @@
 import ByzFields
+import ByzPOSIX
 import ByzPython
 import ByzSystem
 import ByzText
@@ -81,13 +82,11 @@ public struct TopologyFile {
   }
 
   private func contents() throws(TopologyError) -> [UInt8] {
-    guard let file = fopen(path, "rb") else { throw unreadable(Self.reason(errno)) }
-    defer { fclose(file) }
+    let bytes: [UInt8]
     // One bounded read: the path may be a pipe or /dev/zero, whose size is unknown.
-    let bytes = [UInt8](unsafeUninitializedCapacity: Topology.maxBytes + 1) { buffer, count in
-      count = fread(buffer.baseAddress, 1, buffer.count, file)
+    do { bytes = try OwnedDescriptor(path).read(upTo: Topology.maxBytes + 1) } catch {
+      throw unreadable(Self.reason(error))
     }
-    guard ferror(file) == 0 else { throw unreadable(Self.reason(errno)) }
     guard bytes.count <= Topology.maxBytes else { throw unreadable("larger than 16 MiB, which no topology needs") }
     return bytes
   }
@@ -96,12 +95,11 @@ public struct TopologyFile {
     TopologyError(problems: ["cannot read \(path): \(reason)"])
   }
 
-  private static func reason(_ code: Int32) -> String {
-    switch code {
-    case ENOENT: "no such file"
-    case EISDIR: "it is a directory"
-    case EACCES: "permission denied"
-    default: String(cString: strerror(code))
+  private static func reason(_ error: any Error) -> String {
+    switch error {
+    case Errno.noSuchFileOrDirectory: "no such file"
+    case Errno.isDirectory: "it is a directory"
+    default: "\(error)".lowercased()
     }
   }
 }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import CProcess
 import Foundation
 
@@ -47,7 +48,8 @@ final class Channel {
     let reason: String
   }
 
-  let descriptor: Int32
+  private let socket: OwnedDescriptor
+  var descriptor: Int32 { socket.rawValue }
   /// When the last bytes arrived, even of an incomplete message.
   private(set) var lastReceivedAt = ContinuousClock.now
   private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 16, alignment: 16)
@@ -60,22 +62,19 @@ final class Channel {
   /// The file that goes with the next byte.
   private var outgoingFile: VectorFile?
   /// The descriptors of messages that are not parsed yet.
-  private var incomingFiles: [Int32] = []
+  private var incomingFiles: [OwnedDescriptor] = []
 
   private static let prefixLength = 16
   private static let maxPayloadBytes: UInt64 = 1 << 40
 
-  init(_ descriptor: Int32) {
-    self.descriptor = descriptor
+  init(_ socket: OwnedDescriptor) {
+    self.socket = socket
     // The system may set a smaller buffer, which only costs speed.
     var size: Int32 = 1 << 20
     setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &size, socklen_t(MemoryLayout<Int32>.size))
   }
 
-  deinit {
-    for each in [descriptor] + incomingFiles { close(each) }
-    buffer.deallocate()
-  }
+  deinit { buffer.deallocate() }
 }
 
 // MARK: - Writing
@@ -102,8 +101,8 @@ extension Channel {
       let rest = UnsafeRawBufferPointer(rebasing: piece.bytes[written...])
       let count = byz_send_with_file(descriptor, rest.baseAddress, rest.count, outgoingFile?.descriptor ?? -1)
       if count < 0 {
-        if errno == EINTR { continue }
-        guard errno == EAGAIN else { throw End(reason: String(cString: strerror(errno))) }
+        if Errno.last == .interrupted { continue }
+        guard Errno.last == .wouldBlock else { throw End(reason: Errno.last.description) }
         return false
       }
       written += count
@@ -140,10 +139,10 @@ extension Channel {
       ?? UnsafeMutableRawBufferPointer(rebasing: buffer[unread.upperBound...])
     var file: Int32 = -1
     let count = byz_receive_with_file(descriptor, room.baseAddress, room.count, &file)
-    if file >= 0 { incomingFiles.append(file) }
+    if file >= 0 { incomingFiles.append(OwnedDescriptor(FileDescriptor(rawValue: file))) }
     if count < 0 {
-      if errno == EINTR { return true }
-      guard errno == EAGAIN else { throw End(reason: String(cString: strerror(errno))) }
+      if Errno.last == .interrupted { return true }
+      guard Errno.last == .wouldBlock else { throw End(reason: Errno.last.description) }
       return false
     }
     guard count > 0 else { throw End(reason: "connection closed") }
@@ -170,8 +169,8 @@ extension Channel {
     unread = unread.lowerBound + Self.prefixLength + detailCount..<unread.upperBound
     guard payloadCount > 0 else { return ChannelMessage(kind: kind, details: details) }
     if prefix[1] == 1 {
-      guard !incomingFiles.isEmpty,
-        let file = VectorFile(owning: incomingFiles.removeFirst(), byteCount: Int(payloadCount))
+      guard !incomingFiles.isEmpty, case let received = incomingFiles.removeFirst(),
+        let file = VectorFile(owning: fcntl(received.rawValue, F_DUPFD_CLOEXEC, 0), byteCount: Int(payloadCount))
       else { throw End(reason: "the file of a vector is missing or cannot be mapped") }
       return ChannelMessage(kind: kind, details: details, payload: SharedBytes(file))
     }

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import Foundation
 
@@ -64,7 +65,7 @@ public final class LinkHost {
     on descriptor: Int32, memory: @escaping () throws -> Int = residentBytes,
     open: (UnsafeRawBufferPointer) throws -> Transport
   ) -> Bool {
-    let channel = Channel(descriptor)
+    let channel = Channel(OwnedDescriptor(FileDescriptor(rawValue: descriptor)))
     do {
       guard let setUp = try firstRecord(of: channel).payload else { return false }
       let transport = try open(setUp.bytes)

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import Foundation
 
@@ -210,14 +211,9 @@ extension RemoteLinks {
 
 extension RemoteLinks {
   private func connect(isRestart: Bool) throws {
-    var ends: [Int32] = [0, 0]
-    guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0 else {
-      throw LinkFailure(cannot: "make a socket pair")
-    }
-    let channel = Channel(ends[0])
-    defer { close(ends[1]) }
+    guard let (own, other) = try? OwnedDescriptor.socketPair() else { throw LinkFailure(cannot: "make a socket pair") }
     startedAt = .now
-    connection = (channel, try start(ends[1]))
+    connection = (Channel(own), try start(other.rawValue))
     write(ChannelMessage(kind: .setUp, payload: SharedBytes(try setUp(isRestart))))
   }
 

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import Glibc
 
@@ -47,29 +48,30 @@ struct SharedDirectory: Equatable {
   static func == (left: SharedDirectory, right: SharedDirectory) -> Bool { left.path == right.path }
 
   /// Returns -1 on failure.
-  func open(fileOf node: NodeID, _ flags: Int32) -> Int32 {
-    openat(directory.descriptor, "\(node)", flags | O_NOFOLLOW | O_CLOEXEC, 0o600)
+  func open(fileOf node: NodeID, _ mode: FileDescriptor.AccessMode, options: FileDescriptor.OpenOptions)
+    -> OwnedDescriptor?
+  {
+    try? OwnedDescriptor(
+      "\(node)", mode, options: options.union(.noFollow), permissions: 0o600, in: directory.descriptor)
   }
 
-  func remove(fileOf node: NodeID) { unlinkat(directory.descriptor, "\(node)", 0) }
+  func remove(fileOf node: NodeID) { unlinkat(directory.descriptor.rawValue, "\(node)", 0) }
 }
 
 /// A directory that only this user can change. It stays open, so changes of its path have no effect.
 package final class PrivateDirectory: Sendable {
-  package let descriptor: Int32
+  package let descriptor: OwnedDescriptor
 
   /// Nil if `path` is no directory, is a link, or can be changed by other users.
   ///
   /// - Parameter parent: the directory that `path` starts from; nil for the current one.
   package init?(_ path: String, in parent: PrivateDirectory? = nil) {
-    descriptor = openat(
-      parent?.descriptor ?? AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-    var status = stat()
-    guard descriptor >= 0, fstat(descriptor, &status) == 0, status.st_uid == geteuid(), status.st_mode & 0o022 == 0
+    guard let opened = try? OwnedDescriptor(path, options: [.directory, .noFollow], in: parent?.descriptor),
+      let status = try? opened.borrowed.stat(), status.userID.rawValue == geteuid(),
+      status.permissions.isDisjoint(with: [.groupWrite, .otherWrite])
     else { return nil }
+    descriptor = opened
   }
-
-  deinit { if descriptor >= 0 { close(descriptor) } }
 }
 
 extension Transport {

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import Glibc
 
 /// Where a node of this host has the `VectorFile` of a vector. A message carries this in place of the vector.
@@ -33,15 +34,13 @@ extension FileReference {
   }
 
   /// Calls `body` with the open file; nil if the sender no longer has it, or it is anything but that vector's file.
-  fileprivate func withFile<Result>(_ body: (Int32) -> Result?) -> Result? {
+  fileprivate func withFile<Result>(_ body: (OwnedDescriptor) -> Result?) -> Result? {
     let path = VectorFile.path(of: descriptor, in: process)
     // Opening a device can have effects, and a file with a name may be a key.
     var status = stat()
     guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG, status.st_nlink == 0 else { return nil }
-    let file = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
-    guard file >= 0 else { return nil }
-    defer { close(file) }
-    return VectorFile.serial(of: file, byteCount: byteCount) == serial ? body(file) : nil
+    guard let file = try? OwnedDescriptor(path, options: [.nonBlocking, .init(rawValue: O_NOCTTY)]) else { return nil }
+    return VectorFile.serial(of: file.rawValue, byteCount: byteCount) == serial ? body(file) : nil
   }
 
   /// A copy of the vector; nil if it is gone, or has none of the sizes `byteCounts`.
@@ -52,16 +51,9 @@ extension FileReference {
     guard byteCounts.contains(byteCount) else { return nil }
     return withFile { file in
       var done = 0
-      let copy = SharedBytes(count: byteCount) { memory in
-        while done < byteCount {
-          let count = pread(file, memory.baseAddress.map { $0 + done }, byteCount - done, done)
-          if count < 0 && errno == EINTR { continue }
-          guard count > 0 else { return }
-          done += count
-        }
-      }
+      let copy = SharedBytes(count: byteCount) { done = (try? file.fill($0, from: 0)) ?? 0 }
       // The sender gives its storage a new serial number before it writes another vector there.
-      return done == byteCount && VectorFile.serial(of: file, byteCount: byteCount) == serial ? copy : nil
+      return done == byteCount && VectorFile.serial(of: file.rawValue, byteCount: byteCount) == serial ? copy : nil
     }
   }
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import Glibc
 import Synchronization
@@ -25,7 +26,7 @@ final class SharedVectorReader {
     if let file = files[peer], let memory = read(reference, in: file) { return .read(memory) }
     // A restarted peer has a new file.
     files[peer] = MappedFile(
-      owning: directory.open(fileOf: peer, O_RDONLY | O_NONBLOCK), byteCount: layout.fileBytes)
+      owning: directory.open(fileOf: peer, .readOnly, options: .nonBlocking), byteCount: layout.fileBytes)
     guard let file = files[peer] else { return .missing }
     return read(reference, in: file).map(Outcome.read) ?? .overwritten
   }
@@ -48,32 +49,24 @@ final class SharedVectorReader {
 private final class MappedFile {
   let bytes: UnsafeRawPointer
   private let byteCount: Int
-  private let descriptor: Int32
+  private let descriptor: OwnedDescriptor
 
-  /// Takes ownership of `descriptor`; nil if it is no file of this length.
-  init?(owning descriptor: Int32, byteCount: Int) {
-    guard descriptor >= 0 else { return nil }
-    var status = stat()
-    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG, status.st_size >= byteCount,
-      let memory = mmap(nil, byteCount, PROT_READ, MAP_SHARED, descriptor, 0), memory != MAP_FAILED
-    else {
-      close(descriptor)
-      return nil
-    }
+  /// Nil if `descriptor` is no file of this length.
+  init?(owning descriptor: OwnedDescriptor?, byteCount: Int) {
+    guard let descriptor, let size = descriptor.regularFile?.size, size >= byteCount,
+      let memory = mmap(nil, byteCount, PROT_READ, MAP_SHARED, descriptor.rawValue, 0), memory != MAP_FAILED
+    else { return nil }
     bytes = UnsafeRawPointer(memory)
     self.byteCount = byteCount
     self.descriptor = descriptor
   }
 
-  deinit {
-    munmap(UnsafeMutableRawPointer(mutating: bytes), byteCount)
-    close(descriptor)
-  }
+  deinit { munmap(UnsafeMutableRawPointer(mutating: bytes), byteCount) }
 
   /// The number at `offset`; nil if the file is shorter.
   func number(at offset: Int) -> UInt64? {
     var number: UInt64 = 0
     let size = MemoryLayout<UInt64>.size
-    return pread(descriptor, &number, size, offset) == size ? number : nil
+    return pread(descriptor.rawValue, &number, size, offset) == size ? number : nil
   }
 }

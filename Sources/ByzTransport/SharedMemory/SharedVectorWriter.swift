@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import Glibc
 
@@ -10,7 +11,7 @@ final class SharedVectorWriter {
     let serial: UInt64
   }
 
-  private let descriptor: Int32
+  private let descriptor: OwnedDescriptor
   private let layout: SlotLayout
   private var slots: [Int: Slot] = [:]
   /// The last serial number. It starts from the clock, and so exceeds the numbers of earlier processes.
@@ -21,13 +22,12 @@ final class SharedVectorWriter {
   init?(of node: NodeID, in directory: SharedDirectory, layout: SlotLayout) {
     // Peers use the file of an earlier process until they find the new one.
     directory.remove(fileOf: node)
-    descriptor = directory.open(fileOf: node, O_WRONLY | O_CREAT | O_EXCL)
+    guard let file = directory.open(fileOf: node, .writeOnly, options: [.create, .exclusiveCreate]) else { return nil }
+    descriptor = file
     self.layout = layout
     // The system allocates memory only for pages that are written.
-    guard descriptor >= 0, ftruncate(descriptor, layout.fileBytes) == 0 else { return nil }
+    guard (try? file.borrowed.resize(to: Int64(layout.fileBytes))) != nil else { return nil }
   }
-
-  deinit { close(descriptor) }
 
   /// Writes `vector` to `slot`, unless it is already there.
   ///
@@ -57,7 +57,7 @@ final class SharedVectorWriter {
   /// when the user logs out elsewhere.
   private var isLinked: Bool {
     var status = stat()
-    return fstat(descriptor, &status) == 0 && status.st_nlink > 0
+    return fstat(descriptor.rawValue, &status) == 0 && status.st_nlink > 0
   }
 
   private func write(_ vector: Vector, serial: UInt64, at offset: Int) -> Bool {
@@ -69,13 +69,6 @@ final class SharedVectorWriter {
   }
 
   private func write(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Bool {
-    var done = 0
-    while done < bytes.count {
-      let count = pwrite(descriptor, bytes.baseAddress.map { $0 + done }, bytes.count - done, offset + done)
-      if count < 0 && errno == EINTR { continue }
-      guard count > 0 else { return false }
-      done += count
-    }
-    return true
+    (try? descriptor.borrowed.writeAll(toAbsoluteOffset: Int64(offset), bytes)) != nil
   }
 }

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import Foundation
 import Synchronization
 
@@ -136,19 +137,18 @@ final class SocksRelay: Sendable {
 
 /// A blocking TCP socket.
 private final class Stream: Sendable {
-  let descriptor: Int32
+  private let owner: OwnedDescriptor
+  var descriptor: Int32 { owner.rawValue }
 
   init?(_ descriptor: Int32) {
     guard descriptor >= 0 else { return nil }
-    self.descriptor = descriptor
+    owner = OwnedDescriptor(FileDescriptor(rawValue: descriptor))
     _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
     var on: Int32 = 1
     setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, 4)
   }
 
   convenience init?(family: Int32) { self.init(socket(family, Int32(SOCK_STREAM.rawValue), 0)) }
-
-  deinit { close(descriptor) }
 
   /// Ends all calls that wait on other threads.
   func cut() { shutdown(descriptor, Int32(SHUT_RDWR)) }
@@ -203,22 +203,12 @@ private final class Stream: Sendable {
     return recv(descriptor, &bytes, count, Int32(MSG_WAITALL)) == count ? bytes : nil
   }
 
-  func write(_ bytes: ArraySlice<UInt8>) -> Bool {
-    var rest = bytes
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
-      guard count >= 0 || errno == EINTR else { return false }
-      rest = rest.dropFirst(max(0, count))
-    }
-    return true
-  }
+  func write(_ bytes: ArraySlice<UInt8>) -> Bool { (try? owner.send(bytes)) != nil }
 
   /// Copies bytes until one of the connections ends, and passes the end on.
   func copy(to other: Stream) {
     var buffer = [UInt8](repeating: 0, count: 1 << 16)
-    while true {
-      let count = recv(descriptor, &buffer, buffer.count, 0)
-      if count < 0 && errno == EINTR { continue }
+    while let count = try? Errno.check(recv(descriptor, &buffer, buffer.count, 0)) {
       guard count > 0, other.write(buffer[..<count]) else { break }
     }
     shutdown(other.descriptor, Int32(SHUT_WR))

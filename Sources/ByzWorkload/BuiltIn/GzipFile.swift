@@ -1,3 +1,4 @@
+import ByzPOSIX
 import CZlib
 import Foundation
 
@@ -8,15 +9,14 @@ final class GzipFile {
 
   init(path: String) throws(DatasetError) {
     // A topology of another person may name a pipe without a writer, which would block.
-    let descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      throw DatasetError(file: path, problem: "cannot be opened: \(String(cString: strerror(errno)))")
+    let file: OwnedDescriptor
+    do { file = try OwnedDescriptor(path, options: .nonBlocking) } catch {
+      throw DatasetError(file: path, problem: "cannot be opened: \(error)")
     }
-    var status = stat()
-    let isFile = fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-    guard isFile, let handle = gzdopen(descriptor, "rb") else {
-      close(descriptor)
-      throw DatasetError(file: path, problem: isFile ? "cannot be opened: out of memory" : "is not a file")
+    guard file.regularFile != nil else { throw DatasetError(file: path, problem: "is not a file") }
+    // zlib closes the descriptor that it gets.
+    guard let handle = gzdopen(fcntl(file.rawValue, F_DUPFD_CLOEXEC, 0), "rb") else {
+      throw DatasetError(file: path, problem: "cannot be opened: \(Errno.last)")
     }
     gzbuffer(handle, 1 << 17)
     self.path = path

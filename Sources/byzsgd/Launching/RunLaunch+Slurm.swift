@@ -2,6 +2,7 @@ import ByzCommandLine
 import ByzFields
 import ByzKeys
 import ByzLaunch
+import ByzPOSIX
 import ByzRecord
 import ByzSystem
 import ByzText
@@ -55,7 +56,7 @@ extension RunLaunch {
       ["/bin/sh", "-c", "exec \(salloc) \"$@\"", "salloc", try runningProgram()] + programArguments.dropFirst()
     let pointers = arguments.map { strdup($0) } + [nil]
     execvp(arguments[0], pointers)
-    throw UsageFailure(description: "cannot start salloc: \(String(cString: strerror(errno)))")
+    throw UsageFailure(description: "cannot start salloc: \(Errno.last)")
   }
 
   private func printScript(for topology: Topology) throws -> Int32 {

@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -102,11 +103,11 @@ import Testing
     let here = directory.recent(of: .server(0))
     var number = 0
     for _ in 0..<40 {
-      let log = LineFile(try FileHandle.appending(to: there))
+      let log = LineFile(try OwnedDescriptor.appending(to: there))
       for _ in 0...generator.index(below: 40) {
         number += 1
         // Equal lengths and equal lines make different versions look alike.
-        #expect(log.append(seed.isMultiple(of: 2) ? "the same line\n" : "line \(1_000_000 + number)\n"))
+        try log.append(seed.isMultiple(of: 2) ? "the same line\n" : "line \(1_000_000 + number)\n")
         trimFile(at: there, above: 600, firstLine: "trimmed \(10_000 + number)")
       }
       if generator.index(below: 3) == 0 {
@@ -127,9 +128,9 @@ import Testing
     var files = HostFiles(of: nodes, in: directory, topology)
     try files.write(Array("former\n".utf8), node: "server-0", file: "log.txt", offset: 0)
     try HostDirectory(path: remote.path).extendFiles(of: nodes, to: files.lengths, in: topology)
-    let log = LineFile(try FileHandle.appending(to: remote.log(of: .server(0))))
+    let log = LineFile(try OwnedDescriptor.appending(to: remote.log(of: .server(0))))
     for (line, expected) in [("a\n", "former\na\n"), ("b\n", "former\na\nb\n"), ("c\n", "x\nb\nc\n")] {
-      #expect(log.append(line))
+      try log.append(line)
       trimFile(at: remote.log(of: .server(0)), above: 11, firstLine: "x")
       var stream = DirectoryStream(of: nodes, in: remote, topology, lengths: files.lengths)
       try pass(&stream, to: &files)

@@ -1,5 +1,6 @@
 import ByzFields
 import ByzKeys
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -84,7 +85,7 @@ struct HostDirectory {
     let directory = absolutePath(order.workingDirectory, in: path)
     if directory.hasPrefix(files) { _ = makeDirectories(directory) }
     guard chdir(directory) == 0 else {
-      throw Failure(description: "cannot enter the working directory \(directory): \(String(cString: strerror(errno)))")
+      throw Failure(description: "cannot enter the working directory \(directory): \(Errno.last)")
     }
     return order
   }
@@ -96,14 +97,14 @@ struct HostDirectory {
       if let reason = makeDirectories(parentDirectory(of: target)) { throw WriteFailure(path: target, reason: reason) }
       unlink(target)
     }
-    try FileHandle.appending(to: target).write(contentsOf: bytes)
+    try OwnedDescriptor.appending(to: target).write(contentsOf: bytes)
     if isExecutable { chmod(target, 0o700) }
   }
 
   /// Creates the directory unless it exists. Only this user can open it.
   func make() throws(RunDirectoryFailure) {
     var reason = makeDirectories(parentDirectory(of: path))
-    if reason == nil && mkdir(path, 0o700) != 0 && errno != EEXIST { reason = String(cString: strerror(errno)) }
+    if reason == nil && mkdir(path, 0o700) != 0 && Errno.last != .fileExists { reason = Errno.last.description }
     if let reason { throw RunDirectoryFailure(description: "cannot make the directory \(path): \(reason)") }
   }
 
@@ -164,14 +165,14 @@ struct HostDirectory {
         guard length > 0 else { continue }
         try directory.makeDirectory(of: node)
         let path = "\(directory.nodeDirectory(of: node))/\(file.name)"
-        let handle = try FileHandle.appending(to: path)
+        let handle = try OwnedDescriptor.appending(to: path)
         // A file that was trimmed since replaces the copy.
         if file.isTrimmed, try !FileHead(of: directory.open(path)).matches("\(node)/\(file.name)", in: lengths) {
           continue
         }
         // Adds a hole that ends with a line feed.
-        guard try handle.seekToEnd() < length else { continue }
-        try handle.truncate(atOffset: UInt64(length - 1))
+        guard try handle.borrowed.stat().size < length else { continue }
+        try handle.borrowed.resize(to: Int64(length - 1))
         try handle.write(contentsOf: Data("\n".utf8))
       }
     }

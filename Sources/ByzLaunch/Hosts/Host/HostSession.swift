@@ -1,4 +1,5 @@
 import ByzKeys
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -21,7 +22,7 @@ package final class HostSession {
   private var preflightReport: PreflightReport?
   private var stream: DirectoryStream?
   /// The supervisor of this session. Nodes that are not detached end when `pipe` closes.
-  private var supervisor: (process: ChildProcess, pipe: Int32?)?
+  private var supervisor: (process: ChildProcess, pipe: OwnedDescriptor?)?
   /// The last status that was sent.
   private var sent: HostStatus?
   private var hasRestarted = false
@@ -84,10 +85,10 @@ package final class HostSession {
   }
 
   private func endAttached() {
-    guard let supervisor, let pipe = supervisor.pipe, !hasEnded else { return }
-    close(pipe)
+    guard let process = supervisor?.process, supervisor?.pipe != nil, !hasEnded else { return }
+    supervisor?.pipe = nil
     ChildProcess.end(
-      [supervisor.process], signal: SIGTERM, timeout: ChildProcess.saveTimeout + 10_000,
+      [process], signal: SIGTERM, timeout: ChildProcess.saveTimeout + 10_000,
       wake: DispatchSemaphore(value: 0))
     hostDirectory.removeSecrets()
   }
@@ -211,12 +212,11 @@ extension HostSession {
     if supervisor != nil || sent?.hasNodes == true && wasStarted { throw SessionEnd.disconnected }
     // The phase is `running` as soon as the supervisor has its lock. From then on, the launcher believes the exits.
     if wasStarted { hostDirectory.revokeExits(of: order.nodes) }
-    let pipe = order.isDetached ? nil : try PrivatePipe()
-    defer { if let pipe { close(pipe.reading) } }
+    let pipe = order.isDetached ? nil : try OwnedDescriptor.pipe()
     let process = try ChildProcess(
-      "the supervisor", [executable, "host", hostDirectory.path, "--supervise"], input: pipe?.reading,
+      "the supervisor", [executable, "host", hostDirectory.path, "--supervise"], input: pipe?.readEnd.rawValue,
       errors: hostDirectory.log, hasOwnSession: order.isDetached)
-    supervisor = (process, pipe?.writing)
+    supervisor = (process, pipe?.writeEnd)
     hasRestarted = wasStarted
   }
 
@@ -301,9 +301,9 @@ extension HostSession {
     while !rest.isEmpty {
       // A launcher that does not read times out, too. Writing up to PIPE_BUF bytes to a ready pipe does not block.
       var descriptor = pollfd(fd: STDOUT_FILENO, events: Int16(POLLOUT), revents: 0)
-      let isReady = poll(&descriptor, 1, Int32(KeepAlive.timeout))
-      if isReady < 0 && errno == EINTR || isReady == 0 && holdsNodes { continue }
-      guard isReady > 0, rest.prefix(Int(PIPE_BUF)).withUnsafeBytes({ writeAll($0, to: STDOUT_FILENO) }) else {
+      let isReady = try? Errno.check(poll(&descriptor, 1, Int32(KeepAlive.timeout)))
+      if isReady == 0 && holdsNodes { continue }
+      guard isReady == 1, (try? FileDescriptor.standardOutput.writeAll(rest.prefix(Int(PIPE_BUF)))) != nil else {
         throw SessionEnd.disconnected
       }
       rest = rest.dropFirst(Int(PIPE_BUF))

@@ -1,5 +1,6 @@
 import ByzAdversary
 import ByzAggregation
+import ByzPOSIX
 import ByzProtocol
 import ByzPython
 import ByzRecord
@@ -67,7 +68,7 @@ package struct Preflight {
     let unreadable = topology.code(of: nodes).flatMap { file in
       file.source.adviceOnScripts.map { [$0] }
         ?? file.source.mainFiles.compactMap { path in
-          access(path, R_OK) == 0 ? nil : "\(file.field): \(path): \(String(cString: strerror(errno)))"
+          access(path, R_OK) == 0 ? nil : "\(file.field): \(path): \(Errno.last)"
         }
     }
     guard unreadable.isEmpty else { return unreadable }

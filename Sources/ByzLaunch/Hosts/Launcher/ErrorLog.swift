@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import Foundation
 
@@ -5,39 +6,24 @@ import Foundation
 /// the last connection.
 final class ErrorLog {
   let path: String
-  let reading: Int32
-  /// The descriptor to which the child process writes. Close it here once the child has started.
-  let writing: Int32
-  private(set) var isOpen = true
+  /// Nil once it is closed.
+  var pipe: OwnedDescriptor?
   private var remaining = 1 << 20
-  private let file: FileHandle
+  private let file: OwnedDescriptor
 
-  init(path: String) throws {
+  /// - Parameter pipe: the nonblocking end from which to read.
+  init(path: String, from pipe: OwnedDescriptor) throws {
     self.path = path
+    self.pipe = pipe
     unlink(path)
-    file = try FileHandle.appending(to: path)
-    let pipe = try PrivatePipe()
-    reading = pipe.reading
-    writing = pipe.writing
-    _ = fcntl(reading, F_SETFL, O_NONBLOCK)
+    file = try OwnedDescriptor.appending(to: path)
   }
 
   /// Copies available output without waiting. Output beyond the limit is dropped, so that the child never blocks.
   func work() {
-    var bytes = [UInt8](repeating: 0, count: 1 << 16)
-    guard isOpen else { return }
-    let count = read(reading, &bytes, bytes.count)
-    if count > 0 {
-      // A full disk must not end a run.
-      try? file.write(contentsOf: bytes.prefix(min(count, remaining)))
-      remaining -= min(count, remaining)
-    } else if count == 0 || errno != EAGAIN && errno != EINTR {
-      end()
-    }
-  }
-
-  func end() {
-    if isOpen { close(reading) }
-    isOpen = false
+    guard let bytes = pipe?.readAvailable(upTo: 1 << 16)?.prefix(remaining) else { return pipe = nil }
+    // A full disk must not end a run.
+    try? file.write(contentsOf: bytes)
+    remaining -= bytes.count
   }
 }

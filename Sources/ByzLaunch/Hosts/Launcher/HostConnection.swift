@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -22,8 +23,8 @@ final class HostConnection {
   private let shownCommand: String
   private let log: ErrorLog
   let process: ChildProcess
-  private let input: Int32
-  private let output: Int32
+  /// Standard input and output of `process`; nil once the connection is closed.
+  private var pipes: (input: OwnedDescriptor, output: OwnedDescriptor)?
   private var events = HostFrameReader<HostEvent>(awaitsGreeting: true)
   /// The program, until the host requests it. Nil if it must be installed on the host.
   private var archive: Data?
@@ -51,25 +52,17 @@ final class HostConnection {
     self.host = host
     shownCommand = command.shown
     self.files = files
-    self.log = try ErrorLog(path: log)
     firstCommands = requests[...]
-    // A host is tried again and again, so a failed attempt must not leave descriptors open.
-    var own = [self.log.reading]
-    var others = [self.log.writing]
-    defer { for descriptor in own + others { close(descriptor) } }
-    let toHost = try PrivatePipe()
-    own.append(toHost.writing)
-    others.append(toHost.reading)
-    let fromHost = try PrivatePipe()
-    own.append(fromHost.reading)
-    others.append(fromHost.writing)
-    input = toHost.writing
-    output = fromHost.reading
-    for descriptor in [input, output] { _ = fcntl(descriptor, F_SETFL, O_NONBLOCK) }
+    let input = try OwnedDescriptor.pipe()
+    let output = try OwnedDescriptor.pipe()
+    let errors = try OwnedDescriptor.pipe()
+    for own in [input.writeEnd, output.readEnd, errors.readEnd] { own.makeNonblocking() }
+    pipes = (input.writeEnd, output.readEnd)
+    self.log = try ErrorLog(path: log, from: errors.readEnd)
     process = try ChildProcess(
-      "what reaches \(host.name)", command.arguments, input: toHost.reading, output: fromHost.writing,
-      errorOutput: self.log.writing)
-    own = []
+      "the connection to \(host.name)", command.arguments, input: input.readEnd.rawValue,
+      output: output.writeEnd.rawValue,
+      errorOutput: errors.writeEnd.rawValue)
   }
 
   var hasAnswered: Bool { !events.awaitsGreeting }
@@ -82,11 +75,10 @@ final class HostConnection {
   }
 
   var pollDescriptors: [pollfd] {
-    guard isOpen else { return [] }
-    let reading = pollfd(fd: output, events: Int16(POLLIN), revents: 0)
-    let writing = pollfd(fd: input, events: Int16(POLLOUT), revents: 0)
-    let errors = pollfd(fd: log.reading, events: Int16(POLLIN), revents: 0)
-    return [reading] + (log.isOpen ? [errors] : []) + (hasOutput ? [writing] : [])
+    [(pipes?.output, POLLIN), (log.pipe, POLLIN), (hasOutput ? pipes?.input : nil, POLLOUT)].compactMap {
+      pipe, events in
+      pipe.map { pollfd(fd: $0.rawValue, events: Int16(events), revents: 0) }
+    }
   }
 
   /// Before the greeting, only the program can be sent.
@@ -117,9 +109,8 @@ final class HostConnection {
   }
 
   private func end(as last: State) {
-    close(input)
-    close(output)
-    log.end()
+    pipes = nil
+    log.pipe = nil
     state = last
   }
 }
@@ -151,13 +142,12 @@ extension HostConnection {
 
   /// Returns whether bytes have arrived.
   private func read() throws -> Bool {
-    var bytes = [UInt8](repeating: 0, count: 1 << 18)
-    let count = Glibc.read(output, &bytes, bytes.count)
-    guard count > 0 else {
-      if count == 0 || errno != EAGAIN && errno != EINTR { end(as: .lost(exitText)) }
+    guard let bytes = pipes?.output.readAvailable(upTo: 1 << 18) else {
+      end(as: .lost(exitText))
       return false
     }
-    events.append(bytes.prefix(count))
+    if bytes.isEmpty { return false }
+    events.append(bytes[...])
     if let archive, events.takeRequest(ProgramBundle.request) {
       inFlight = archive
       self.archive = nil
@@ -189,9 +179,13 @@ extension HostConnection {
   /// Writes as much of `data` as the pipe takes, and returns the rest; nothing if the host has closed its input. Its
   /// output is still read then.
   private func unwritten(of data: Data) -> Data {
-    let count = data.withUnsafeBytes { Glibc.write(input, $0.baseAddress, min($0.count, 1 << 16)) }
-    if count < 0 && errno != EAGAIN && errno != EINTR { isInputClosed = true }
-    return isInputClosed || count == data.count ? Data() : data.dropFirst(max(0, count))
+    do {
+      let count = try data.prefix(1 << 16).withUnsafeBytes { try pipes?.input.borrowed.write($0) } ?? 0
+      return count == data.count ? Data() : data.dropFirst(count)
+    } catch {
+      isInputClosed = error as? Errno != .wouldBlock
+      return isInputClosed ? Data() : data
+    }
   }
 
   private var exitText: String {

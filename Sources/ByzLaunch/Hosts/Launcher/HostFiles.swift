@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -165,15 +166,14 @@ struct HostFiles {
   /// Appends as many `bytes` as the disk has room for. Returns their number; nil if another program has changed the
   /// file, which had `length` bytes.
   private func append(_ bytes: [UInt8], to path: String, length: Int) -> Int? {
-    let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o644)
-    // ELOOP: the path is a link, which is not followed.
-    guard descriptor >= 0 else { return errno == ELOOP ? nil : 0 }
-    defer { close(descriptor) }
-    var status = stat()
-    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG, Int(status.st_size) == length else {
-      return nil
+    do {
+      let options: FileDescriptor.OpenOptions = [.create, .append, .noFollow, .nonBlocking]
+      let file = try OwnedDescriptor(path, .writeOnly, options: options, permissions: 0o644)
+      guard file.regularFile?.size == Int64(length) else { return nil }
+      return try bytes.withUnsafeBytes { try file.borrowed.write($0) }
+    } catch {
+      return error as? Errno == .tooManySymbolicLinkLevels ? nil : 0
     }
-    return bytes.withUnsafeBytes { writePrefix(of: $0, to: descriptor) }
   }
 }
 

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzSystem
 import ByzText
 import ByzTopology
@@ -69,7 +70,7 @@ package struct ProgramBundle: Sendable {
     if tar.exitReason != .exited(0) { throw Failure(description: "cannot pack byzsgd for the hosts: \(tar.errors)") }
     // Another launcher may have written the same file.
     guard rename(packed, archive.path) == 0 else {
-      throw Failure(description: "cannot write \(archive.path): \(String(cString: strerror(errno)))")
+      throw Failure(description: "cannot write \(archive.path): \(Errno.last)")
     }
     // Other versions of the program may still be in use.
     try removeOldFiles(in: parent, withExtension: "gz", keeping: 3)

@@ -1,3 +1,4 @@
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -84,11 +85,12 @@ func bindErrors(host: String, port: String? = nil, type: __socket_type, flags: I
   guard getaddrinfo(host, port, &hints, &list) == 0, let first = list?.pointee else { return [] }
   defer { freeaddrinfo(list) }
   return sequence(first: first, next: { $0.ai_next?.pointee }).map { candidate in
-    let descriptor = socket(candidate.ai_family, candidate.ai_socktype, 0)
-    defer { close(descriptor) }
+    guard let probe = try? OwnedDescriptor(result: socket(candidate.ai_family, candidate.ai_socktype, 0)) else {
+      return EBADF
+    }
     // As libzmq does, so that closed connections of an earlier run do not count.
     var isOn: Int32 = 1
-    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
-    return bind(descriptor, candidate.ai_addr, candidate.ai_addrlen) == 0 ? 0 : errno
+    setsockopt(probe.rawValue, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
+    return bind(probe.rawValue, candidate.ai_addr, candidate.ai_addrlen) == 0 ? 0 : Errno.last.rawValue
   }
 }

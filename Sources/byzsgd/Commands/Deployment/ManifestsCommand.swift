@@ -90,11 +90,11 @@ struct ManifestsCommand: Command {
     try checkingUsage { try Ledger.admit(described.training.privacy) }
     let topology = try checkingUsage { try consent.permit(described, for: nodes, from: path) }
     let manifests = try checkingUsage(of: path) { try Manifests(topology, site: site, settings) }
-    if claims { return try finish(printing: manifests.claimsYAML) }
+    if claims { return try finish(printing: manifests.claimsYAML()) }
     for line in topology.argumentLines(of: nodes) + topology.warnings.map({ "warning: \($0)" }) { note(line) }
     if site != nil { for warning in topology.toleranceWarnings { note("warning: \(warning)") } }
     for line in manifests.notes(keysIn: admission.presumedKeys.path) { note("note: \(line)") }
-    return try finish(printing: manifests.yaml)
+    return try finish(printing: manifests.yaml())
   }
 
   private func settings() throws -> PodSettings {

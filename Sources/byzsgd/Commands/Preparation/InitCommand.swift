@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzPOSIX
 import ByzPython
 import ByzReport
 import ByzSystem
@@ -116,17 +117,12 @@ struct InitCommand: Command {
   }
 
   private func write(_ text: String) throws {
-    let descriptor = open(output, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o644)
-    try require(
-      descriptor >= 0 || errno != EEXIST,
-      "\(output) already exists; choose another file with --output")
-    try require(descriptor >= 0, "cannot write \(output): \(String(cString: strerror(errno)))")
-    let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
     do {
-      try file.write(contentsOf: Data(text.utf8))
+      try OwnedDescriptor.create(output, permissions: 0o644) { try $0.write(contentsOf: text.utf8) }
+    } catch Errno.fileExists {
+      throw UsageFailure(description: "\(output) already exists; choose another file with --output")
     } catch {
-      unlink(output)
-      throw error
+      throw UsageFailure(description: "cannot write \(output): \(error)")
     }
   }
 

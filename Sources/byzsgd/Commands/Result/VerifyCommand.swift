@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzPOSIX
 import ByzProtocol
 import ByzRecord
 import ByzSystem
@@ -51,7 +52,7 @@ struct VerifyCommand: Command {
       isModel || !json && program == nil, "--json and --program are only for a model, whose name ends in .safetensors")
     let topology = try options.readDescribed()
     // A missing file is an error, not an invalid one.
-    try require(access(file, R_OK) == 0, "cannot read \(file): \(String(cString: strerror(errno)))")
+    try require(access(file, R_OK) == 0, "cannot read \(file): \(Errno.last)")
     return try isModel ? verifyModel(in: topology) : verifyProof(in: topology)
   }
 
