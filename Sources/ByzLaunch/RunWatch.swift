@@ -25,7 +25,7 @@ struct RunWatch {
   /// Nodes that were killed after their last step. After a restart they find no other node.
   private var killedAtEnd: Set<NodeID> = []
   /// When each worker of a site was last seen busy, after `completion`.
-  private var lastBusy: [NodeID: MonotonicTime] = [:]
+  private var lastBusy: [NodeID: (time: MonotonicTime, heartbeat: Heartbeat)] = [:]
   /// The first node that ended for each reason.
   private var reasons: [String: NodeID] = [:]
   private let started = MonotonicTime.now
@@ -125,11 +125,13 @@ struct RunWatch {
     var messages: [String] = []
     for node in nodes where topology.faults[node] == nil && nodeOutcomes[node]?.state == .running {
       // A site believes its own worker, so it waits as long as that works.
-      if isOfSite, directory.readHeartbeat(of: node)?.state == .computing {
+      if isOfSite, let heartbeat = directory.readHeartbeat(of: node), heartbeat.state == .computing,
+        heartbeat != lastBusy[node]?.heartbeat
+      {
         if lastBusy[node] == nil {
           messages.append("others have completed the run; the program of \(node) still works")
         }
-        lastBusy[node] = now
+        lastBusy[node] = (now, heartbeat)
       }
       // A worker's own program may still measure and save its model.
       let maySave = node.role == .worker && topology.model.loop.outlivesTraining && directory.hasCompletedStep(node)
@@ -143,7 +145,7 @@ struct RunWatch {
         } else {
           timeout
         }
-      guard now.milliseconds - (lastBusy[node] ?? completion).milliseconds > limit else { continue }
+      guard now.milliseconds - (lastBusy[node]?.time ?? completion).milliseconds > limit else { continue }
       late.insert(node)
       if transferring.contains(node) { cutOff.insert(node) }
       nodeOutcomes[node] = NodeOutcome(.lost(nil))

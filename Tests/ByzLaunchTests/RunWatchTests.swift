@@ -166,11 +166,12 @@ import Testing
     try directory.mark(asOfSite: "own")
     let exits = try end([.server(0)], .completed, in: topology)
     try directory.makeDirectory(of: .worker(0))
-    directory.write(Heartbeat(time: 9, step: 3, state: .computing, since: 0), of: .worker(0))
     let hour = 3_600_000
     var watch = RunWatch(of: topology, in: directory)
-    for time in [0, hour] { _ = watch.note(exits, at: 3, now: later(time)) }
-    directory.write(Heartbeat(time: 9, step: 3, state: .waiting, since: 0), of: .worker(0))
+    for time in [0, hour] {
+      directory.write(Heartbeat(time: Double(time), step: 3, state: .computing, since: 0), of: .worker(0))
+      _ = watch.note(exits, at: 3, now: later(time))
+    }
     _ = watch.note(exits, at: 3, now: later(hour + 1_000))
     #expect(watch.result == nil)
     _ = watch.note(exits, at: 3, now: later(hour + longWait))

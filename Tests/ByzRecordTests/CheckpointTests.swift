@@ -1,4 +1,5 @@
 import ByzNumerics
+import ByzPOSIX
 import ByzProtocol
 import ByzSystem
 import ByzTopology
@@ -36,7 +37,7 @@ import Testing
     }
     func write(whenLeft maxCount: Int, isDiskFull: Bool = true) throws {
       try directory.makingRoom(for: .server(0), in: topology) {
-        if try steps().count > maxCount { throw WriteFailure(path: "x", reason: "y", isDiskFull: isDiskFull) }
+        if try steps().count > maxCount { throw WriteFailure(path: "x", isDiskFull ? Errno.noSpace : .ioError) }
       }
     }
     #expect(throws: WriteFailure.self) { try write(whenLeft: 4, isDiskFull: false) }

@@ -62,6 +62,31 @@ import Testing
     #expect(diagnosis().holdUp == "stalled: worker-1 has computed in its program for 70 s; server-0 to 4 must wait")
   }
 
+  @Test(arguments: [90, 60.0]) mutating func aValidationThatRecursIsRoutineUnlessItTakesFarLonger(start: Double) {
+    record(
+      StatusEvent(.computing, at: 10, isLate: true), StatusEvent(.training, at: 22),
+      StatusEvent(.computing, at: start, isLate: true), of: workers)
+    record(StatusEvent(.waiting, at: start, peers: workers), of: servers)
+    #expect(sentences().count == (start == 90 ? 0 : 1))
+    #expect(diagnosis().isStalled == (start == 60))
+  }
+
+  @Test mutating func aFirstStepIsAnIncidentOnlyIfItNeverEnds() {
+    record(StatusEvent(.computing, at: 30), of: [.worker(1)])
+    silence([.worker(1)], for: servers)
+    #expect(sentences() == [])
+    record(StatusEvent(.ended, at: 100, outcome: .interrupted), of: [.worker(1)])
+    #expect(sentences() == ["worker-1 computed in its program for 70 s (from step 30 to 100)"])
+  }
+
+  @Test mutating func aPauseDoesNotEndAComputation() {
+    record(
+      StatusEvent(.computing, at: 30, isLate: true), StatusEvent(.paused, at: 40), StatusEvent(.continued, at: 41),
+      of: [.worker(1)])
+    silence([.worker(1)], for: servers, until: nil)
+    #expect(diagnosis().openIncidents.map(\.state) == [.computing])
+  }
+
   @Test mutating func theSmallerSideOfAPartitionIsNamed() {
     silence([.server(0), .server(1)], for: servers[2...])
     silence(Array(servers[2...]), for: servers[..<2])

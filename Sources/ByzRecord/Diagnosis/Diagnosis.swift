@@ -57,6 +57,8 @@ package struct Diagnosis {
 
   /// Peers notice a little late that a node is gone or back. A shorter rest of a silence needs no explanation.
   private static let minSilence = (seconds: 5.0, steps: 3.0)
+  /// A worker that does not know its usual step yet may keep silent for so long.
+  private static let maxFirstStepSeconds = 60.0
 
   /// - Parameters:
   ///   - accounts: those of the nodes whose records are here.
@@ -80,6 +82,7 @@ package struct Diagnosis {
     for node in quorums.nodeIDs { periods[node] = ownPeriods(of: node) }
     let silences = Set(recorded.flatMap(\.silences.keys)).sorted().flatMap(confirmedSilences)
     for silence in silences where !isWaitingForOthers(during: silence) { explain(silence) }
+    judgeComputations()
     markUnexplainedWaits()
     incidents = listIncidents()
     for node in quorums.nodeIDs { statuses[node] = status(of: node) }
@@ -93,7 +96,15 @@ package struct Diagnosis {
 
   /// Whether most leaders make no steps, although these are overdue.
   package var isStalled: Bool {
-    let stuck = leaders.compactMap { periods[$0]?.last }.count { $0.isIncident || $0.state == .waiting }
+    func isRoutine(_ node: NodeID) -> Bool {
+      periods[node]?.last.map { $0.state == .computing && !$0.isIncident } ?? false
+    }
+    let stuck = leaders.compactMap { periods[$0]?.last }.count { period in
+      // The step will complete once the routine computations have.
+      let routine = period.peers.filter(isRoutine)
+      let isExcused = !routine.isEmpty && topology.tolerance(of: period.peers.filter { !routine.contains($0) }).mayCrash
+      return period.isIncident || (period.state == .waiting && !isExcused)
+    }
     return 2 * stuck > leaders.count
   }
 
@@ -204,7 +215,7 @@ extension Diagnosis {
   private mutating func explain(_ silence: Period) {
     var own = periods[silence.node] ?? []
     // A slow worker is silent during each of its steps.
-    let ownStepSeconds = silence.node.role == .worker ? accounts[silence.node]?.heartbeat?.stepSeconds : nil
+    let ownStepSeconds = silence.node.role == .worker ? accounts[silence.node]?.stepSeconds : nil
     let stepSeconds = max(clock.stepSeconds ?? 0, ownStepSeconds ?? 0)
     let minSeconds = max(Self.minSilence.seconds, Self.minSilence.steps * stepSeconds)
     let causes = own.indices.filter {
@@ -214,7 +225,8 @@ extension Diagnosis {
       let overlap = min(own[index].end, silence.end) - max(own[index].start, silence.start)
       let mayHaveLeft = own[index].state == .finished && topology.model.loop.mayEndEarly
       let wasSilentBefore = own[index].state.hasEnded && own[index].start - silence.start > minSeconds
-      if overlap >= minSeconds, !mayHaveLeft, !wasSilentBefore { own[index].isIncident = true }
+      let mayBeSlow = own[index].state == .computing && overlap < Self.maxFirstStepSeconds
+      if overlap >= minSeconds, !mayBeSlow, !mayHaveLeft, !wasSilentBefore { own[index].isIncident = true }
     }
     var rest = silence.subtracting(causes.map { own[$0] }).filter { $0.seconds >= minSeconds }
     for index in rest.indices {
@@ -232,8 +244,33 @@ extension Diagnosis {
 extension Diagnosis {
   private var allPeriods: [Period] { topology.quorums.nodeIDs.flatMap { periods[$0] ?? [] } }
 
+  /// A long computation that has ended well is routine if it recurs, or if most workers had it, as with a validation.
+  /// One that has never ended is an incident even in the first step.
+  private mutating func judgeComputations() {
+    let workers = accounts.keys.filter { $0.role == .worker }
+    let computations = workers.map { periods[$0, default: []].filter { $0.state == .computing } }
+    for worker in workers {
+      let own = periods[worker, default: []]
+      func state(after index: Int) -> NodeState? { own.dropFirst(index + 1).first?.state }
+      let indices = own.indices.filter { own[$0].state == .computing }
+      let completed = indices.filter { [.training, .waiting, .finished].contains(state(after: $0)) }
+      for index in indices {
+        let period = own[index]
+        let hasPrecedent = completed.contains { $0 != index && 2 * own[$0].seconds >= period.seconds }
+        func isShared() -> Bool {
+          2 * computations.count { $0.contains(where: period.overlaps) } > max(2, workers.count)
+        }
+        if period.seconds < Self.minSilence.seconds || hasPrecedent || (completed.contains(index) && isShared()) {
+          periods[worker]?[index].isIncident = false
+        } else if [.stopped, .down, .restarting].contains(state(after: index)) {
+          periods[worker]?[index].isIncident = true
+        }
+      }
+    }
+  }
+
   private mutating func markUnexplainedWaits() {
-    let causes = allPeriods.filter(\.isIncident)
+    let causes = allPeriods.filter { $0.isIncident || $0.state == .computing }
     let serverWaits = (allPeriods + leaders.compactMap { status(of: $0)?.period })
       .filter { $0.node.role == .server && $0.state == .waiting }
     func isExplained(_ wait: Period) -> Bool {

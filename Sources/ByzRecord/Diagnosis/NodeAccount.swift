@@ -31,6 +31,9 @@ package struct NodeAccount: Sendable {
   /// The time of its last record.
   var lastTime: Double { max(lastEventTime, heartbeat?.time ?? 0) }
 
+  /// The usual duration of its steps in seconds, also if only an earlier process has known it.
+  var stepSeconds: Double? { heartbeat?.stepSeconds ?? furthestHeartbeat?.stepSeconds }
+
   /// Nil unless the last heartbeat is from the last process.
   var currentHeartbeat: Heartbeat? { heartbeat.flatMap { $0.time >= processStart ? $0 : nil } }
 
@@ -125,7 +128,13 @@ package struct NodeAccount: Sendable {
 
   private mutating func endPause(at time: Double) {
     guard state == .paused else { return }
-    enter(periods.dropLast().last?.state == .starting ? .starting : .training, at: time)
+    // The node may not have noticed a short pause, and then does not repeat its state.
+    let before = periods.dropLast().last
+    enter(before?.state ?? .training, at: time) {
+      $0.isIncident = before?.isIncident ?? false
+      $0.error = before?.error
+      $0.peers = before?.peers ?? []
+    }
   }
 
   private mutating func enter(_ state: NodeState, at time: Double, _ change: (inout Period) -> Void = { _ in }) {

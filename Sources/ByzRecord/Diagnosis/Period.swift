@@ -104,6 +104,8 @@ public struct Period: Codable, Equatable, Sendable {
 }
 
 extension [Period] {
-  /// The nodes that have missed steps because of these incidents. No setting of the run would have helped them.
-  package var absentNodes: Set<NodeID> { Set(filter { ![.waiting, .unableToWrite].contains($0.state) }.map(\.node)) }
+  /// By node, the incidents that have kept it from taking part. No setting of the run would have helped with these.
+  package var absences: [NodeID: [Period]] {
+    Dictionary(grouping: filter { ![.waiting, .unableToWrite].contains($0.state) }, by: \.node)
+  }
 }

@@ -27,13 +27,16 @@ package struct Outliers {
   /// - Parameters:
   ///   - summaries: those of the workers, as far as they are known.
   ///   - lost: the nodes that did not reach the end.
-  ///   - away: the nodes that an incident has kept from some steps. That they were late needs no other explanation.
+  ///   - incidents: if they cover much of the run, a node's absence needs no other explanation.
   ///   - isModelUseless: if so, any worker may stand out, and that says nothing about its data.
   init?(
-    of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, away: Set<NodeID> = [], isModelUseless: Bool
+    of run: RunHistory, summaries: [RunSummary.Node], lost: Set<NodeID>, incidents: [Period] = [], isModelUseless: Bool
   ) {
     let observations = run.observations(with: summaries)
     if observations.isEmpty { return nil }
+    let away = incidents.absences.filter {
+      $1.reduce(0) { $0 + Double($1.lastStep - $1.firstStep) } > Double(run.step) / 3
+    }.keys
     let underused = observations.compactMap { Underuse(of: $0.worker, $0.seen) }
       .filter { !$0.wasAbsent || !away.contains($0.worker) }
     let silentWorkers = observations.filter { $0.seen.inTime == 0 }.map { $0.worker }

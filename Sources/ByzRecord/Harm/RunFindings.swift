@@ -15,7 +15,7 @@ package struct RunFindings {
     let useless = run.summary?.uselessModelWarning
     diagnosis = run.diagnosis()
     let outliers = Outliers(
-      of: run, summaries: summaries, lost: lost, away: diagnosis.incidents.absentNodes, isModelUseless: useless != nil)
+      of: run, summaries: summaries, lost: lost, incidents: diagnosis.incidents, isModelUseless: useless != nil)
     let openings = (outliers?.workers ?? []).map(\.opening) + [outliers?.advice].compactMap(\.self)
     // The summary may be from a partner who has removed the warnings about the topology.
     let first = [useless].compactMap(\.self) + run.topology.warnings

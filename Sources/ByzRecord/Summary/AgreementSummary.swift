@@ -127,13 +127,17 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     equalSteps = compared.dropLast(modelSpread ?? 0 > 0 ? 1 : 0).count { Set($0).count == 1 }
   }
 
+  /// How many failures or late votes of `server` its incidents can explain.
+  private static func effects(of incidents: [Period], on server: String) -> Int {
+    minRecurrences * (NodeID(server).flatMap { incidents.absences[$0]?.count } ?? 0)
+  }
+
   /// A sentence for each finding, without a full stop.
   ///
   /// - Parameters:
   ///   - steps: how many steps the run has made.
-  ///   - away: the nodes that an incident has kept from some steps.
-  package func sentences(after steps: Int, away: Set<NodeID> = []) -> [String] {
-    let away = Set(away.map(\.description))
+  ///   - incidents: those of the run, which explain some failures.
+  package func sentences(after steps: Int, incidents: [Period] = []) -> [String] {
     var sentences: [String] = []
     if comparedSteps > 0 {
       let share = equalSteps == comparedSteps ? "all" : "\(equalSteps) of"
@@ -141,12 +145,14 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
       sentences.append("the honest servers held the same model in \(share) \(comparedSteps) \(noun)")
     }
     if counts.failed > 0 { sentences.append("they gave up \(counts.failed) of their agreements on inputs") }
-    for (server, count) in failures.sorted(by: { $0.key < $1.key }) where !away.contains(server) {
+    for (server, count) in failures.sorted(by: { $0.key < $1.key })
+    where count > Self.effects(of: incidents, on: server) {
       sentences.append("\(server) gave up \(count) of its agreements, since votes or vectors did not reach it in time")
     }
     for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
       let advice =
-        count < Self.minRecurrences || away.contains(server) ? "" : "; if it is far away, raise quorum.retained_steps"
+        count < Self.minRecurrences + Self.effects(of: incidents, on: server)
+        ? "" : "; if it is far away, raise quorum.retained_steps"
       sentences.append(
         "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and then counts among the f servers until "
           + "the memories are cleared\(advice)")
@@ -174,15 +180,14 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
   }
 
   /// A warning if the agreement has often failed while votes were often late. Restarts have their own.
-  ///
-  /// - Parameter away: the nodes that an incident has kept from some steps. Their votes say nothing about Delta.
-  func warning(after steps: Int, in topology: Topology, away: Set<NodeID> = []) -> String? {
+  func warning(after steps: Int, in topology: Topology, incidents: [Period] = []) -> String? {
     let hasFailed =
       Double(counts.failed) > Self.maxFailures * Double(steps)
       || Double(comparedSteps - equalSteps) > Self.maxFailures * Double(comparedSteps)
     let oftenLate = counts.lateVotes.filter { server, votes in
-      guard let server = NodeID(server), topology.faults[server] == nil, !away.contains(server) else { return false }
-      return Double(votes.count) > Self.maxFailures * Double(steps) && votes.arrived ?? 0 >= Self.minRecurrences
+      let recurs = votes.arrived ?? 0 >= Self.minRecurrences + Self.effects(of: incidents, on: server)
+      return recurs && Double(votes.count) > Self.maxFailures * Double(steps)
+        && NodeID(server).flatMap { topology.faults[$0] } == nil
     }
     guard hasFailed, let delay = oftenLate.values.compactMap(\.maxMilliseconds).max() else { return nil }
     let delta = topology.protocolConfiguration.agreementDeltaMilliseconds

@@ -295,7 +295,7 @@ struct SummaryBuilder {
     let useless = UselessModel(in: history, servers: servers).warning
     let incidents = history.diagnosis(with: Sight(isRunOver: true)).incidents
     let outliers = Outliers(
-      of: history, summaries: workerNodes, lost: result.lost, away: incidents.absentNodes,
+      of: history, summaries: workerNodes, lost: result.lost, incidents: incidents,
       isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
     let modelSpread = directory.modelSpread(of: finished, in: topology)
@@ -303,7 +303,7 @@ struct SummaryBuilder {
     let warnings: [[String]] = [
       [useless].compactMap(\.self), topology.warnings, harm.sentences,
       SiteSizes(of: workerNodes, in: topology)?.warnings ?? [], outliers?.warnings ?? [],
-      [recovery?.warning, agreement?.warning(after: steps, in: topology, away: incidents.absentNodes)].compactMap(
+      [recovery?.warning, agreement?.warning(after: steps, in: topology, incidents: incidents)].compactMap(
         \.self),
       directory.collectionWarnings(in: topology),
       // Last, since a Byzantine node chooses these, and a terminal shows only the first warnings.

@@ -43,18 +43,18 @@ struct IncidentAnnouncer {
       seen[topic] = incident
     }
     return IncidentGroup.groups(of: ended).map { $0.sentence(isLive: true, withCause: false) }
-      + IncidentGroup.groups(of: begun).map { $0.sentence(isLive: true) }
+      + IncidentGroup.groups(of: begun).map { group in
+        let count = counts[Topic(node: group.first.node, state: group.first.state)] ?? 0
+        return group.sentence(isLive: true) + (count > Self.maxRepeats ? " (\(count) times so far)" : "")
+      }
   }
 
   private mutating func isWorthALine(_ incident: Period, of topic: Topic, after previous: Period?) -> Bool {
-    // A node that cannot start fails in the same way again and again.
-    if let previous, counts[topic] != nil, previous.error != nil, previous.error == incident.error,
-      incident.start - previous.end < Self.relapseSeconds
-    {
-      return false
-    }
     let count = counts[topic, default: 0] + 1
     counts[topic] = count
-    return count <= Self.maxRepeats || count.nonzeroBitCount == 1
+    if count > Self.maxRepeats { return count.nonzeroBitCount == 1 }
+    // A node that cannot start fails in the same way again and again.
+    guard count > 1, let previous, previous.error != nil, previous.error == incident.error else { return true }
+    return incident.start - previous.end >= Self.relapseSeconds
   }
 }

@@ -62,7 +62,7 @@ package struct RunStatus: Encodable {
   }
 
   package var text: String {
-    let absent = incidents.filter(\.isOpen).absentNodes
+    let absent = Set(incidents.filter(\.isOpen).absences.keys)
     let rows = nodes.map { node in
       [
         "\(node.id)", node.host ?? "", node.process?.description ?? "", node.step?.description ?? "",

@@ -26,7 +26,7 @@ package struct RunProgress {
   package var sight: Sight?
 
   /// Diagnoses get at most one part in so many of the launcher's time, however large the run or a hostile record is.
-  private static let diagnosisShare = 50
+  private static let diagnosisShare = 30
 
   package init(of topology: Topology, in directory: RunDirectory) { run = RunHistory(of: topology, in: directory) }
 
@@ -66,7 +66,7 @@ package struct RunProgress {
 
   private mutating func diagnose() -> [String] {
     guard let sight else { return [] }
-    let start = MonotonicTime.now.milliseconds
+    let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
     let diagnosis = run.diagnosis(with: sight)
     self.diagnosis = diagnosis
     var messages = announcer.news(in: diagnosis.incidents)
@@ -79,7 +79,7 @@ package struct RunProgress {
       advisedStep = step
       messages.append(Topology.adviceAfterMissedEnd)
     }
-    let cost = MonotonicTime.now.milliseconds - start
+    let cost = (nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start) / 1_000_000
     nextDiagnosis = MonotonicTime(milliseconds: updated.milliseconds + Self.diagnosisShare * cost)
     return messages
   }

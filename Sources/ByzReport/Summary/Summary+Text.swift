@@ -144,7 +144,7 @@ extension RunSummary {
 
   /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.
   var agreementLines: [String] {
-    let lines = agreement?.sentences(after: steps, away: incidents?.absentNodes ?? []) ?? []
+    let lines = agreement?.sentences(after: steps, incidents: incidents ?? []) ?? []
     guard let modelSpread, modelSpread > 0 else { return lines }
     return lines + ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
   }
