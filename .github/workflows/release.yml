@@ -9,7 +9,10 @@ permissions:
 
 jobs:
   package:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     container:
       image: swift:6.3-bookworm
@@ -25,7 +28,7 @@ jobs:
       - run: scripts/package packages
       - uses: actions/upload-artifact@v4
         with:
-          name: packages
+          name: packages-${{ matrix.runner }}
           path: packages
           if-no-files-found: error
 
@@ -39,7 +42,8 @@ jobs:
     steps:
       - uses: actions/download-artifact@v4
         with:
-          name: packages
+          pattern: packages-*
+          merge-multiple: true
           path: packages
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." packages/*
         env:

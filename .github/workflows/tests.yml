@@ -24,3 +24,17 @@ jobs:
       # The files belong to the runner's user, and the steps run as root.
       - run: git config --system safe.directory '*'
       - run: .ci/run
+
+  arm:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    container:
+      image: swift:6.3-bookworm
+      options: --privileged --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: git config --system safe.directory '*'
+      - run: scripts/test
+      - run: scripts/test commands

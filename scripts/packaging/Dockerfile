@@ -17,8 +17,9 @@ RUN apt-get update \
   && python3 -m venv --system-site-packages /opt/byzsgd
 ENV PATH=/opt/byzsgd/bin:$PATH
 ARG PACKAGES=""
+# A release has a wheel for each architecture.
 COPY byzsgd-*.whl /tmp/
-RUN pip install --no-cache-dir /tmp/byzsgd-*.whl $PACKAGES && rm /tmp/byzsgd-*.whl \
+RUN pip install --no-cache-dir /tmp/byzsgd-*_"$(uname -m)".whl $PACKAGES && rm /tmp/byzsgd-*.whl \
   && ln -s /opt/byzsgd/lib/python3*/site-packages/byzsgd/_program /usr/share/byzsgd
 USER 10001:10001
 WORKDIR /home/byzsgd

@@ -8,6 +8,7 @@ import Foundation
 /// This program with its libraries, for hosts on which it is not installed.
 ///
 /// Such a host needs only an account, /bin/sh, tar, gzip, base64, and a C library that is not older than the one here.
+/// A host of another architecture must have its own `byzsgd` in its PATH.
 package struct ProgramBundle: Sendable {
   /// A digest of the contents.
   let name: String
@@ -95,6 +96,13 @@ extension ProgramBundle {
   /// Sent by a host that lacks the program.
   static let request = "\nbyzsgd wants its program\n"
 
+  /// As `uname -m` prints it.
+  #if arch(arm64)
+    private static let architecture = "aarch64"
+  #else
+    private static let architecture = "x86_64"
+  #endif
+
   /// The command that serves the run in `directory`. Requests the program first if the host lacks it.
   ///
   /// The program recognises its own libraries, and keeps them from Python, if LD_LIBRARY_PATH has no symbolic links.
@@ -102,6 +110,13 @@ extension ProgramBundle {
   /// With `tar -o` the files belong to the remote account, even to root: user IDs may differ between hosts.
   func command(serving directory: String) -> [String] {
     let script = """
+      machine=$(uname -m 2>/dev/null) || machine=\(Self.architecture)
+      if [ "$machine" != \(Self.architecture) ]; then
+        command -v byzsgd >/dev/null && exec byzsgd host "$0"
+        echo "this host is $machine, and cannot run the launcher's byzsgd for \(Self.architecture)" >&2
+        echo "install the same version in its PATH: scripts/package makes a Debian package on any $machine host" >&2
+        exit 126
+      fi
       installed=$HOME/\(HostPaths.cacheInHome)/\(name)
       touch -c "$installed" 2>/dev/null
       if ! [ -x "$installed/byzsgd" ]; then
