@@ -95,10 +95,14 @@ package struct Injection {
 
   private var notRunning: RunDirectoryFailure {
     let run = RunDirectory.shown(directory.path).shellQuoted
-    guard directory.readSummary() == nil else { return RunDirectoryFailure(description: "the run in \(run) is over") }
+    let advice = "byzsgd resume \(run) continues the run"
+    guard directory.readSummary() == nil else { return RunDirectoryFailure(description: "the run is over; \(advice)") }
     guard let record = try? directory.readLaunchRecord(),
       let host = record.hosts.first(where: { $0.nodes.contains(node) })
-    else { return RunDirectoryFailure(description: "\(node) is not running on this host; see byzsgd status \(run)") }
+    else {
+      let remedy = isLauncherRunning ? "restart brings back a node that is down" : "if no node runs, \(advice)"
+      return RunDirectoryFailure(description: "\(node) is not running; \(remedy)")
+    }
     return RunDirectoryFailure(
       description: "\(node) runs on \(host.name); repeat the command there, with the directory "
         + "\(record.path)/\(host.label)".shellQuoted)

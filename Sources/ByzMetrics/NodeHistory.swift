@@ -40,6 +40,7 @@ package struct NodeHistory: Sendable {
   }
 
   private static let maxGenerations = 100
+  private static let maxCompletions = 1_024
 
   package private(set) var metrics: MetricsFollower
   package var processes: ProcessHistory { metrics.processes }
@@ -55,11 +56,14 @@ package struct NodeHistory: Sendable {
   /// The counts of all steps, in groups. A sample of the steps would give wrong shares for anything periodic.
   package private(set) var tallies: Downsampled<Tally>
 
+  /// When it has completed every `timeStride`-th step and the last one, in seconds since the run's start. They are in the
+  /// order of time, so a step that was repeated after a restart appears twice.
+  private var completions: [(step: Int, time: Double)] = []
+  private var timeStride = 1
+
   // MARK: Of a server
 
   package private(set) var steps: Downsampled<Step>
-  /// The times of the last steps that have a line, in seconds since the run's start.
-  private var lastSteps: [(step: Int, time: Double)] = []
   package private(set) var evaluations: Downsampled<Evaluation>
   /// By step and worker; nil if unknown.
   package private(set) var times: Downsampled<[StepTime?]>
@@ -105,12 +109,18 @@ package struct NodeHistory: Sendable {
     self.metrics = metrics
   }
 
-  /// When the node has completed the steps that are kept, in seconds since 1970 and in ascending order.
+  /// When the node has completed some of its steps, in seconds since 1970 and in the order of time.
   package var stepTimes: [(step: Int, time: Double)] {
-    guard let began = processes.began else { return [] }
-    var times = role == .server ? steps.values.mapValues(\.time) : losses.values.mapValues(\.time)
-    for last in lastSteps { times[last.step] = last.time }
-    return times.filter { $0.key <= step }.map { (step: $0.key, time: began + $0.value) }.sorted { $0.step < $1.step }
+    processes.began.map { began in completions.map { ($0.step, began + $0.time) } } ?? []
+  }
+
+  private mutating func noteCompletion(of step: Int, at time: Double) {
+    if completions.last?.step.isMultiple(of: timeStride) == false { completions.removeLast() }
+    if completions.count >= Self.maxCompletions {
+      timeStride = min(2 * timeStride, 1 << 40)
+      completions = completions.filter { $0.step.isMultiple(of: timeStride) }.suffix(Self.maxCompletions * 3 / 4)
+    }
+    completions.append((step, time))
   }
 
   private func keeps(_ step: Int, for topic: MetricsLine.Topic) -> Bool {
@@ -145,7 +155,7 @@ package struct NodeHistory: Sendable {
       if let accuracy, 0...1 ~= accuracy { bestAccuracy = max(bestAccuracy ?? 0, accuracy) }
     case .updated(let step, _, _, let projection, let noise) where role == .server && metrics.steps ~= step:
       count(event, at: step)
-      lastSteps = lastSteps.suffix(7) + [(step, time)]
+      noteCompletion(of: step, at: time)
       guard steps.keeps(step) || step == metrics.steps.upperBound else { return }
       steps[step] = Step(
         time: time,
@@ -173,7 +183,7 @@ package struct NodeHistory: Sendable {
       }
     case .estimated(let step, let loss, let servers, _, let distances) where step > 0 && metrics.steps ~= step:
       count(event, at: step)
-      lastSteps = lastSteps.suffix(7) + [(step, time)]
+      noteCompletion(of: step, at: time)
       if step == 1, let loss, Bounds.isMetric(loss) { initialLoss = loss }
       if losses.keeps(step), let loss, Bounds.isMetric(loss) { losses[step] = (time: time, value: loss) }
       // A line has the number of completed steps, one more than the step of the models that the worker used.

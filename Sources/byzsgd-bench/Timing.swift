@@ -1,4 +1,4 @@
-import ByzRecord
+import ByzNumerics
 import Dispatch
 
 /// Repeated measurements of a duration, in seconds.
@@ -12,7 +12,7 @@ struct Timing: Codable, Sendable {
   /// - Parameter samples: at least one.
   init(_ samples: [Double]) {
     let sorted = samples.sorted()
-    median = ByzRecord.median(of: sorted) ?? .nan
+    median = ByzNumerics.median(of: sorted) ?? .nan
     lowest = sorted[0]
     highest = sorted[sorted.count - 1]
     count = sorted.count

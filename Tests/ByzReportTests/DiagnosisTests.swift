@@ -96,10 +96,16 @@ import Testing
       ])
   }
 
-  @Test mutating func aWorkerThatLacksOtherServersIsNotUnreachable() {
+  @Test(arguments: [1, 5]) mutating func aWorkerThatLacksOtherServersIsExcusedIfServersWait(waiting: Int) {
     silence([.worker(0)], for: servers, until: nil)
-    record(StatusEvent(.waiting, at: 30, peers: [.server(0), .server(1)]), of: [.worker(0)])
-    #expect(sentences() == ["worker-0 says that it has waited 70 s for server-0, 1 (since step 30)"])
+    record(StatusEvent(.waiting, at: 30, peers: [.server(0), .server(1)]), of: [.worker(0)] + servers.suffix(waiting))
+    #expect(diagnosis().statuses[.worker(0)]?.period.state == (waiting == 5 ? .waiting : .unreachable))
+  }
+
+  @Test mutating func aWorkerCannotExcuseAnySilenceByItsSpeed() {
+    stepSeconds[.worker(0)] = 1e9
+    silence([.worker(0)], for: servers, until: nil)
+    #expect(diagnosis().incidents.map(\.state) == [.unreachable])
   }
 
   @Test(arguments: [1, 30.0]) mutating func aSlowWorkerIsNotUnreachable(seconds: Double) {
@@ -163,6 +169,7 @@ import Testing
     let diagnosis = diagnosis()
     let ofHonest = diagnosis.incidents.filter { !liars.contains($0.node) }
     #expect(ofHonest.map { "\($0.node) \($0.state) \($0.firstStep)" } == ["worker-0 paused 31"])
+    #expect(ofHonest.flatMap(\.waiters) == [])
     #expect(diagnosis.holdUp == nil)
     #expect(diagnosis.times.upperBound - diagnosis.times.lowerBound <= 200)
     #expect(diagnosis.incidents.lines(under: "incidents", atMost: 5).contains { $0.contains("worker-0 was paused") })

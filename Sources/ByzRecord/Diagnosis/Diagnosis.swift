@@ -22,7 +22,7 @@ package struct Sight: Sendable {
 /// It is a pure function of the records, and reads neither a file nor a clock:
 ///
 /// 1. The times of all records are moved to one clock (`RunClock`).
-/// 2. A node is believed about itself: that it computes, was paused, or has failed. A lie there only accuses the liar.
+/// 2. A node is believed about itself: that it computes, was paused, or has failed. A lie there accuses no other node.
 /// 3. A node's silence is *confirmed* while most nodes of one role report it, and more than may be Byzantine. So in a
 ///    partition, the smaller side is named. A site believes its own nodes.
 /// 4. If its own records explain a confirmed silence, that state is the incident. Otherwise it is unreachable.
@@ -81,7 +81,12 @@ package struct Diagnosis {
 
     for node in quorums.nodeIDs { periods[node] = ownPeriods(of: node) }
     let silences = Set(recorded.flatMap(\.silences.keys)).sorted().flatMap(confirmedSilences)
-    for silence in silences where !isWaitingForOthers(during: silence) { explain(silence) }
+    let serverWaits = serverWaits
+    for silence in silences where !isWaitingForOthers(during: silence, serverWaits) {
+      let ended = silences.filter { $0.node == silence.node && !$0.isOpen }
+      explain(
+        silence, maxStepSeconds: ended.map(\.seconds).reduce(Self.maxFirstStepSeconds / Self.minSilence.steps, max))
+    }
     judgeComputations()
     markUnexplainedWaits()
     incidents = listIncidents()
@@ -200,9 +205,12 @@ extension Diagnosis {
     return [.training, .computing, .waiting].contains(state)
   }
 
-  /// A worker that lacks the models of some servers has nothing to say to the others.
-  private func isWaitingForOthers(during silence: Period) -> Bool {
-    guard silence.node.role == .worker, topology.faults[silence.node] == nil else { return false }
+  /// A worker that lacks the models of some servers has nothing to say to the others. That excuses it only if
+  /// the servers wait, too.
+  private func isWaitingForOthers(during silence: Period, _ serverWaits: [Period]) -> Bool {
+    guard silence.node.role == .worker, topology.faults[silence.node] == nil,
+      includeHonestNode(serverWaits.filter(silence.overlaps))
+    else { return false }
     let own = periods[silence.node, default: []] + [status(of: silence.node)?.period].compactMap(\.self)
     return own.contains { wait in
       let overlap = min(wait.end, silence.end) - max(wait.start, silence.start)
@@ -212,11 +220,13 @@ extension Diagnosis {
   }
 
   /// Makes incidents of the states that explain `silence`, and of the rest of it.
-  private mutating func explain(_ silence: Period) {
+  ///
+  /// - Parameter maxStepSeconds: the longest step that the node is believed to need, since its peers have seen that.
+  private mutating func explain(_ silence: Period, maxStepSeconds: Double) {
     var own = periods[silence.node] ?? []
     // A slow worker is silent during each of its steps.
     let ownStepSeconds = silence.node.role == .worker ? accounts[silence.node]?.stepSeconds : nil
-    let stepSeconds = max(clock.stepSeconds ?? 0, ownStepSeconds ?? 0)
+    let stepSeconds = max(clock.stepSeconds ?? 0, min(ownStepSeconds ?? 0, maxStepSeconds))
     let minSeconds = max(Self.minSilence.seconds, Self.minSilence.steps * stepSeconds)
     let causes = own.indices.filter {
       own[$0].overlaps(silence) && ![.training, .waiting, .unknown].contains(own[$0].state)
@@ -228,8 +238,9 @@ extension Diagnosis {
       let mayBeSlow = own[index].state == .computing && overlap < Self.maxFirstStepSeconds
       if overlap >= minSeconds, !mayBeSlow, !mayHaveLeft, !wasSilentBefore { own[index].isIncident = true }
     }
-    var rest = silence.subtracting(causes.map { own[$0] }).filter { $0.seconds >= minSeconds }
+    var rest = silence.subtracting(causes.map { own[$0] }).filter { min($0.end, silence.end) - $0.start >= minSeconds }
     for index in rest.indices {
+      rest[index].end = min(rest[index].end, silence.end)
       rest[index].isIncident = true
       rest[index].isInjected = topology.faults[silence.node]?.silencesNode == true
     }
@@ -243,6 +254,17 @@ extension Diagnosis {
 
 extension Diagnosis {
   private var allPeriods: [Period] { topology.quorums.nodeIDs.flatMap { periods[$0] ?? [] } }
+
+  /// With those that are too young for an event.
+  private var serverWaits: [Period] {
+    (allPeriods + leaders.compactMap { status(of: $0)?.period }).filter {
+      $0.node.role == .server && $0.state == .waiting
+    }
+  }
+
+  private func includeHonestNode(_ claims: [Period]) -> Bool {
+    isOfSite ? !claims.isEmpty : !topology.weakQuorums(in: Set(claims.map(\.node))).isEmpty
+  }
 
   /// A long computation that has ended well is routine if it recurs, or if most workers had it, as with a validation.
   /// One that has never ended is an incident even in the first step.
@@ -271,18 +293,18 @@ extension Diagnosis {
 
   private mutating func markUnexplainedWaits() {
     let causes = allPeriods.filter { $0.isIncident || $0.state == .computing }
-    let serverWaits = (allPeriods + leaders.compactMap { status(of: $0)?.period })
-      .filter { $0.node.role == .server && $0.state == .waiting }
+    let serverWaits = serverWaits
     func isExplained(_ wait: Period) -> Bool {
       // Nodes record only long waits, so this is the rest of one in which the node was unreachable itself.
       if wait.seconds < Self.minSilence.seconds { return true }
       // Workers wait for the servers whenever these wait.
-      if wait.node.role == .worker, serverWaits.contains(where: wait.overlaps) { return true }
+      if wait.node.role == .worker, includeHonestNode(serverWaits.filter(wait.overlaps)) { return true }
       return causes.contains { $0.overlaps(wait) && (wait.peers.isEmpty || wait.peers.contains($0.node)) }
     }
     for (node, own) in periods {
       for index in own.indices where own[index].state == .waiting {
-        periods[node]?[index].isIncident = !isExplained(own[index])
+        let isIncident = !isExplained(own[index])
+        periods[node]?[index].isIncident = isIncident
       }
     }
   }
@@ -292,14 +314,16 @@ extension Diagnosis {
     let waits = all.filter { $0.state == .waiting && !$0.isIncident && $0.seconds >= Self.minSilence.seconds }
     var incidents = all.filter(\.isIncident).map { period in
       var incident = period
-      incident.waiters = Set(waits.filter { $0.overlaps(period) && $0.peers.contains(period.node) }.map(\.node))
-        .sorted()
+      let claims = waits.filter { $0.overlaps(period) && $0.peers.contains(period.node) }
+      if includeHonestNode(claims) { incident.waiters = Set(claims.map(\.node)).sorted() }
       return incident
     }
     incidents += accounts.flatMap { node, account in account.writeFailures.map { aligned($0, of: node) } }
+    // A worker may begin a step a moment before the median server has recorded the previous one.
+    let lag = min(0.1, (clock.stepSeconds ?? 0) / 2)
     for index in incidents.indices {
-      incidents[index].firstStep = step(at: incidents[index].start)
-      incidents[index].lastStep = step(at: incidents[index].end)
+      incidents[index].firstStep = step(at: incidents[index].start + lag)
+      incidents[index].lastStep = step(at: incidents[index].end + lag)
     }
     return incidents.sorted { ($0.start, $0.node) < ($1.start, $1.node) }
   }

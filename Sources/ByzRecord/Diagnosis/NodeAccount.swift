@@ -14,7 +14,7 @@ package struct NodeAccount: Sendable {
   package var heartbeat: Heartbeat?
   /// Of the last heartbeats of its earlier processes, the first with the highest step.
   private(set) var furthestHeartbeat: Heartbeat?
-  /// When it has completed some of its steps, in ascending order.
+  /// When it has completed some of its steps, in the order of time.
   package var steps: [(step: Int, time: Double)] = []
   private(set) var lastEventTime = 0.0
   private var processStart = 0.0
@@ -29,7 +29,7 @@ package struct NodeAccount: Sendable {
   package init(of node: NodeID) { self.node = node }
 
   /// The time of its last record.
-  var lastTime: Double { max(lastEventTime, heartbeat?.time ?? 0) }
+  var lastTime: Double { max(lastEventTime, heartbeat?.time ?? 0, steps.last?.time ?? 0) }
 
   /// The usual duration of its steps in seconds, also if only an earlier process has known it.
   var stepSeconds: Double? { heartbeat?.stepSeconds ?? furthestHeartbeat?.stepSeconds }

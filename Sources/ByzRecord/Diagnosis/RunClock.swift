@@ -21,9 +21,11 @@ struct RunClock {
   init(_ accounts: [NodeAccount], leaders: [NodeAccount]) {
     self.leaders = leaders
     stepSeconds = median(of: leaders.compactMap { $0.heartbeat?.stepSeconds })
+    let reference = leaders.map(\.stepsSinceRollback)
     for account in accounts {
-      let indices = stride(from: 0, to: account.steps.count, by: max(1, account.steps.count / Self.samples))
-      let differences = indices.map { account.steps[$0] }.compactMap { own in time(of: own.step).map { own.time - $0 } }
+      let steps = account.stepsSinceRollback
+      let samples = stride(from: 0, to: steps.count, by: max(1, steps.count / Self.samples)).map { steps[$0] }
+      let differences = samples.compactMap { own in Self.time(of: own.step, in: reference).map { own.time - $0 } }
       guard let offset = median(of: differences), let stepSeconds else { continue }
       let noise = Self.minOffsetSteps * max(stepSeconds, account.heartbeat?.stepSeconds ?? 0)
       // A difference in only some steps is a delay.
@@ -33,9 +35,9 @@ struct RunClock {
   }
 
   /// When the median leader has completed `step`; nil unless most of them say.
-  private func time(of step: Int) -> Double? {
+  private static func time(of step: Int, in leaders: [[(step: Int, time: Double)]]) -> Double? {
     let times = leaders.compactMap { leader in
-      leader.steps.last(ofPrefix: { $0.step <= step }).flatMap { $0.step == step ? $0.time : nil }
+      leader.last(ofPrefix: { $0.step <= step }).flatMap { $0.step == step ? $0.time : nil }
     }
     return 2 * times.count > leaders.count ? times.upperMedian : nil
   }
@@ -47,6 +49,15 @@ struct RunClock {
       return leader.steps.last(ofPrefix: { $0.time <= own })?.step ?? 0
     }
     return steps.upperMedian ?? 0
+  }
+}
+
+extension NodeAccount {
+  /// The last of `steps`, among which none is repeated.
+  fileprivate var stepsSinceRollback: [(step: Int, time: Double)] {
+    var first = max(0, steps.count - 1)
+    while first > 0, steps[first - 1].step < steps[first].step { first -= 1 }
+    return Array(steps[first...])
   }
 }
 

@@ -74,7 +74,9 @@ package struct StatusEvent: Codable, Equatable, Sendable {
   }
 
   /// Parses an untrusted line; nil if it is no event.
-  package init?(line: some Sequence<UInt8>) {
+  package init?(line: some Collection<UInt8>) {
+    // Millions of short lines would keep the decoder busy.
+    guard line.count > #"{"event":"","time":0}"#.utf8.count else { return nil }
     guard let parsed = try? JSON.value(StatusEvent.self, in: Data(line)), Bounds.isTime(parsed.time),
       parsed.previousHeartbeat?.isPossible != false
     else { return nil }

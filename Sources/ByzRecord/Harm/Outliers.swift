@@ -50,7 +50,7 @@ package struct Outliers {
     servers = distances.filter { $0.distance > maxDistance }
     usualDistance = distances.map { $0.distance }.filter { $0 <= maxDistance }.max() ?? 0
     workers = underused
-    let explained = Set(distances.map { $0.id } + underused.map(\.worker) + away)
+    let explained = Set(distances.map { $0.id } + underused.map(\.worker)).union(away)
     silent = (run.topology.quorums.serverIDs + silentWorkers).filter { !explained.contains($0) }
     attackers = run.topology.faults.filter { $0.value.forgesVectors(by: run.step) }.map(\.key)
   }
@@ -102,7 +102,7 @@ extension Outliers {
           + "quorum.grace_share")
     }
     if worker.restarts > 0 {
-      causes.append("it was restarted, after which its momentum or optimizer may differ: remove the cause in its log")
+      causes.append("it was restarted, after which its momentum or optimizer may differ: avoid such restarts")
     }
     return causes
   }

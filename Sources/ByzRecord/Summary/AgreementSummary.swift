@@ -154,8 +154,8 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
         count < Self.minRecurrences + Self.effects(of: incidents, on: server)
         ? "" : "; if it is far away, raise quorum.retained_steps"
       sentences.append(
-        "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and then counts among the f servers until "
-          + "the memories are cleared\(advice)")
+        "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and copied the others' model; "
+          + "it then counts as faulty until the servers reset the rule's memory\(advice)")
     }
     return sentences
   }

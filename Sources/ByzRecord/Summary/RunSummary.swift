@@ -250,7 +250,12 @@ struct SummaryBuilder {
   let launchedAt: Double?
   let result: RunResult
 
-  private static let maxIncidents = 2_000
+  /// With a common limit, a few nodes could push out the incidents of all others.
+  private static func lastOfEachNode(in incidents: [Period]) -> [Period] {
+    Dictionary(grouping: incidents, by: \.node).values.flatMap { $0.suffix(50) }.sorted {
+      ($0.start, $0.node) < ($1.start, $1.node)
+    }
+  }
 
   func build() -> RunSummary {
     let history = RunHistory(of: topology, in: directory).updated()
@@ -320,7 +325,7 @@ struct SummaryBuilder {
       missedServers: missedServers(of: workers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery,
-      incidents: incidents.isEmpty ? nil : incidents.suffix(Self.maxIncidents),
+      incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
       messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),

@@ -56,9 +56,12 @@ package struct RunStatus: Encodable {
         diagnosis.isStalled ? "stalled" : "running"
       }
     let open = IncidentGroup.groups(of: diagnosis.openIncidents).map { $0.sentence(isLive: run.summary == nil) }
+    let resumption = "to continue: byzsgd resume \(RunDirectory.shown(run.directory.path).shellQuoted)"
+    let canResume =
+      !states.isEmpty && states.allSatisfy(\.hasEnded) && step < steps && run.summary?.outcome != .diverged
     problems =
       (open.isEmpty ? [diagnosis.holdUp].compactMap(\.self) : open)
-      + (diagnosis.mayHaveMissedEnd(of: run) ? [Topology.adviceAfterMissedEnd] : [])
+      + (diagnosis.mayHaveMissedEnd(of: run) ? [Topology.adviceAfterMissedEnd] : []) + (canResume ? [resumption] : [])
   }
 
   package var text: String {

@@ -73,8 +73,8 @@ struct Timeline {
       width: Self.width)
     let caption =
       "The curve is the step that the run had reached; where it is flat, the run stood still. Each node with an incident "
-      + "has a row. \"Injected\" means that a user caused it on purpose. What happened to a node is its own host's word, "
-      + "unless others are named."
+      + "has a row. \"Injected\" means that a user caused it on purpose. That, like all else about a node, is the claim "
+      + "of its own host, unless others are named."
     return Figure(id: "timeline", title: "Timeline", caption: caption, drawing: drawing)
   }
 

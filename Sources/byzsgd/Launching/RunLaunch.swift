@@ -149,7 +149,8 @@ struct RunLaunch {
   func report(_ summary: RunSummary, of topology: Topology, in directory: RunDirectory, _ display: Display) throws
     -> Int32
   {
-    if [.interrupted, .stopped].contains(summary.outcome) {
+    let hasLostNodes = summary.outcome == .failed && summary.steps > 0 && !summary.lost.isEmpty
+    if hasLostNodes || [.interrupted, .stopped].contains(summary.outcome) {
       display.show("to continue: \(continuation(of: topology, in: directory))")
     }
     if directory.site != nil, summary.outcome == .completed {

@@ -26,7 +26,9 @@ struct CheckCommand: Command {
     // A node with its own data path may have the data on another host. A site checks a program before it has any.
     let here = topology.quorums.nodeIDs.filter { topology.nodes[$0]?.dataPath == nil && topology.model.python == nil }
     let missing = Preflight.missingData(for: here, in: topology).map { "\(options.topology): \($0)" }
-    try require(missing.isEmpty, missing.joined(separator: "\n"))
+    let areRemote = here.allSatisfy { topology.nodes[$0]?.host != nil }
+    try require(missing.isEmpty || areRemote, missing.joined(separator: "\n"))
+    if let first = missing.first { note("warning: \(first); the hosts need it") }
     let report = TopologyReport(topology, file: options.topology)
     return try finish(
       printing: all ? "\(report.tolerance)\n\n\(topology.yaml)\n\(report.text)\n" : "\(report.overview)\n")

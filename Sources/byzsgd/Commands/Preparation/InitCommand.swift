@@ -136,7 +136,8 @@ struct InitCommand: Command {
       "  check \($0.yaml.joined(separator: ", ")) in \(output)\n"
         + "      add any arguments, as in \"script.py --id {index}\", where {index} is the worker's number\n"
     }
-    let location = kubernetes ? "in Kubernetes" : "on \(hosts.count) host\(hosts.count == 1 ? "" : "s")"
+    let hostCount = Set(hosts).count
+    let location = kubernetes ? "in Kubernetes" : "on \(hostCount) host\(hostCount == 1 ? "" : "s")"
     let start =
       kubernetes
       ? "  byzsgd manifests \(output) --image IMAGE\n      prints what kubectl applies"

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzLaunch
+import ByzNumerics
 import ByzProtocol
 import ByzRecord
 import ByzReport
@@ -100,11 +101,12 @@ struct InjectCommand: Command {
     try require(step >= 1 && step <= last, "--at-step must be from 1 to \(last), not \(step)")
     var history = RunHistory(of: topology, in: directory).updated()
     var hasRun = false
-    // The directory of one host lacks the other nodes, so this is not their median.
-    while history.summary == nil, !history.nodes.keys.contains(where: { history.step(of: $0) >= step }) {
-      let isRunning = history.nodes.keys.contains { directory.lock(of: $0).holder != nil }
-      if !isRunning, hasRun || history.step > 0 { return }
-      hasRun = isRunning
+    while history.summary == nil {
+      // The directory of one host lacks the other nodes.
+      let running = history.nodes.keys.filter { directory.lock(of: $0).holder != nil }
+      if running.map(history.step(of:)).upperMedian ?? 0 >= step { return }
+      if running.isEmpty, hasRun || history.step > 0 { return }
+      hasRun = !running.isEmpty
       Thread.sleep(forTimeInterval: Self.pollSeconds)
       history.update()
     }
