@@ -56,8 +56,8 @@ package struct NodeHistory: Sendable {
   /// The counts of all steps, in groups. A sample of the steps would give wrong shares for anything periodic.
   package private(set) var tallies: Downsampled<Tally>
 
-  /// When it has completed every `timeStride`-th step and the last one, in seconds since the run's start. They are in the
-  /// order of time, so a step that was repeated after a restart appears twice.
+  /// When it has completed every `timeStride`-th step and the last one, in seconds since the run's start. They are in
+  /// the order of time, so a step that was repeated after a restart appears twice.
   private var completions: [(step: Int, time: Double)] = []
   private var timeStride = 1
 

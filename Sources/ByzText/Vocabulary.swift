@@ -34,7 +34,8 @@ package enum Vocabulary: String {
   /// What other tools call our names.
   private var synonyms: [String: String] {
     switch self {
-    case .command: ["run": "launch", "start": "launch", "train": "launch", "kill": "inject", "pause": "inject", "ps": "status"]
+    case .command:
+      ["run": "launch", "start": "launch", "train": "launch", "kill": "inject", "pause": "inject", "ps": "status"]
     case .rule: ["mean": "average", "fedavg": "average"]
     case .field:
       [
@@ -51,7 +52,8 @@ package enum Vocabulary: String {
   }
 
   private static let samplingFields = [
-    "sample", "sampling", "fraction", "fraction_fit", "fraction_train", "clients_per_round", "per_round", "participation",
+    "sample", "sampling", "fraction", "fraction_fit", "fraction_train", "clients_per_round", "per_round",
+    "participation",
   ]
 
   /// What to do instead of setting a field that other tools have, and for which there is no synonym.

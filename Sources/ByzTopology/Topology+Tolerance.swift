@@ -4,8 +4,8 @@ import ByzText
 
 /// What a run tolerates of some nodes, if all other nodes are honest and running.
 ///
-/// The two answers are independent. With `quorum.servers: 2`, one of three servers may crash, but none may lie. A single
-/// server that waits for all workers withstands their lies, but not their crashes.
+/// The two answers are independent. With `quorum.servers: 2`, one of three servers may crash, but none may lie. A
+/// single server that waits for all workers withstands their lies, but not their crashes.
 package struct Tolerance: Equatable, Sendable {
   /// Whether the run reaches its last step without these nodes.
   package let mayCrash: Bool

@@ -85,7 +85,10 @@ import Testing
     ),
     (
       "zero+slow", .worker(0), [:],
-      "there is no fault 'zero+slow' (join several faults with ' + ', including the spaces); byzsgd faults lists the faults"
+      """
+      there is no fault 'zero+slow' (join several faults with ' + ', including the spaces); byzsgd faults lists the \
+      faults
+      """
     ),
     ("zero", .worker(0), ["from": 20, "until": 20], "'until' of 'zero' must be above 'from', which is 20"),
     ("zero", .worker(0), ["until": 0], "'until' of 'zero' must be above 'from', which is 0"),

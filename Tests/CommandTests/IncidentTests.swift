@@ -37,7 +37,8 @@ import Testing
       """
     _ = try directory.write(program, to: "own.py")
     return try launch(
-      "{model: {python: own.py, step_limit_ms: \(limit)}, training: {steps: 10}, servers: {count: 1}, workers: {count: 2}}"
+      "{model: {python: own.py, step_limit_ms: \(limit)}, training: {steps: 10}, "
+        + "servers: {count: 1}, workers: {count: 2}}"
     )
   }
 

@@ -26,7 +26,8 @@ package struct Sight: Sendable {
 /// 3. A node's silence is *confirmed* while most nodes of one role report it, and more than may be Byzantine. So in a
 ///    partition, the smaller side is named. A site believes its own nodes.
 /// 4. If its own records explain a confirmed silence, that state is the incident. Otherwise it is unreachable.
-/// 5. A node that waits for an incident is listed with it. Only a long wait that nothing explains is an incident itself.
+/// 5. A node that waits for an incident is listed with it. Only a long wait that nothing explains is an incident
+///    itself.
 ///
 /// No node acts on a diagnosis, and the outcome of a run does not depend on it.
 package struct Diagnosis {

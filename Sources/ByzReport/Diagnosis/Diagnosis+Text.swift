@@ -49,7 +49,8 @@ extension Diagnosis {
   /// What the records cannot tell, a sentence each.
   var caveats: [String] {
     let clocks = clockOffsets.sorted { $0.key < $1.key }.map { node, seconds in
-      "the clock of \(node) is about \(durationText(abs(seconds))) \(seconds > 0 ? "ahead" : "behind"); its times are corrected"
+      "the clock of \(node) is about \(durationText(abs(seconds))) \(seconds > 0 ? "ahead" : "behind"); "
+        + "its times are corrected"
     }
     let isPartial = !unrecorded.isEmpty && !leaders.isEmpty
     return (isPartial ? [caveat(aboutUnrecorded: unrecorded)] : []) + clocks.groupingSimilar

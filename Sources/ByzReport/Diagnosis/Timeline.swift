@@ -72,9 +72,9 @@ struct Timeline {
       height: bottom + 38, content: "\(legend(of: states))\(grid(to: bottom))\(curve)\(lanes)\(incidentBars)",
       width: Self.width)
     let caption =
-      "The curve is the step that the run had reached; where it is flat, the run stood still. Each node with an incident "
-      + "has a row. \"Injected\" means that a user caused it on purpose. That, like all else about a node, is the claim "
-      + "of its own host, unless others are named."
+      "The curve is the step that the run had reached; where it is flat, the run stood still. "
+      + "Each node with an incident has a row. \"Injected\" means that a user caused it on purpose. "
+      + "That, like all else about a node, is the claim of its own host, unless others are named."
     return Figure(id: "timeline", title: "Timeline", caption: caption, drawing: drawing)
   }
 
@@ -97,7 +97,8 @@ struct Timeline {
     return states.map { state in
       defer { x += 34 + Self.letterWidth * Double(state.label.count) }
       return
-        "<path class=\"area \(state.tint.name)\" d=\"M\(x) 6h11v11h-11z\"/><text x=\"\(x + 15)\" y=\"15.5\">\(state.label)</text>"
+        "<path class=\"area \(state.tint.name)\" d=\"M\(x) 6h11v11h-11z\"/>"
+        + "<text x=\"\(x + 15)\" y=\"15.5\">\(state.label)</text>"
     }
   }
 

@@ -40,7 +40,9 @@ public struct TopologyTemplate: Sendable {
   ///   - workers: n_w.
   ///   - byzantineServers: nil for the most that the default protocol permits, (n_ps - 2) / 3, and 2 at most.
   ///   - byzantineWorkers: nil for the most that the protocol and the rule permit, (n_w - 1) / 3, and 64 at most.
-  public init(hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil) {
+  public init(
+    hosts: [String], servers: Int? = nil, workers: Int, byzantineServers: Int? = nil, byzantineWorkers: Int? = nil
+  ) {
     let minServers = byzantineServers.map { 3 * min(max($0, 0), PopulationValues.counts.upperBound) + 2 } ?? 0
     let servers = servers ?? max(minServers, Self.serverCount(forHosts: hosts.count))
     self.hosts = hosts
@@ -161,7 +163,9 @@ extension TopologyTemplate {
     let maxWorkersOfHost = Dictionary(grouping: workerHosts, by: \.self).values.map(\.count).max() ?? 0
     let serverQuorum = servers - maxServersOfHost
     let workerQuorum = workers - max(byzantineWorkers, maxWorkersOfHost)
-    guard 2 * serverQuorum > servers, 2 * workerQuorum > workers, workerQuorum > 2 * byzantineWorkers else { return nil }
+    guard 2 * serverQuorum > servers, 2 * workerQuorum > workers, workerQuorum > 2 * byzantineWorkers else {
+      return nil
+    }
     return """
       quorum:
         # A step needs only so many nodes, so that any one host may crash. A much slower host then misses steps.

@@ -3,14 +3,14 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: byzsgd-joint-run-552fd64c-cee90c11
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 immutable: true
 data:
-  "program.py": |+
+  program.py: |
     import os, helper
 
     raise SystemExit('this must not run')
-  "topology.yaml": |+
+  topology.yaml: |
     name: Joint_Run
     run_id: null
     seed: 1
@@ -66,149 +66,239 @@ data:
       delay_ms: {from: 0.1, to: 1.0}
       mbit_per_s: null
       gradient_ms: 1.0
-binaryData:
-  "helper.py": "TkFNRSA9ICdaw7xyaWNoJwo="
+binaryData: {helper.py: TkFNRSA9ICdaw7xyaWNoJwo=}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: byzsgd-joint-run-alpha
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
 spec:
-  podSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha"}}
+  podSelector:
+    matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: links}]
-    - ports: [{port: metrics}]
-      from: [{namespaceSelector: {matchLabels: {byzsgd/metrics: "true"}}}]
+  - ports:
+    - {port: links}
+  - ports:
+    - {port: metrics}
+    from:
+    - namespaceSelector:
+        matchLabels: {byzsgd/metrics: "true"}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: byzsgd-joint-run-server-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: server, byzsgd/node: server-0}
 spec:
   type: LoadBalancer
-  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/node: server-0}
+  selector: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/node: server-0}
   publishNotReadyAddresses: true
-  ports: [{name: links, port: 7000}]
+  ports:
+  - {name: links, port: 7000}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: byzsgd-joint-run-server-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: server, byzsgd/node: server-0}
 spec:
   backoffLimit: 20
   podReplacementPolicy: Failed
   podFailurePolicy:
     rules:
-      - action: FailJob
-        onExitCodes: {operator: In, values: [3, 4, 64, 70]}
-      - action: Ignore
-        onPodConditions: [{type: DisruptionTarget, status: "True"}]
-      - action: Ignore
-        onExitCodes: {operator: In, values: [75, 130, 134, 135, 137, 143]}
+    - action: FailJob
+      onExitCodes:
+        operator: In
+        values: [3, 4, 64, 70]
+    - action: Ignore
+      onPodConditions:
+      - {type: DisruptionTarget, status: "True"}
+    - action: Ignore
+      onExitCodes:
+        operator: In
+        values: [75, 130, 134, 135, 137, 143]
   template:
     metadata:
-      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server, byzsgd/node: server-0}
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: server, byzsgd/node: server-0}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
       shareProcessNamespace: true
-      securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 70
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: server}}
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: server}
       containers:
-        - name: node
-          image: "registry.example/byzsgd:1"
-          command: [byzsgd]
-          args: ["node", "server-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "[::]:9300"]
-          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 54Mi}]
-          ports: [{name: metrics, containerPort: 9300}, {name: links, containerPort: 7000}]
-          readinessProbe: {httpGet: {path: /health, port: metrics}}
-          startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}
-          livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, terminationGracePeriodSeconds: 5}
-          resources: {requests: {cpu: 100m, memory: 574Mi}, limits: {cpu: 1}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          terminationMessagePolicy: FallbackToLogsOnError
-          volumeMounts:
-            - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
-            - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
-            - {name: state, mountPath: /var/lib/byzsgd}
-            - {name: tmp, mountPath: /tmp}
-            - {name: shm, mountPath: /dev/shm}
-            - {name: data, mountPath: /data, readOnly: true}
+      - name: node
+        image: registry.example/byzsgd:1
+        command: [byzsgd]
+        args: [node, server-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, '[::]:9300']
+        env:
+        - {name: HOME, value: /tmp}
+        - {name: XDG_STATE_HOME, value: /var/lib/byzsgd}
+        - {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}
+        - {name: BYZSGD_VECTOR_MEMORY, value: "54Mi"}
+        ports:
+        - {name: metrics, containerPort: 9300}
+        - {name: links, containerPort: 7000}
+        readinessProbe:
+          httpGet: {path: /health, port: metrics}
+        startupProbe:
+          httpGet: {path: /live, port: metrics}
+          periodSeconds: 5
+          failureThreshold: 720
+        livenessProbe:
+          httpGet: {path: /live, port: metrics}
+          timeoutSeconds: 10
+          failureThreshold: 6
+          terminationGracePeriodSeconds: 5
+        resources:
+          requests: {cpu: "100m", memory: "574Mi"}
+          limits: {cpu: 1}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop: [ALL]
+        terminationMessagePolicy: FallbackToLogsOnError
+        volumeMounts:
+        - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
+        - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
+        - {name: state, mountPath: /var/lib/byzsgd}
+        - {name: tmp, mountPath: /tmp}
+        - {name: shm, mountPath: /dev/shm}
+        - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}}
-        - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: server-0.secret, path: server-0.secret}], defaultMode: 0440, optional: true}}
-        - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}}
-        - {name: tmp, emptyDir: {}}
-        - {name: shm, emptyDir: {medium: Memory}}
-        - {name: data, persistentVolumeClaim: {claimName: "test", readOnly: true}}
+      - name: topology
+        configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}
+      - name: key
+        secret:
+          secretName: byzsgd-joint-run-keys
+          items:
+          - {key: server-0.secret, path: server-0.secret}
+          defaultMode: 288
+          optional: true
+      - name: state
+        persistentVolumeClaim: {claimName: byzsgd-joint-run-server-0}
+      - name: tmp
+        emptyDir: {}
+      - name: shm
+        emptyDir: {medium: Memory}
+      - name: data
+        persistentVolumeClaim: {claimName: test, readOnly: true}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: byzsgd-joint-run-worker-0
-  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker, byzsgd/node: worker-0}
+  labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: worker, byzsgd/node: worker-0}
 spec:
   backoffLimit: 20
   podReplacementPolicy: Failed
   podFailurePolicy:
     rules:
-      - action: FailJob
-        onExitCodes: {operator: In, values: [3, 4, 64, 70]}
-      - action: Ignore
-        onPodConditions: [{type: DisruptionTarget, status: "True"}]
-      - action: Ignore
-        onExitCodes: {operator: In, values: [75, 130, 134, 135, 137, 143]}
+    - action: FailJob
+      onExitCodes:
+        operator: In
+        values: [3, 4, 64, 70]
+    - action: Ignore
+      onPodConditions:
+      - {type: DisruptionTarget, status: "True"}
+    - action: Ignore
+      onExitCodes:
+        operator: In
+        values: [75, 130, 134, 135, 137, 143]
   template:
     metadata:
-      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker, byzsgd/node: worker-0}
+      labels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: worker, byzsgd/node: worker-0}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9300"}
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
       shareProcessNamespace: true
-      securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 70
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: "alpha", byzsgd/role: worker}}
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels: {byzsgd/run: byzsgd-joint-run, byzsgd/site: alpha, byzsgd/role: worker}
       containers:
-        - name: node
-          image: "registry.example/byzsgd:1"
-          command: [byzsgd]
-          args: ["node", "worker-0", "/etc/byzsgd/topology.yaml", "--resume", "--run-directory", "/var/lib/byzsgd/run", "--keys", "/etc/byzsgd-keys", "--signing-records", "/var/lib/byzsgd", "--metrics", "[::]:9300"]
-          env: [{name: HOME, value: /tmp}, {name: XDG_STATE_HOME, value: /var/lib/byzsgd}, {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}, {name: BYZSGD_VECTOR_MEMORY, value: 39Mi}]
-          ports: [{name: metrics, containerPort: 9300}]
-          readinessProbe: {httpGet: {path: /health, port: metrics}}
-          startupProbe: {httpGet: {path: /live, port: metrics}, periodSeconds: 5, failureThreshold: 720}
-          livenessProbe: {httpGet: {path: /live, port: metrics}, timeoutSeconds: 10, failureThreshold: 6, terminationGracePeriodSeconds: 5}
-          resources: {requests: {cpu: 100m, memory: 563Mi}, limits: {cpu: 1, nvidia.com/gpu: 1}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          terminationMessagePolicy: FallbackToLogsOnError
-          volumeMounts:
-            - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
-            - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
-            - {name: state, mountPath: /var/lib/byzsgd}
-            - {name: tmp, mountPath: /tmp}
-            - {name: shm, mountPath: /dev/shm}
-            - {name: data, mountPath: /data, readOnly: true}
+      - name: node
+        image: registry.example/byzsgd:1
+        command: [byzsgd]
+        args: [node, worker-0, /etc/byzsgd/topology.yaml, --resume, --run-directory, /var/lib/byzsgd/run, --keys, /etc/byzsgd-keys, --signing-records, /var/lib/byzsgd, --metrics, '[::]:9300']
+        env:
+        - {name: HOME, value: /tmp}
+        - {name: XDG_STATE_HOME, value: /var/lib/byzsgd}
+        - {name: BYZSGD_SECRET, value: byzsgd-joint-run-keys}
+        - {name: BYZSGD_VECTOR_MEMORY, value: "39Mi"}
+        ports:
+        - {name: metrics, containerPort: 9300}
+        readinessProbe:
+          httpGet: {path: /health, port: metrics}
+        startupProbe:
+          httpGet: {path: /live, port: metrics}
+          periodSeconds: 5
+          failureThreshold: 720
+        livenessProbe:
+          httpGet: {path: /live, port: metrics}
+          timeoutSeconds: 10
+          failureThreshold: 6
+          terminationGracePeriodSeconds: 5
+        resources:
+          requests: {cpu: "100m", memory: "563Mi"}
+          limits: {cpu: 1, nvidia.com/gpu: 1}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop: [ALL]
+        terminationMessagePolicy: FallbackToLogsOnError
+        volumeMounts:
+        - {name: topology, mountPath: /etc/byzsgd, readOnly: true}
+        - {name: key, mountPath: /etc/byzsgd-keys, readOnly: true}
+        - {name: state, mountPath: /var/lib/byzsgd}
+        - {name: tmp, mountPath: /tmp}
+        - {name: shm, mountPath: /dev/shm}
+        - {name: data, mountPath: /data, readOnly: true}
       volumes:
-        - {name: topology, configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}}
-        - {name: key, secret: {secretName: byzsgd-joint-run-keys, items: [{key: worker-0.secret, path: worker-0.secret}], defaultMode: 0440, optional: true}}
-        - {name: state, persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}}
-        - {name: tmp, emptyDir: {}}
-        - {name: shm, emptyDir: {medium: Memory}}
-        - {name: data, persistentVolumeClaim: {claimName: "own", readOnly: true}}
+      - name: topology
+        configMap: {name: byzsgd-joint-run-552fd64c-cee90c11}
+      - name: key
+        secret:
+          secretName: byzsgd-joint-run-keys
+          items:
+          - {key: worker-0.secret, path: worker-0.secret}
+          defaultMode: 288
+          optional: true
+      - name: state
+        persistentVolumeClaim: {claimName: byzsgd-joint-run-worker-0}
+      - name: tmp
+        emptyDir: {}
+      - name: shm
+        emptyDir: {medium: Memory}
+      - name: data
+        persistentVolumeClaim: {claimName: own, readOnly: true}

@@ -10,8 +10,8 @@ struct StatusCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "status", abstract: "Show what each node of a run is doing.",
     discussion: """
-      Prints what holds the run up, if anything does, and then the host, process, step and state of each node. It reads \
-      only the run directory. For nodes on other hosts, that is up to date while launch or follow runs.
+      Prints what holds the run up, if anything does, and then the host, process, step and state of each node. \
+      It reads only the run directory. For nodes on other hosts, that is up to date while launch or follow runs.
 
       Exit status: 0 whatever the state of the run is, and 64 if the directory cannot be read.
       """)
