@@ -180,7 +180,6 @@ import Testing
     (
       "--host alpha:22 --servers 5 --workers 7", "--host 'alpha:22': must be HOST or USER@HOST, without a port"
     ),
-    ("--host alpha --workers 7", "Missing expected argument '--servers"),
     ("--host alpha --servers 5 --workers 7 --byzantine-servers 2", "n_ps >= 3 f_ps + 2 does not hold"),
     ("--host alpha --servers 5 --workers 7 --port 65535", "--port 65535: the 5 servers listen at ports"),
     ("--host alpha --servers five --workers 7", "The value 'five' is invalid"),

@@ -67,7 +67,7 @@ import Testing
 
   /// A launcher that gives up records exits itself. Checkpoints may still be on the host then.
   @Test(arguments: [true, false]) func aHostWithMoreFilesIsAskedAgain(isOver: Bool) throws {
-    let output = try FileHandle(forWritingTo: URL(filePath: temporary.write("", to: "messages")))
+    let output = try FileHandle(forUpdating: URL(filePath: temporary.write("", to: "messages")))
     let nodeGroup = try nodeGroup(isOver ? [.running, .ended] : [.running], telling: output)
     nodeGroup.start()
     _ = nodeGroup.settle("connecting") { false }
