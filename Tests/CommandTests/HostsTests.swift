@@ -58,7 +58,7 @@ import Testing
       "--set", "servers.nodes.4.host=unreachable", "--set", "servers.nodes.3.host=unreachable"
     ).wait()
     #expect(result.status == 1)
-    #expect(try hosts.files.summary().reasons.first?.hasPrefix("lost server-3, server-4: more servers than") == true)
+    #expect(try hosts.files.summary().reasons.first?.hasPrefix("lost server-3, server-4: a step needs 4 of") == true)
     // Also hosts that had not started their nodes let the run be removed.
     let script = try String(contentsOfFile: hosts.ssh, encoding: .utf8)
     try Data(script.replacing("unreachable)", with: "none)").utf8).write(to: URL(filePath: hosts.ssh))
