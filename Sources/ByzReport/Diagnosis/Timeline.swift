@@ -96,9 +96,10 @@ struct Timeline {
     var x = Self.left
     return states.map { state in
       defer { x += 34 + Self.letterWidth * Double(state.label.count) }
-      return
-        "<path class=\"area \(state.tint.name)\" d=\"M\(x) 6h11v11h-11z\"/>"
-        + "<text x=\"\(x + 15)\" y=\"15.5\">\(state.label)</text>"
+      return """
+        <path class="area \(state.tint.name)" d="M\(x) 6h11v11h-11z"/>\
+        <text x="\(x + 15)" y="15.5">\(state.label)</text>
+        """
     }
   }
 
