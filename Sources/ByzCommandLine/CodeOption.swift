@@ -13,8 +13,8 @@ package struct CodeOption: ParsableArguments {
   @Option(
     name: .customLong("code"),
     help: ArgumentHelp(
-      "Allow this Python file to run, in place of the file of the same name in the topology, or the Flower app in this "
-        + "directory. Needed if it is not beside the topology, or if that is in a run directory. Repeatable.",
+      "Allow this Python file, or the Flower app in this directory, to run. A file replaces the topology's file of the "
+        + "same name. Needed if it is not beside the topology, or the topology is in a run directory. Repeatable.",
       valueName: "file.py"),
     completion: .file(extensions: ["py"]))
   package var files: [String] = []

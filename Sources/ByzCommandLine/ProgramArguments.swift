@@ -8,7 +8,7 @@ package struct ProgramArguments: ParsableArguments {
   @Argument(
     parsing: .postTerminator,
     help: ArgumentHelp(
-      "After --: arguments of the Python program, which follow those of the topology.", valueName: "argument"))
+      "After --: arguments for the Python program, appended to those in the topology.", valueName: "argument"))
   private var values: [String] = []
 
   package init() {}

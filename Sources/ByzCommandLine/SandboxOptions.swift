@@ -6,16 +6,16 @@ import Foundation
 
 /// Whether a program runs in a sandbox, and what it may reach there.
 package struct SandboxOptions: ParsableArguments {
-  @Flag(inversion: .prefixedNo, help: "Keep the program from your keys, files and network. Default: only at a site.")
+  @Flag(inversion: .prefixedNo, help: "Isolate the program from your keys, files and network. Default: only at a site.")
   var sandbox: Bool?
 
   @Option(help: ArgumentHelp("Let the program read this path. Repeatable.", valueName: "path"), completion: .file())
   var allowPath: [String] = []
 
-  @Option(help: ArgumentHelp("Pass this environment variable to it. Repeatable.", valueName: "name"))
+  @Option(help: ArgumentHelp("Pass this environment variable to the program. Repeatable.", valueName: "name"))
   var allowVariable: [String] = []
 
-  @Flag(help: "Let it use the network, and so send your data anywhere.")
+  @Flag(help: "Let the program use the network. It can then send your data anywhere.")
   var allowNetwork = false
 
   package init() {}

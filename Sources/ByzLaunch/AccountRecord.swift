@@ -5,7 +5,7 @@ import ByzTopology
 import Foundation
 
 /// What this account has done in a directory. The record is outside of that directory, under a hash of its path, so an
-/// archive from somebody else cannot bring one along.
+/// archive from another user cannot bring one along.
 protocol AccountRecord: Codable {
   /// The subdirectory of `stateDirectory` with all records of this type.
   static var kind: String { get }

@@ -88,7 +88,7 @@ final class NodeProcesses {
     /// - Returns: false if the node is not restarted.
     mutating func plan(after exit: ExitReason, hasCompletedStep: Bool, at now: MonotonicTime = .now) -> Bool {
       let effect = RestartEffect(after: exit)
-      // Whoever has interrupted a node decides whether it runs again.
+      // The user or supervisor that interrupted a node decides whether it runs again.
       guard effect != .useless, exit != .exited(ExitStatus.interrupted) else { return false }
       let life = now.milliseconds - startedAt.milliseconds
       let isEarly = life < Self.stableLife || !hasCompletedStep && life < Self.stableStart

@@ -47,7 +47,7 @@ package enum ProgramSource: Hashable, Sendable {
   /// The fields of the section `model`, as `key: value`.
   package var yaml: [String] { ["\(key): \(path.yamlScalar)"] + (scripts?.yaml ?? []) }
 
-  /// The same source in another place.
+  /// The same source at another path.
   package func moved(to path: String) -> ProgramSource {
     isFlowerApp ? .flowerApp(directory: path, scripts: scripts) : .file(path)
   }

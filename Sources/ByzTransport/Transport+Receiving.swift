@@ -130,7 +130,7 @@ extension Transport {
     return isValid ? peer : nil
   }
 
-  /// Honest servers mostly send equal models, and a comparison is fifty times as quick as a hash. A large model is not
+  /// Honest servers mostly send equal models, and a comparison is fifty times as fast as a hash. A large model is not
   /// kept for that.
   private func reuseHash(for message: Message) {
     guard case .vector(let kind, _, let model) = message, kind != .momentum, !codec.usesPieces else { return }

@@ -2,7 +2,7 @@ import ByzSystem
 import ByzText
 import Foundation
 
-/// A place at which a terminal or an editor may show something other than what Python parses.
+/// A source location at which a terminal or an editor may show something other than what Python parses.
 package struct HiddenCode: Error, CustomStringConvertible {
   /// From 1; nil for the whole file.
   let line: Int?
@@ -15,9 +15,9 @@ package struct HiddenCode: Error, CustomStringConvertible {
 
   /// Checks the module at `path`, which may be a link, and does not execute it.
   ///
-  /// - Parameter isStrict: whether to refuse also what has honest uses in a program that nobody else has to review,
+  /// - Parameter isStrict: whether to refuse even constructs that are legitimate in a program that needs no review,
   ///   such as a variable with a Greek name.
-  /// - Throws: the first such place. A missing file has none.
+  /// - Throws: the first such location. A missing file has none.
   package static func check(fileAt path: String, isStrict: Bool) throws(HiddenCode) {
     let data: Data
     do {

@@ -19,17 +19,17 @@ public protocol Workload: Hashable, Sendable {
   /// Whether the model's output depends on any statistic. Otherwise, they only serve to compare models.
   var usesStatistics: Bool { get }
 
-  /// Whether the workload has its own optimizer, and returns the initial minus the final parameters as a gradient.
-  /// Learning rate, clipping and weight decay of the topology do not apply then.
+  /// Whether the workload has its own optimizer. It then returns a pseudo-gradient, the initial minus the final
+  /// parameters, and the topology's learning rate, clipping and weight decay do not apply.
   var hasOwnOptimizer: Bool { get }
 
-  /// Who runs a worker's training loop.
+  /// Whether the node or the user's program drives a worker's training loop.
   var loop: TrainingLoop { get }
 
-  /// Whether the tensors are known.
+  /// Whether the names and shapes of the tensors are known.
   var isDescribed: Bool { get }
 
-  /// The same workload with known tensors. Only this function may run a program to find them out.
+  /// Returns the workload with its tensors described. Only this function may run a program to discover them.
   func described(seed: UInt64) throws -> Self
 
   /// Ends the workload's processes. They restart when they are needed again.
@@ -52,8 +52,8 @@ public protocol Workload: Hashable, Sendable {
   /// - Throws: an error in the data.
   func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]?
 
-  /// Why the examples cannot be changed by `poison`, as a sentence without its subject, the fault. Nil if they can, or
-  /// if only the user's program can tell.
+  /// Why `poison` cannot be applied to the examples, as a phrase that follows the fault's name. Nil if it can, or if
+  /// only the user's program can tell.
   func violation(of poison: Poison) -> String?
 
   /// The evaluator of models, on a test set or by a formula.
@@ -66,10 +66,10 @@ public protocol Workload: Hashable, Sendable {
   ///   - testPaths: the data directories of its servers.
   func missingFiles(trainingPaths: Set<String?>, testPaths: Set<String?>) -> [String]
 
-  /// The settings on which all nodes must agree, one on each line.
+  /// The settings on which all nodes must agree, one per line.
   var digestInput: [String] { get }
 
-  /// The sections `model` and `data` of a topology, one on each line.
+  /// The sections `model` and `data` of a topology, one per line.
   var yaml: [String] { get }
 }
 
@@ -77,7 +77,7 @@ extension Workload {
   /// The number d of parameters.
   public var dimension: Int { tensors.dimension }
 
-  /// The tensors without those of statistics.
+  /// The trainable tensors, which excludes the statistics.
   public var trainedTensors: [ParameterShape] {
     var rest = dimension - statistics
     return tensors.prefix { tensor in
@@ -86,7 +86,7 @@ extension Workload {
     }
   }
 
-  /// The trained parameters without statistics, for example `5 parameters in 2 tensors`.
+  /// The size of the trainable part as text, for example `5 parameters in 2 tensors`.
   public var trainedText: String {
     let count = trainedTensors.count
     return "\(dimension - statistics) parameters in \(count) tensor\(count == 1 ? "" : "s")"
@@ -116,7 +116,7 @@ extension Workload {
   /// By default, all workers have equal shares.
   public func examples(of worker: Int, in run: WorkloadRun) throws -> [Int]? { nil }
 
-  /// By default, labels can only be flipped.
+  /// By default, label flipping is the only supported poison.
   public func violation(of poison: Poison) -> String? {
     poison != .flippedLabels ? "needs a classifier with examples: use model.architecture or model.python" : nil
   }
@@ -132,14 +132,14 @@ extension Workload {
 public struct WorkloadRun: Sendable {
   /// The seed of all random numbers in the run.
   public let seed: UInt64
-  /// The number of shares of the examples: the highest index of a worker plus one. If ids have gaps, the shares of the
-  /// missing workers stay unused, so that the others keep theirs.
+  /// The number of shares into which the examples are partitioned: the highest worker index plus one. If ids have gaps,
+  /// the shares of the missing workers stay unused, so that the others keep theirs.
   public let workers: Int
   /// The number of examples in a mini-batch.
   public let batch: Int
   /// The absolute path of the node's own data directory; nil for the workload's.
   public let dataPath: String?
-  /// The number of steps for each requested gradient, if the workload has its own optimizer.
+  /// The number of optimizer steps for each requested gradient, if the workload has its own optimizer.
   public let localSteps: Int
   /// The number of gradients that a worker requests in the whole run.
   public let steps: Int
@@ -149,11 +149,11 @@ public struct WorkloadRun: Sendable {
   public let state: StateDirectory?
   /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
   public let common: CommonExamples?
-  /// When a worker measures the common model on its own data; nil for never.
+  /// When a worker evaluates the common model on its own data; nil for never.
   public var validation: ValidationSchedule?
-  /// How a worker draws its examples.
+  /// How a worker balances classes when it samples examples.
   public var balance = Balance.none
-  /// The examples that a worker adds to its own; nil for none.
+  /// The public examples that a worker adds to its own; nil for none.
   public var publicExamples: PublicExamples?
   /// See `TrainingParameters.examplesPerRound`.
   public var examplesPerRound: Int?
@@ -163,13 +163,13 @@ public struct WorkloadRun: Sendable {
   public var targetedPoison: Poison?
   /// Whether a user's program draws batches and noise from `seed`, which all nodes know. Only for simulations.
   public var isReproducible = false
-  /// How a worker protects its examples; nil for not at all.
+  /// The worker's differential privacy settings; nil without privacy.
   package var privacy: PrivateRun?
-  /// Whether gradients serve only the site's verdict, and are sent nowhere. A ledger's limit does not apply then.
+  /// Whether gradients are used only for the site's verdict, and never sent. If so, a ledger's limit does not apply.
   package var staysAtSite = false
   /// How long a program may take for a step before it is restarted; nil for no limit.
   package var stepLimitMilliseconds: Int?
-  /// Where a worker's Flower app leaves its results; nil to discard them.
+  /// Where a worker's Flower app writes its results; nil to discard them.
   package var output: Output?
 
   package struct Output: Sendable {
@@ -184,7 +184,7 @@ public struct WorkloadRun: Sendable {
     }
   }
 
-  /// A directory for a worker's state, such as an optimizer's, with which a restarted program continues.
+  /// A directory for state that a worker's program restores after a restart, such as the optimizer's.
   public struct StateDirectory: Sendable {
     /// An absolute path.
     public let path: String
@@ -219,7 +219,7 @@ public struct WorkloadRun: Sendable {
 package protocol WorkloadKind: Workload {
   /// Its keys in the section `model`.
   static var keys: [String] { get }
-  /// The first of `keys`, of which a topology has one to name this kind.
+  /// The leading `keys` that select this kind. A topology must have one of them.
   static var identifyingKeys: [String] { get }
   /// An object with the JSON Schema of each key.
   static var schema: JSONValue { get }
@@ -253,13 +253,13 @@ public struct GradientSample: Sendable {
   public let hasLeft: Bool
   /// The quality of the common model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?
-  /// Whether the user's program was asked for reduced work, and has not read how much.
+  /// Whether the user's program was asked to reduce its work, but never read the requested amount.
   public var ignoresWork = false
   /// How often the user's program has reset its optimizer since the previous sample.
   public var resets = 0
-  /// What the user's program has newly warned of.
+  /// New warnings from the user's program.
   public var warnings: [String] = []
-  /// What a private worker has spent on the run so far; nil if that has not changed, and NaN if it is unknown.
+  /// The privacy budget that the worker has spent on the run so far; nil if unchanged, and NaN if unknown.
   public var epsilon: Double?
 
   package static let ignoredWorkText =
@@ -287,28 +287,29 @@ public protocol GradientSource {
   /// The gradient at `parameters` on one mini-batch.
   ///
   /// - Parameters:
-  ///   - parameters: a vector of d elements; so is the gradient.
+  ///   - parameters: a vector of d elements, like the gradient.
   ///   - step: the step of the protocol, from 0.
   ///   - draw: 0 for the worker's own batch of this step. Greater numbers select independent batches, with which an
   ///     attacker estimates honest gradients.
-  ///   - poison: how an attacker changes the examples; nil for not at all. It has no `Workload.violation(of:)`.
+  ///   - poison: how an attacker changes the examples; nil for no change. It must pass `Workload.violation(of:)`.
   ///   - work: how much to compute; nil for the run's batch and local steps.
   /// - Returns: the gradient and the loss. Both can be infinite or NaN.
   func gradient(at parameters: Vector, step: Int, draw: Int, poison: Poison?, work: WorkSize?) throws
     -> GradientSample
 
-  /// Takes the model after the last step. A program with its own loop ends that loop with it.
+  /// Delivers the final model. A program with its own training loop ends that loop with this model.
   ///
   /// - Returns: the quality of that model on the worker's own validation data, if it was measured.
   func finish(with parameters: Vector) throws -> Evaluation?
 
-  /// Waits until a program that has the final model, or has left, has ended: it may still measure and save its model.
+  /// Waits for the program to exit after it has received the final model or left the run. It may still be evaluating
+  /// and saving its model.
   ///
-  /// - Parameter isCancelled: whether to return earlier. Called about fifty times a second.
+  /// - Parameter isCancelled: whether to return early. Polled about fifty times per second.
   /// - Throws: if the program failed.
   func awaitEnd(unless isCancelled: () -> Bool) throws
 
-  /// What a user's program has warned of after its last gradient. The list is complete after `awaitEnd`.
+  /// Warnings from the user's program since its last gradient. The list is complete after `awaitEnd`.
   var finalWarnings: [String] { get }
 }
 
@@ -344,10 +345,10 @@ package struct Descent: Encodable, Equatable {
   }
 }
 
-/// A source that may take all local steps of a step itself, which saves copying a model and a gradient for each.
+/// A gradient source that can run all local steps itself, which saves copying a model and a gradient for each one.
 package protocol DescendingSource: GradientSource {
-  /// The mean of the clipped gradients along the local steps; nil if the caller must take these. Other parameters are
-  /// those of `gradient`.
+  /// The mean of the clipped gradients over the local steps; nil if the caller must run these steps. The other
+  /// parameters are as for `gradient`.
   ///
   /// - Parameter localSteps: the run's local steps, which `work` may reduce.
   func meanGradient(
@@ -358,19 +359,19 @@ package protocol DescendingSource: GradientSource {
 
 /// The quality of a model on a test set, or by a formula.
 public struct Evaluation: Equatable, Sendable {
-  /// The share of correctly classified examples, from 0 to 1. Nil if the model does not classify.
+  /// The fraction of correctly classified examples, from 0 to 1. Nil if the model does not classify.
   public let accuracy: Double?
   /// The mean loss over the examples.
   public let loss: Double
   /// Further metrics by name: those of the user's program, the recall of each class, and `attack_success`.
   public let metrics: [String: Double]
-  /// What the user's program has newly warned of, such as a metric that it has omitted.
+  /// New warnings from the user's program, for example about an omitted metric.
   public var warnings: [String] = []
-  /// What a verdict needs; nil if the user's program does not tell. Servers do not record it.
+  /// Sample statistics for a site's verdict; nil if the user's program provides none. Servers do not record them.
   public var sample: ValidationSample?
 
-  /// The name of the metric for a targeted `Poison`: the share of the attacked test examples that get the target.
-  /// A backdoor attacks those of all other classes, with the trigger.
+  /// The name of the metric for a targeted `Poison`: the fraction of attacked test examples that are classified as the
+  /// target. For a backdoor, these are the examples of all other classes, with the trigger added.
   public static let attackSuccess = "attack_success"
 
   package static let maxMetrics = 64
@@ -396,10 +397,10 @@ extension Evaluation: CustomStringConvertible {
     Self.texts(accuracy: accuracy, loss: loss, metrics: metrics, naming: classes).joined(separator: ", ")
   }
 
-  /// Whether nothing was measured, as without test data, or nothing but a loss that is not a number.
+  /// Whether there is no result: the loss is NaN and there is no other metric, as happens without test data.
   package var isEmpty: Bool { loss.isNaN && accuracy == nil && metrics.isEmpty }
 
-  /// Each result with its name, rounded for people. Of the recalls, only the lowest one is included.
+  /// Each metric with its name, rounded for display. Only the lowest of the per-class recalls is included.
   package static func texts(
     accuracy: Double?, loss: Double?, metrics: [String: Double] = [:], naming classes: [String] = []
   ) -> [String] {
@@ -411,8 +412,8 @@ extension Evaluation: CustomStringConvertible {
   }
 }
 
-/// Measures models, each time on a whole test set or by a formula.
+/// Evaluates models, each time on a whole test set or by a formula.
 public protocol Evaluator {
-  /// Measures the model with these `parameters`, a vector of length d.
+  /// Evaluates the model with these `parameters`, a vector of length d.
   func evaluate(_ parameters: Vector) throws -> Evaluation
 }

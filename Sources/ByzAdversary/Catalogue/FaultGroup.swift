@@ -33,7 +33,7 @@ extension FaultCatalogue {
     FaultGroup(
       title: "Attacks on recovery after restarts",
       introduction: """
-        After many restarts, the servers agree on a checkpoint and begin [a new generation](../concepts/recovery.md) \
+        After many restarts, the servers agree on a checkpoint and begin [a new generation](../guides/resuming.md) \
         from it. These faults try to prevent or to abuse that.
         """, faults: recoveries),
     FaultGroup(
@@ -53,7 +53,7 @@ extension FaultCatalogue {
       introduction: """
         The strongest attacks that we know are in this group. All but `wedge` choose a harmful direction, and \
         [search](#accomplices) for the strongest vector in it that the run's rule lets through. \
-        [`byzsgd attack`](../guides/worst-case.md) finds the worst one for your model.
+        [`byzsgd attack`](../guides/attacks.md) finds the worst one for your model.
         """, faults: searching + [wedge]),
     FaultGroup(
       title: "Your own attack",

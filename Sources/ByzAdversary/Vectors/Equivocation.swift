@@ -2,7 +2,7 @@ import ByzNumerics
 import ByzProtocol
 
 /// Adds noise to vectors, different for each receiver, kind of vector and step. The noise has `scale` times the norm of
-/// the true vector. It consists of random signs, which are quick to draw, so that all vectors arrive in time.
+/// the true vector. It consists of random signs, which are fast to draw, so that all vectors arrive in time.
 ///
 /// With `ahead` it equivocates only at every `ahead`th step, and sends those vectors early. Sending more would not
 /// help: receivers keep only the newest early vector of a peer.

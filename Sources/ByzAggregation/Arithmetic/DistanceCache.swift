@@ -18,7 +18,7 @@ package final class DistanceCache: Sendable {
 
   /// Enough for a step in which attackers try their vectors for each of several servers.
   private static let capacity = 32
-  /// Shorter vectors are compared more quickly than they are looked up.
+  /// Shorter vectors are faster to compare than to look up.
   private static let minLength = 4096
 
   package init() {}

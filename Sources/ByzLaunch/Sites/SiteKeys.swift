@@ -51,7 +51,7 @@ package struct SiteKeys {
     try checkSecrets(of: own.filter { topology.nodes[$0]?.publicKey != nil }, in: topology)
     try KeyAssignment(file: path, directory: directory, nodes: Set(own)).write()
     let keys = try own.map { ($0, try directory.secretKey(of: "\($0)").publicKey) }
-    // Nobody else may replace a key or the terms, whoever has made the directory.
+    // No other user may replace a key or the terms, even if the directory already existed.
     chmod(directory.path, 0o700)
     for node in own { try directory.markForSite("\(node)") }
     try updateRecord { $0.publicKeys.formUnion(keys.map(\.1.description)) }

@@ -1,20 +1,20 @@
 import ByzAggregation
 import ByzNumerics
 
-/// The state machine of a worker: get a model, compute the gradient there, and send the momentum to all servers.
+/// The state machine of a worker: get a model, compute the gradient at it, and send the momentum to all servers.
 ///
-/// The model is the coordinate-wise median of a quorum of servers' models. Where servers agree on inputs, most of them
-/// send only a hash, which stands for an equal model of another server. In a synchronous run, it is one server's
-/// model if filters or hashes accept it (`WorkerMachine+Pulling.swift`). The worker completes the run only with the
-/// final model, the one after the last step, which is always a median.
+/// The model is the coordinate-wise median of a quorum of servers' models. With agreement on inputs, most servers send
+/// only a hash, which the worker matches with another server's model. In a synchronous run, the worker uses a single
+/// server's model if the filters or hashes accept it (`WorkerMachine+Pulling.swift`). It completes the run only when it
+/// has the final model, the one after the last step, which is always a median.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
 /// et al., ICLR 2021.
 public struct WorkerMachine: Machine {
   enum Phase {
-    /// Waits for a quorum of models of `models.wanted` or a newer step.
+    /// Waits for a quorum of models of step `models.wanted` or a newer one.
     case collecting
-    /// Waits for one server's model of `models.wanted`.
+    /// Waits for one server's model of step `models.wanted`.
     case pulling(PullAttempt)
     case computing(Candidate)
     /// The worker takes no further step. Servers may still request its last momentums.
@@ -30,7 +30,7 @@ public struct WorkerMachine: Machine {
     /// The distances of the contributors' models from `parameters`; empty if not measured.
     var distances: [Double] = []
     let source: ModelSource
-    /// The search that found the model; nil for a median.
+    /// The pull that returned the model; nil for a median.
     var pull: PullAttempt?
   }
 
@@ -38,24 +38,24 @@ public struct WorkerMachine: Machine {
   let configuration: ProtocolConfiguration
   let servers: [NodeID]
   var phase = Phase.collecting
-  /// The servers' models. While the worker computes, it wants the next step, or the same one if a filter may still
-  /// reject the candidate.
+  /// Collects the servers' models. During a gradient computation it collects for the next step, or for the same one if
+  /// a filter may still reject the candidate.
   var models: QuorumCollector
   var wait: QuorumWait
   var waitPolicy: WaitPolicy
   private var workPolicy: WorkPolicy
   private var reportedShare = 1.0
-  /// Judges servers by this worker's pulls. Other workers pull from them in other steps.
+  /// Detects failed servers from this worker's pulls alone. Other workers pull from a server in different steps.
   var pullFailureDetector: FailureDetector
   /// The servers whose model was missing when the worker last waited for it.
   var absentees: Set<NodeID> = []
   private var estimator: MomentumEstimator
   private var divergence: DivergenceDetector
-  /// The saved checkpoints that the worker has not passed. The servers may still move up to their steps.
+  /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
   private var saved: [Checkpoint]
   private var nextStep = 0
   private var momentums: Retention
-  /// The models of the last median, if they are signed, for servers that fall behind.
+  /// In a signed run, the inputs of the last median, which the worker forwards to lagging servers.
   private var keptQuorum = KeptQuorum()
   private var replies: ReplyThrottle
   var now = Duration.zero
@@ -66,16 +66,16 @@ public struct WorkerMachine: Machine {
   private var counts: [NodeID: MomentumCounts] = [:]
   /// `MomentumCounts.steps` in the last report.
   private var countedSteps = 0
-  /// The newest step of which each server requested a momentum, and which it has therefore reached.
+  /// The newest step that each server is known to have reached, from its requests for momentums.
   var reached: [NodeID: Int] = [:]
 
-  /// A worker, which learns the step of the run from the servers.
+  /// Creates a worker. It learns the current step from the servers.
   ///
   /// - Parameters:
   ///   - index: its number among the workers, from 0.
-  ///   - configuration: the run.
+  ///   - configuration: the run's protocol settings.
   ///   - checkpoints: the saved checkpoints of a restarted worker.
-  ///   - workShare: the largest share of the full work that it does, above 0 and at most 1.
+  ///   - workShare: the maximum fraction of a step's full work that it does, above 0 and at most 1.
   public init(
     _ index: Int, _ configuration: ProtocolConfiguration, resuming checkpoints: [Checkpoint] = [], workShare: Double = 1
   ) {
@@ -107,14 +107,14 @@ public struct WorkerMachine: Machine {
     kind == .model && (keptQuorum.holds(.model, step, from: author) || models.inbox.hasAnswer(step, from: author))
   }
 
-  /// Empty, since a worker applies no rule.
+  /// Empty, since a worker applies no aggregation rule.
   public var ruleMemory: RuleMemory { RuleMemory() }
 
   /// Nil: only servers remember who has left.
   public func departure(of peer: NodeID) -> Int? { nil }
 
   /// - Invariant: the worker collects or pulls models of the step that its inbox wants.
-  /// - Invariant: the step in computation is not completed. The inbox wants the next step, or the same one if a filter
+  /// - Invariant: the step being computed is not complete. The inbox wants the next step, or the same one if a filter
   ///   may still reject the candidate.
   public func checkInvariants() -> String? {
     switch phase {
@@ -155,7 +155,7 @@ public struct WorkerMachine: Machine {
       if case .timer(let timer) = event { wait.end(timer) }
       return collect()
     case (.collecting, .timer(wait.retryTimer)):
-      // Each request is answered by a whole model, where a hash may be on its way.
+      // Retry only when late: each request costs a whole model, and a hash may already be on its way.
       let isPatient = configuration.agreesOnInputs && !waitPolicy.isLate(at: now)
       return (isPatient ? [] : ask(missing) + askForNewer()) + [waitPolicy.scheduleRetry(of: wait, at: now)]
     case (.pulling(let pull), .timer(let timer)) where timer == pull.timer:
@@ -226,8 +226,8 @@ public struct WorkerMachine: Machine {
     }
   }
 
-  /// Reports the median of the servers' counts when its `steps` changes, which can also decrease: restarted servers
-  /// count from zero. With counts from 2 f_ps + 1 servers, the median is between those of honest ones.
+  /// Reports the median of the servers' counts whenever its `steps` changes. That value can decrease, since restarted
+  /// servers count from zero. With counts from 2 f_ps + 1 servers, the median lies between honest ones.
   private mutating func reportCounts() -> [Action] {
     guard counts.count > 2 * configuration.quorums.servers.byzantine else { return [] }
     let median = MomentumCounts(medianOf: counts.values)
@@ -256,8 +256,8 @@ extension WorkerMachine {
   private mutating func awaitModels(of step: Int) -> [Action] {
     models.inbox.want(step)
     waitPolicy.beginStep(at: now)
-    // If more servers are missing than may be Byzantine, some honest ones are behind. A quorum then keeps the run from
-    // leaving them behind.
+    // If more than f_ps servers are absent, some honest ones are lagging. Waiting for a quorum instead of pulling keeps
+    // the run from leaving them behind.
     let arePullsSafe = absentees.count <= configuration.quorums.servers.byzantine
     // The final model is always a median.
     if step < configuration.training.steps, filters.canJudge(step), arePullsSafe { return startPull() }
@@ -290,8 +290,8 @@ extension WorkerMachine {
       return estimate(at: step)
     }
     guard models.inbox.count(of: models.wanted) >= quorum else { return catchUp() }
-    // A model of most of a quorum is the agreed one. If the worker still waited, a server could make it late by
-    // silence. Only the wait of the first step remains, which gives all servers time to start.
+    // A model that a majority of the quorum sent is the agreed one. Waiting for more would let a silent server delay
+    // the worker. The first step still waits, to give all servers time to start.
     if configuration.agreesOnInputs, models.wanted > 0, models.inbox.majority(of: models.wanted) != nil {
       return awaitNewerModels() ?? estimate(at: models.wanted)
     }
@@ -300,15 +300,15 @@ extension WorkerMachine {
     guard let timers = wait.awaitOthers(than: senders, by: failureDetector, at: now) else {
       return estimate(at: models.wanted)
     }
-    // A server that withholds its first model makes a late worker wait for longer than the others wait for that worker.
-    // The next models end this wait.
+    // By withholding its first model, a server could make a late worker wait longer than the other servers wait for
+    // that worker. So request the models of step 1, whose arrival ends the wait.
     let asksAhead = models.wanted == 0 && !timers.isEmpty && configuration.agreesOnInputs
     return asksAhead ? timers + [.send(.request(.model, step: 1), to: senders)] : timers
   }
 
-  /// If an honest server is past the wanted step, waits up to Delta for a newer quorum. The inputs of this step are
-  /// most likely decided, and its gradient would only make the worker late for the next. Nil if it need not wait any
-  /// more.
+  /// Waits up to Delta for a newer quorum if an honest server is past the wanted step. That step's inputs are most
+  /// likely decided, so computing its gradient would only make the worker late for the next. Returns nil if there is no
+  /// need to wait.
   private mutating func awaitNewerModels() -> [Action]? {
     let reached = models.newestSteps[configuration.quorums.servers.byzantine]
     guard reached > models.wanted else { return nil }
@@ -320,7 +320,8 @@ extension WorkerMachine {
     return wait.runGrace().map { requests + $0 }
   }
 
-  /// Whether the worker no longer waits for the model of `server`. An unknown hash is requested only for the quorum.
+  /// Whether `server` has sent its model or, with agreement, its hash. Unknown models are fetched only to fill a
+  /// quorum.
   private func hasAnswered(_ server: NodeID, at step: Int) -> Bool {
     configuration.agreesOnInputs ? models.inbox.hasAnswer(step, from: server) : models.inbox.holds(step, from: server)
   }
@@ -328,7 +329,7 @@ extension WorkerMachine {
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
     let contributors = vectors.map(\.sender)
-    // A model of more than half of these servers is their median, without a copy.
+    // If a majority sent the same model, that model is the median, which saves a copy.
     let parameters = models.inbox.majority(of: step) ?? coordinatewiseMedian(of: vectors.map(\.vector))
     // Honest models are closest after a gather, so Byzantine ones stand out most.
     let measuresDistances = step % configuration.training.gatherEvery == 0
@@ -376,9 +377,9 @@ extension WorkerMachine {
   /// If q_ps servers have reached step s, it may want step s: at least q_ps - f_ps of them are honest, as in a quorum
   /// of step s.
   ///
-  /// Only this second rule holds in a synchronous run. There, workers use single models, and f_ps + 1 servers can be
-  /// several steps ahead of all others. These are too few to catch up from, so the others need this worker's momentums
-  /// of the steps between.
+  /// Only this second rule holds in a synchronous run. There, workers use single models, so f_ps + 1 servers can be
+  /// several steps ahead of the rest. The rest cannot catch up from so few, and need this worker's momentums for the
+  /// steps in between.
   private mutating func catchUp() -> [Action] {
     let newest = models.newestSteps
     let byzantine = configuration.quorums.servers.byzantine
@@ -391,7 +392,7 @@ extension WorkerMachine {
       return collectFromAll(afterPulling: false)
     }
     guard newest.count >= quorum else { return [] }
-    // One of these servers had to send its whole model. So it is Byzantine, or the servers' models differ.
+    // One of these servers had to send its whole model, so either it is Byzantine or the servers' models differ.
     let requests = configuration.agreesOnInputs ? models.requestUnresolved() : []
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
@@ -405,9 +406,9 @@ extension WorkerMachine {
     peers.isEmpty ? [] : [.send(.request(.model, step: models.wanted), to: peers)]
   }
 
-  /// Some servers may have jumped over the wanted step, or may no longer keep it. If a server is ahead, the worker also
-  /// requests newer models from servers whose model it has, so that it can get a quorum of one newer step. At the end
-  /// of a run, they would not send them otherwise.
+  /// If any server is ahead, requests newer models from the servers that have already sent theirs. The others may have
+  /// skipped or discarded the wanted step, so a quorum may exist only for a newer one. At the end of a run, servers
+  /// would not send these models unasked.
   private func askForNewer() -> [Action] {
     let holders = servers.filter { models.inbox.holds(models.wanted, from: $0) }
     guard models.newestSteps.first ?? 0 > models.wanted else { return [] }
@@ -449,8 +450,8 @@ extension WorkerMachine {
     return sent + awaitModels(of: nextStep)
   }
 
-  /// Continues with the momentum that is nearest to `step`, also if it is of a later one: a new generation often
-  /// repeats the step that the worker has just finished.
+  /// Restores the momentum whose step is nearest to `step`, even if it is later: a new generation often repeats the
+  /// step that the worker has just finished.
   private mutating func restoreMomentum(for step: Int) {
     let isFirst = nextStep == 0
     if let checkpoint = saved.nearest(to: step), isFirst || abs(checkpoint.step - step) < step - nextStep {
@@ -465,7 +466,7 @@ extension WorkerMachine {
   /// The vector to send for `gradient`, and whether all of it is finite.
   ///
   /// After a non-finite gradient or momentum, the estimator keeps its previous state, and the worker sends its last
-  /// momentum again, or zeros before the first. Statistics of the model replace non-finite ones.
+  /// momentum again, or zeros before the first. Non-finite statistics are replaced by those of the model.
   private mutating func momentum(of gradient: Vector, at parameters: Vector) -> (vector: Vector, isFinite: Bool) {
     let previous = estimator
     let encoding = configuration.encoding
@@ -482,7 +483,7 @@ extension WorkerMachine {
     return (encoding.rounded(own.joined(with: source.suffix(statistics))), false)
   }
 
-  /// Sends a server that may have fallen behind the models of the last median, if they are of step `first` or newer.
+  /// Forwards the inputs of the last median to a server that may be lagging, if their step is at least `first`.
   private mutating func forwardModels(from first: Int, to server: NodeID) -> [Action] {
     replies.send(
       keptQuorum.messages(for: server, from: first, configuration.adoptionQuorum, by: id), to: server, at: now)

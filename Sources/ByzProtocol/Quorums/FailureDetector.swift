@@ -6,7 +6,7 @@
 ///
 /// - In an asynchronous run, a peer is suspected for one round at first. Each further miss doubles that, up to 32
 ///   rounds. A momentum that is part of the quorum needs no waiting, and so does not cancel earlier misses. Otherwise a
-///   worker that is quick and silent in turns would cost the grace period in every second round.
+///   worker that is alternately fast and silent would cost the grace period in every second round.
 /// - In a synchronous run, all nodes wait for suspected peers in every 32nd round. If only some did, they would be
 ///   Delta apart in the next round.
 struct FailureDetector {

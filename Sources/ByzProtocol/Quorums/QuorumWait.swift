@@ -218,7 +218,7 @@ struct WaitPolicy {
     return .schedule(wait.retryTimer, afterMilliseconds: milliseconds)
   }
 
-  /// Quicker steps begin with pauses of `retry_ms`, which is lower only if someone wants frequent requests.
+  /// Faster steps begin with pauses of `retry_ms`, which is lower only if the user wants frequent requests.
   private static let quickMilliseconds = 250
 
   private var areStepsQuick: Bool { stepTimes.median ?? .zero <= .milliseconds(Self.quickMilliseconds) }
@@ -239,7 +239,7 @@ struct WaitPolicy {
   /// The time until a node repeats its requests, if that is longer than `retry_ms`.
   ///
   /// A request helps only if a message was lost, and then the step takes longer than usual. So a node waits as long as
-  /// its quickest recent step took, which neither an outage nor an attacker can prolong, and asks as soon as it
+  /// its fastest recent step took, which neither an outage nor an attacker can prolong, and asks as soon as it
   /// `isLate`. The first step includes the start of other nodes, and says nothing alone. Until there are two, pauses
   /// grow with the time that has passed.
   private func retryPause(after elapsed: Duration) -> Duration {

@@ -13,7 +13,7 @@ import ByzAggregation
 /// restarted in this generation. A node says so until the generation ends: it cannot know whether the run will still
 /// miss what it has lost. A run without restarts and attackers sends none of these messages.
 ///
-/// `Documentation/concepts/recovery.md` has the argument.
+/// `Documentation/guides/resuming.md` has the argument.
 public struct GenerationMachine: Machine {
   /// How a node's process began.
   public enum Start: Sendable {

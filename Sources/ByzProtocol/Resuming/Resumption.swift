@@ -270,7 +270,7 @@ extension Resumption {
 
   /// As a last resort, takes the median of fewer than 2 f_ps + 1 checkpoints, if in every coordinate f_ps + 1 of them
   /// are at most the median, and f_ps + 1 at least. Then it is between honest values.
-  /// `Documentation/concepts/recovery.md` shows that no weaker condition is safe.
+  /// `Documentation/guides/resuming.md` shows that no weaker condition is safe.
   ///
   /// The step must be later than this server's own checkpoints. Otherwise one that had fallen behind and f_ps Byzantine
   /// ones could turn the run back.

@@ -11,7 +11,7 @@ import ByzNumerics
 /// 2. If three quarters were early, or a quarter and none late, the share rises by a tenth, as far as it fits into the
 ///    quorum's time and half of the grace period. It rises by at least one example if that takes at most 0.8 of the
 ///    grace period. The rise lasts if quorums follow (``WorkTrial``). Where a quorum needs one of several slow workers,
-///    they thus overtake each other in turns, until the quickest does its full work.
+///    they thus overtake each other in turns, until the fastest does its full work.
 /// 3. If less work hardly saves time, and the full work fits into the quorum's time and the grace period, the worker
 ///    does the full work.
 /// 4. After a late step, a worker with a reduced share leaves out as much work as it begins late, but at most half. It
@@ -76,7 +76,7 @@ struct WorkPolicy {
     arrivals[server] = arrivals[server, default: []].suffix(Self.window - 1) + [arrival]
   }
 
-  /// Sets `work`. It is fixed before the batch is drawn: stopping by the clock would favour examples that are quick to
+  /// Sets `work`. It is fixed before the batch is drawn: stopping by the clock would favour examples that are fast to
   /// compute.
   mutating func beginStep(at time: Duration) {
     if let ended { roundTrip = min(roundTrip ?? time - ended, time - ended) }

@@ -5,7 +5,7 @@ import ByzText
 import ByzTopology
 import Foundation
 
-/// The files that a node had at one moment. With the node's signature, anybody may pass them on.
+/// The files that a node had at one moment. With the node's signature, any party can relay them.
 ///
 /// Its file has the line `heading`, the list as JSON, and a line with the signature of both in Base64.
 struct FileList: Codable, Equatable {

@@ -12,18 +12,18 @@ package final class NodeRecord {
   private let id: NodeID
   private let topology: Topology
   private let directory: RunDirectory
-  /// Owns `metrics`, `weights`, `deviations` and `suppressed`.
+  /// Serializes access to `metrics`, `weights`, `deviations` and `suppressed`.
   private let queue: RecordQueue
   private let metrics: NodeMetrics
   private var validations: MetricsLog?
-  /// The last validation, if it has no line yet.
+  /// The last validation result, if it has not been written yet.
   private var omittedValidation: MetricsEvent?
   private let clock: NodeClock
   private let logger: Logger?
   /// The summary without the values that are computed at the end.
   private var known: NodeSummary
-  /// The number of quorums so far, how many of them had a vector of each peer, and, for servers, how often the rule
-  /// selected each worker.
+  /// The number of quorums so far. `arrivals` counts how many of them included each peer. On servers, `selections`
+  /// counts how often the aggregation rule selected each worker.
   private var quorumsUsed = 0
   private var arrivals: [NodeID: Int] = [:]
   private var selections: [NodeID: Int] = [:]
@@ -34,31 +34,32 @@ package final class NodeRecord {
   private var deviations = WorkerDeviations()
   private var suppressed: SuppressedUpdates
   private var milestones: ArraySlice<Int>
-  /// A worker's current share of the full work, and the sum of what it has omitted, in steps.
+  /// The fraction of the full work that a worker currently does, and the total work that it has omitted, in steps.
   private var workShare = 1.0
   private var omittedWork = 0.0
-  /// Those of all processes of a worker, and those that its metrics have.
+  /// A worker's fallback counts across restarts, and the counts last written to its metrics file.
   private var fallbacks = Fallbacks()
   private var writtenFallbacks = Fallbacks()
-  /// Those of all processes of a server, and the number that its metrics have.
+  /// The steps that a server has repeated across restarts, and the count last written to its metrics file.
   private var repeated = RepeatedSteps()
   private var writtenRepeats = 0
-  /// Whether the node's summary is still that of a completed run with another digest. It stays until the node completes
-  /// a step, which shows that a quorum has the new digest: a node that is started by mistake must change no result.
+  /// Whether the summary on disk still belongs to a completed run with another digest. A node that is started by
+  /// mistake must not destroy that result. So it stays until the node completes a step, which shows that a quorum has
+  /// the new digest.
   private var keepsOtherResult = false
-  /// The trained part of the initial model, while a server has had no other.
+  /// The trainable part of the initial model; nil once the server's model has changed.
   private var unmovedModel: Vector?
   private var unevaluatedModel: Vector?
-  /// What the node's metrics say of the processes before this one.
+  /// The history of the node's previous processes, read from its metrics file.
   package let earlierProcesses: ProcessHistory
   private let earlierStep: Int
   package var step: Int { known.step }
-  /// `step`, or that of the previous process until this one has made a step.
+  /// The current step, or that of the previous process until this one has completed a step.
   package var reachedStep: Int { known.firstStep == nil ? max(step, earlierStep) : step }
   /// Why metrics cannot be written; nil if they can.
   package var writeFailure: String? { metrics.permanent.writeFailure }
 
-  /// From so many parameters on, a pass over a model takes longer than to wake a thread.
+  /// The number of parameters from which a pass over a model takes longer than waking a thread.
   private static let minHeavyDimension = 1 << 18
 
   /// Starts the record of a process, or continues that of an earlier one.
@@ -111,7 +112,7 @@ package final class NodeRecord {
 
   package func noteReadiness() { write(.ready) }
 
-  /// Records the numbers of examples, the resets and the warnings that have come with a gradient.
+  /// Records the example counts, optimizer resets and warnings that came with a gradient.
   package func note(detailsOf sample: GradientSample) {
     fallbacks.unusableExamples = max(fallbacks.unusableExamples, sample.skippedExamples)
     known.trainingExamples = sample.trainingExamples ?? known.trainingExamples
@@ -122,7 +123,7 @@ package final class NodeRecord {
   /// Records warnings of the node's program that came without a gradient or an evaluation.
   package func note(warnings: [String]) { known.addWarnings(warnings) }
 
-  /// Records what a private worker has spent on the run, with the gradient for the model of `step`.
+  /// Records the privacy budget that the worker has spent on the run, including the gradient for the model of `step`.
   ///
   /// An `epsilon` of NaN means that this is unknown.
   package func note(epsilon: Double, step: Int) {
@@ -134,7 +135,7 @@ package final class NodeRecord {
     write(.entered(generation: generation, step: step, claimants: claimants))
   }
 
-  /// Writes the counts that outlast this process, if they have changed.
+  /// Writes the counts that must survive a restart, if they have changed.
   private func writeCounts() {
     if repeated.count != writtenRepeats { write(.repeated(repeated)) }
     writtenRepeats = repeated.count
@@ -142,17 +143,17 @@ package final class NodeRecord {
     writtenFallbacks = fallbacks
   }
 
-  /// Makes a server's summary say if it never has another model than `initial`, the model of step 0.
+  /// Starts to track whether a server's model ever differs from `initial`, the model of step 0, for the summary.
   package func watchModel(from initial: Vector) {
     unmovedModel = initial.dropLast(topology.model.statistics)
     unevaluatedModel = initial
   }
 
-  /// The model of step 0 at the first call, and nil afterwards. A server evaluates it after its first step: if the
-  /// program is broken, the workers should fail first, since their errors say more.
+  /// Returns the model of step 0 on the first call, and nil afterwards. A server evaluates it only after its first
+  /// step: if the program is broken, the workers should fail first, since their errors are more informative.
   package func takeInitialModel() -> Vector? { unevaluatedModel.take() }
 
-  /// Records how good the model of step 0 is.
+  /// Records the evaluation of the initial model.
   package func note(initial result: Evaluation) {
     known.addWarnings(result.warnings)
     known.initialLoss = Bounds.isMetric(result.loss) ? result.loss : nil
@@ -200,7 +201,7 @@ package final class NodeRecord {
     case .resumed(let step, _):
       known.step = step
       repeated.reach(step, isComputed: false)
-      // The next process finds only the last step in the other lines.
+      // Persist the highest step: the other lines would tell the next process only the last one.
       if step < repeated.highestStep { write(.repeated(repeated)) }
     case .estimated(let step, _, let contributors, let source, _):
       known.step = step + 1
@@ -250,7 +251,7 @@ package final class NodeRecord {
     }
   }
 
-  /// Records that a worker has the model after the last step. It may have skipped steps before.
+  /// Records that a worker has the final model. It may have skipped earlier steps.
   package func noteFinalModel() { known.step = topology.training.steps }
 
   private func write(_ report: Report, isKept: Bool? = nil) {
@@ -266,7 +267,7 @@ package final class NodeRecord {
   }
 
   private func compare(_ sample: AggregationSample, from workers: [NodeID]) {
-    // The previous sample is several steps old, so this hardly ever waits. It bounds the vectors in the queue.
+    // Waiting bounds the number of queued vectors. It rarely blocks, since the previous sample is several steps old.
     queue.wait()
     queue.perform(isHeavy: true) { [self] in
       weights.add(sample, from: workers)
@@ -275,7 +276,7 @@ package final class NodeRecord {
     }
   }
 
-  /// Whether `what` was not counted yet at `step` or later. If so, it counts now.
+  /// Marks `what` as counted at `step`. Returns false if it was already counted at this step or a later one.
   private func isFirst(_ what: String, at step: Int) -> Bool {
     guard step > countedSteps[what] ?? -1 else { return false }
     countedSteps[what] = step
@@ -297,10 +298,10 @@ package final class NodeRecord {
       .evaluated(step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics), isKept: isKept)
   }
 
-  /// Records how good the model of `step` is on a worker's own data.
+  /// Records the evaluation of the model of `step` on a worker's validation data.
   package func note(validation result: Evaluation, step: Int) {
     var sample = result.sample
-    // Only the verdict needs these long lists.
+    // Drop the long per-class lists before the last step, since only the verdict needs them.
     if step < topology.training.steps, sample?.recognised.take() != nil { sample?.classes = nil }
     omittedValidation = .evaluated(
       step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics, sample: sample)

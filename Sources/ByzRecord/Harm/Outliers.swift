@@ -73,7 +73,7 @@ package struct Outliers {
   }
 }
 
-// MARK: - Words
+// MARK: - Messages
 
 // Attackers can cause all of these findings, also about honest workers. So no text may advise a weaker defence, such as
 // another rule or a lower f.

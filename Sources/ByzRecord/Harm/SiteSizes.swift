@@ -58,7 +58,7 @@ struct SiteSizes {
   }
 }
 
-// MARK: - Words
+// MARK: - Messages
 
 extension SiteSizes {
   /// Sentences for the summary, also if the rule has used all workers.

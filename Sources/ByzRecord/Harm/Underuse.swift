@@ -3,7 +3,7 @@ import ByzProtocol
 import Foundation
 
 /// The finding that a worker's momentums hardly count, with its cause. Summaries, reports and the worker's own log all
-/// take the decision and the words from here.
+/// take the decision and the wording from here.
 package struct Underuse {
   enum Cause {
     /// It needs more seconds for a step than servers wait.
@@ -120,7 +120,7 @@ package struct Underuse {
   }
 }
 
-// MARK: - Words
+// MARK: - Messages
 
 extension Underuse {
   /// The finding about a whole run, without a full stop.

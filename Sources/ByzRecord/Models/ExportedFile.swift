@@ -82,7 +82,7 @@ package struct ExportedFile {
     if let difference = model.python?.names.difference(fromFile: names) { throw file.malformed(difference) }
   }
 
-  /// Checks that a measurement of `parameters(of:)` also holds for whoever loads the whole file into this model.
+  /// Checks that a measurement of `parameters(of:)` also holds for a user who loads the whole file into this model.
   ///
   /// - Throws: for example if the two names of a tied tensor have different numbers.
   package func checkAllTensors(in topology: Topology) throws {

@@ -7,7 +7,7 @@ import Foundation
 
 /// The summary of a whole run, computed from the files of its nodes.
 public struct RunSummary: Codable, Sendable {
-  /// A node of the run. Values that only the other role has are nil.
+  /// The results of one node. Fields that do not apply to its role are nil.
   public struct Node: Codable, Sendable {
     public var id: String
     public var honest: Bool
@@ -17,10 +17,10 @@ public struct RunSummary: Codable, Sendable {
     public var restarts: Int
     public var accuracy: Double?
     public var loss: Double?
-    /// The share of the steps in which its vector arrived in time: for a server's model the mean of the honest workers,
-    /// for a worker's momentum the median of the honest servers.
+    /// The fraction of steps in which its vector arrived in time. For a server, this is the mean over the honest
+    /// workers; for a worker, the median over the honest servers.
     public var arrived: Double?
-    /// The share of all steps in which the rule used its momentum: the median of the honest servers.
+    /// The fraction of all steps in which the aggregation rule used its momentum; the median over the honest servers.
     public var selected: Double?
     /// What a faulty worker knew when it forged momentums; nil for other faults.
     public var forged: NodeSummary.Forgeries?
@@ -30,28 +30,28 @@ public struct RunSummary: Codable, Sendable {
     public var unusableExamples: Int?
     /// How often its program has reset the optimizer.
     public var resets: Int?
-    /// Private runs only: what it has spent on the run, at the topology's delta.
+    /// Private runs only: the privacy budget that it has spent on the run, at the topology's delta.
     public var epsilon: Double?
     /// Synchronous runs only: steps by source of the model, and rejected models by server and reason.
     public var pulled: [String: Int]?
     public var rejected: [String: [String: NodeSummary.Rejections]]?
-    /// Its mean share of the full work of a step; nil if it always did all.
+    /// The mean fraction of a step's full work that it did; nil if it never reduced its work.
     public var work: Double?
-    /// Its last measurement of the common model on its own data.
+    /// Its last evaluation of the common model on its own data.
     public var validation: Validation?
-    /// How much the rule lets the worker count in the long run, from 0 to 1; nil unless the rule has such weights. The
-    /// mean of every eighth step, and the median of the honest servers.
+    /// The worker's long-term weight in the aggregation rule, from 0 to 1; nil if the rule has no such weights. Each
+    /// server averages it over every eighth step, and this is the median over the honest servers.
     public var weight: Double?
-    /// How a worker's momentums differ from the others', in the same steps; nil if none of these had one.
+    /// How a worker's momentums differ from the others' in the steps sampled for `weight`; nil if it had none there.
     public var deviation: Deviation?
     /// The number of training examples that a worker says it has; nil if that is unknown or private.
     public var trainingExamples: Int?
   }
 
   public struct Memory: Codable, Sendable {
-    /// Resident memory, with shared libraries.
+    /// The resident set size (RSS), including shared libraries.
     public var residentBytes: Int
-    /// Memory with each shared page divided among its processes.
+    /// The proportional set size (PSS), which divides each shared page among its processes.
     public var proportionalBytes: Int
   }
 
@@ -66,7 +66,7 @@ public struct RunSummary: Codable, Sendable {
   }
 
   public var name: String
-  /// The site whose view this is; nil for the whole run. All other fields are then about this site's nodes only.
+  /// The site that this summary is limited to; nil for the whole run. If set, all fields cover only that site's nodes.
   public var site: String? = nil
   public var outcome: Outcome
   /// Why the run did not complete, in sentences.
@@ -76,18 +76,18 @@ public struct RunSummary: Codable, Sendable {
   /// The step of the slowest honest server that was not lost; if the run did not complete, the median, since some
   /// servers may have been restarting.
   public var steps: Int
-  /// Seconds from the first to the last step of the server in `steps`, since its last start; virtual in a simulated
-  /// run.
+  /// The seconds from the first to the last step of the server that determines `steps`, since its last start. In a
+  /// simulated run, this is virtual time.
   public var seconds: Double?
   /// The number of steps in `seconds`, if the server was restarted or the run resumed; otherwise nil.
   public var timedSteps: Int? = nil
-  /// The real duration of a simulated run.
+  /// The wall-clock duration of a simulated run.
   public var realSeconds: Double? = nil
-  /// The speed of the server in `steps`.
+  /// The speed of the server that determines `steps`.
   public var stepsPerSecond: Double?
   /// Seconds from the launch until every honest server had completed a step.
   public var secondsToFirstStep: Double?
-  /// The median of the honest servers on the whole test set, after the last step; nil for models without classes.
+  /// The final accuracy on the whole test set, as the median over the honest servers; nil for models without classes.
   public var accuracy: Double?
   /// The median of the honest servers' highest accuracies.
   public var bestAccuracy: Double?
@@ -101,11 +101,11 @@ public struct RunSummary: Codable, Sendable {
   public var best: RankedStep? = nil
   /// The largest Euclidean distance between two honest servers' final models, divided by their mean norm.
   public var modelSpread: Double?
-  /// Nil unless servers agree on inputs.
+  /// Statistics of the agreement on inputs; nil if it is off.
   public var agreement: AgreementSummary? = nil
-  /// By node: the seconds for which servers have waited for it after most others had answered; nil if there are none.
+  /// For each node, the seconds that servers waited for it after most others had answered; nil if they never did.
   public var waited: [String: Double]? = nil
-  /// By worker: a server whose model it has hardly used, although most workers have; nil if there are none.
+  /// For each worker, a server whose model it rarely used although most workers did; nil if there is no such pair.
   public var missedServers: [String: String]? = nil
   public var servers: [Node]
   public var workers: [Node]
@@ -115,18 +115,18 @@ public struct RunSummary: Codable, Sendable {
   public var convicted: [Conviction]? = nil
   /// What restarts have cost the run; nil if it has neither begun a new generation nor repeated a step.
   public var recovery: Recovery? = nil
-  /// When nodes were paused, unreachable, restarting or otherwise in trouble, in the order of time; nil if none was.
+  /// When nodes were paused, unreachable, restarting or otherwise in trouble, in chronological order; nil if none was.
   public var incidents: [Period]? = nil
-  /// When the launcher did not see hosts; nil if it always did, or there was none.
+  /// The periods in which the launcher could not reach hosts; nil if there were none, or there was no launcher.
   public var outages: [Outage]? = nil
-  /// What all honest nodes have sent, by kind of message.
+  /// The messages that all honest nodes have sent, by kind.
   public var messagesSent: [String: Int]
   public var bytesSent: [String: Int]
-  /// Models that all servers, also faulty ones, sent to workers and lagging servers, per step.
+  /// The number of models per step that all servers, including faulty ones, sent to workers and lagging servers.
   public var modelsPerStep: Double?
   /// Synchronous runs only: the shares of the honest workers' steps by source of the model (`ModelSource`).
   public var pulled: [String: Double]?
-  /// What all honest nodes have dropped, by peer and reason.
+  /// The messages that all honest nodes have dropped, by peer and reason.
   public var messagesDropped: [String: [String: Int]]
   /// Memory of the largest honest node of each role after the last step; empty for a simulated run.
   public var memory: [String: Memory]
@@ -142,7 +142,7 @@ public struct RunSummary: Codable, Sendable {
 }
 
 extension RunSummary {
-  /// Whether its counts can be summed, which is uncertain for an untrusted summary.
+  /// Whether the counts are in a range that is safe to sum. An untrusted summary may contain any values.
   fileprivate var hasCounts: Bool {
     let rejections = workers.flatMap { ($0.rejected ?? [:]).values.flatMap(\.values) }.map(\.models)
     let forgeries = workers.compactMap(\.forged).flatMap { [$0.overheard, $0.estimated] }
@@ -155,10 +155,10 @@ extension RunDirectory {
   ///
   /// - Parameters:
   ///   - launchedAt: when the nodes were started, by the clock of their summaries; nil if unknown.
-  ///   - outages: when the launcher did not see hosts.
+  ///   - outages: the periods in which the launcher could not reach hosts.
   ///   - violations: violated invariants, in sentences.
   ///   - traceDigest: the hash of a simulated run's events.
-  ///   - realSeconds: the real duration of a simulated run.
+  ///   - realSeconds: the wall-clock duration of a simulated run.
   ///   - convicted: the nodes that equivocated in a simulated run, which has no real signatures.
   package func summarize(
     _ topology: Topology, launchedAt: Double? = nil, outages: [Outage] = [], violations: [String] = [],
@@ -230,7 +230,7 @@ extension RunDirectory {
     return outcome
   }
 
-  /// How the process of `node` ended; nil if it was not watched, or was restarted and runs.
+  /// How the process of `node` exited; nil if it was not supervised, or is running again after a restart.
   package func readExit(of node: NodeID) -> NodeExit? {
     let nodeExit = read(exitFile(of: node), atMost: NodeExit.maxBytes).flatMap {
       NodeExit(String(decoding: $0, as: UTF8.self))
@@ -311,7 +311,7 @@ struct SummaryBuilder {
       [recovery?.warning, agreement?.warning(after: steps, in: topology, incidents: incidents)].compactMap(
         \.self),
       directory.collectionWarnings(in: topology),
-      // Last, since a Byzantine node chooses these, and a terminal shows only the first warnings.
+      // These come last, since a Byzantine node controls them, and a terminal shows only the first warnings.
       (servers + workers).programWarnings,
     ]
     return RunSummary(
@@ -334,7 +334,7 @@ struct SummaryBuilder {
       version: Version.current)
   }
 
-  /// For each node, the longest time that f_ps + 1 of the servers report. One of these is honest.
+  /// For each node, the longest wait that f_ps + 1 servers confirm, so that at least one of them is honest.
   private func waits(of servers: [NodeSummary]) -> [String: Double]? {
     var waits: [String: Double] = [:]
     for node in Set(servers.flatMap { ($0.waited ?? [:]).keys }) {
@@ -395,7 +395,7 @@ struct SummaryBuilder {
       validation: id.role == .worker ? directory.lastValidation(of: id, in: topology) : nil)
   }
 
-  /// The steps that the last process of `node` has timed; nil if no earlier process has done any of the run.
+  /// The number of steps that the last process of `node` has timed; nil if no earlier process took part in the run.
   private func stepsSinceRestart(of node: NodeSummary, _ history: RunHistory) -> Int? {
     guard let first = node.firstStep, first > 1, let id = NodeID(node.id),
       history.nodes[id]?.processes.hasSeveral == true

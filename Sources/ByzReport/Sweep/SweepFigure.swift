@@ -60,7 +60,7 @@ struct SweepFigure {
       csv: CSV.text(rows.map { $0.map(Self.inert) }), isForPrint: true)
   }
 
-  /// A field that no spreadsheet or terminal executes: the sweep may come from somebody else.
+  /// A field that no spreadsheet or terminal executes: the sweep may come from an untrusted source.
   private static func inert(_ field: String) -> String {
     if Double(field) != nil { return field }
     let text = field.sanitized(atMost: 4_000)

@@ -7,8 +7,8 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// The guarantees and costs of a topology, as `byzsgd check` prints them. No code that the topology names is executed
-/// for it.
+/// The guarantees and costs of a topology, as `byzsgd check` prints them. The report executes no code that the topology
+/// names.
 public struct TopologyReport {
   let topology: Topology
   private let path: String
@@ -17,15 +17,15 @@ public struct TopologyReport {
 
   /// - Parameters:
   ///   - topology: the topology to report on.
-  ///   - path: its file, for commands in the text.
+  ///   - path: the topology's file, which suggested commands refer to.
   public init(_ topology: Topology, file path: String) {
     self.topology = topology
     self.path = path
   }
 
-  /// Everything that is known of the topology.
+  /// The full report, as opposed to `overview`.
   public var text: String {
-    // A program must be started to learn its examples.
+    // Counting the examples of a Python program would require running it.
     let shares = topology.model.python == nil ? shares : nil
     let sized: [String?] = topology.isDescribed ? [costs, needs] : []
     let parts =
@@ -35,7 +35,7 @@ public struct TopologyReport {
     return parts.compactMap(\.self).joined(separator: "\n\n")
   }
 
-  /// Which nodes and sites the run tolerates, and the settings that protect it.
+  /// How many faulty nodes and sites the run tolerates, and the settings that protect it.
   package var protection: String { [tolerance, sites, briefTraining].compactMap(\.self).joined(separator: "\n\n") }
 
   /// What to do if the topology does not describe its program's model.
@@ -44,7 +44,7 @@ public struct TopologyReport {
       + "the description"
   }
 
-  /// The digest, and the faults, which it does not cover.
+  /// The topology's digest, with a note on injected faults, which it does not cover.
   private var digest: String {
     let faulty = shortList(topology.faults.keys.sorted().map(\.description))
     if faulty.isEmpty { return digestAlone }
@@ -67,7 +67,7 @@ public struct TopologyReport {
       """
   }
 
-  /// What the run gives away, in two sentences for a data protection officer; nil for a model without data.
+  /// What the run reveals about the training data, written for a data protection officer; nil for a model without data.
   private var privacy: String? {
     if topology.model is AnalyticProblem { return nil }
     guard let privacy = topology.training.privacy else {
@@ -139,7 +139,7 @@ public struct TopologyReport {
     return "off, since " + (obstacle ?? "quorum.agreement is false; a server that colludes can then do much harm")
   }
 
-  /// What follows from gaps in the workers' ids; nil without any.
+  /// The effect of gaps in the workers' ids; nil if there are none.
   private var gaps: String? {
     guard workers.hasGaps else { return nil }
     return """
@@ -148,7 +148,7 @@ public struct TopologyReport {
       """
   }
 
-  /// What happens if scripts end early; nil without scripts.
+  /// What happens if training scripts end early; nil if the workers run no such scripts.
   private var leaving: String? {
     guard topology.simulatedLoop.mayEndEarly else { return nil }
     let spare = topology.quorums.spareWorkers
@@ -180,7 +180,7 @@ public struct TopologyReport {
       """
   }
 
-  /// The rule's guarantees for the lowest and the highest number of momentums.
+  /// The aggregation rule's guarantees for the lowest and the highest number of momentums.
   private var guarantees: String {
     // Some guarantees depend on the model's dimension.
     if !topology.isDescribed {
@@ -214,7 +214,7 @@ public struct TopologyReport {
       """
   }
 
-  /// The bound on the differences between honest momentums, whichever of them arrive.
+  /// The bound on the variance-to-norm ratio of the honest momentums, whichever of them arrive.
   private var varianceToNorm: String {
     let bound = topology.varianceToNorm
     if bound.isInfinite { return "variance to norm: no bound, since the aggregate is the mean of all momentums" }
@@ -252,11 +252,11 @@ public struct TopologyReport {
     return lines.isEmpty ? nil : (["slow workers:"] + lines).joined(separator: "\n  ")
   }
 
-  /// The workers' shares of the examples; nil if they are equal, or unknown, as on a host without the data. May start
-  /// the user's program.
+  /// How the training examples are divided among the workers. Nil if the shares are equal or unknown, as on a host
+  /// without the data. May start the user's program.
   public var shares: String? { trainingData.text }
 
-  /// `shares`, and the examples by class of the workers that it lists.
+  /// The text of `shares`, and the number of examples per class for each worker that it lists.
   private var trainingData: (text: String?, counts: [[Int]]) {
     let shown = topology.quorums.workerIDs.prefix(Self.maxShares)
     var problem: (any Error)?
@@ -278,7 +278,7 @@ public struct TopologyReport {
       let others = parts.count > named.count ? ", ..." : ""
       return "  \(worker): \(total) examples, \(named.joined(separator: ", "))\(others)"
     }
-    // Only a user's program may have no lines. Otherwise the data files cannot be read.
+    // Only an error of the user's program is shown. For other models, the data files may not be on this host.
     if lines.isEmpty { return (topology.model.python == nil ? nil : problem.map { "training data: \($0)" }, []) }
     let hidden = workers.count - shown.count
     let more = hidden > 0 ? ["  and \(hidden) more workers"] : []
@@ -301,7 +301,7 @@ public struct TopologyReport {
     topology.agreesOnInputs ? 0 : Double(servers.count * (servers.count - 1)) / Double(topology.training.gatherEvery)
   }
 
-  /// What all nodes together send in an average step.
+  /// The bytes that all nodes together send in an average step.
   private var bytesPerStep: (models: Double, momentums: Double, gathers: Double) {
     let encoding = topology.protocolConfiguration.encoding
     let dimension = topology.model.dimension
@@ -334,7 +334,7 @@ public struct TopologyReport {
       """
   }
 
-  /// Memory, disk and writes of a node, and whether this host has room for all nodes.
+  /// The memory, disk space and disk writes that nodes need, and whether this host can run all of them.
   private var needs: String {
     let placement = VectorPlacement(topology)
     let all = topology.quorums.nodeIDs
@@ -367,7 +367,8 @@ public struct TopologyReport {
       .joined(separator: "\n")
   }
 
-  /// The time for which a step occupies a server's link, the busiest one. Models go out before momentums come in.
+  /// The transfer time per step on a server's link, which is the bottleneck. Both directions add up, since models go
+  /// out before momentums come in.
   private func linkTimes(bytes: Double) -> String {
     let times = [20, 100, 1000].map { "\(short(8 * bytes / Double($0) / 1e6)) s at \($0) Mbit/s" }
     let halving =
@@ -398,7 +399,8 @@ public struct TopologyReport {
 // MARK: - Overview
 
 extension TopologyReport {
-  /// What fits a screen. It omits most fields, so it is not enough to judge another organisation's topology.
+  /// A report that fits on one screen. It omits most fields, so it is not enough to review another organisation's
+  /// topology.
   public var overview: String {
     let hint = topology.model.python == nil ? balanceHint(for: trainingData.counts).first : nil
     let more = "--all adds every field, guarantee and cost; read it if others wrote this file"

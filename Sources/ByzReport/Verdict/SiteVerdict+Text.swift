@@ -60,7 +60,7 @@ extension SiteVerdict {
 }
 
 extension SiteVerdict.Worker {
-  /// The joint model, and that of training alone if there is one. Empty without the former.
+  /// The joint model, and that of training alone if there is one. Empty without a joint model.
   var models: [(name: String, result: Validation)] {
     guard let joint else { return [] }
     return [("joint model", joint)] + (alone.map { [("training alone", $0)] } ?? [])

@@ -3,8 +3,8 @@ import ByzProtocol
 
 /// Checks the invariants of a simulated run.
 ///
-/// It does not rely on the machines: it counts quorums from the vectors that it saw arrive, and records the values of
-/// honest servers itself. It does not check faulty nodes.
+/// It does not trust the state machines: it counts quorums from the vectors that it saw arrive, and records the honest
+/// servers' models itself. It does not check faulty nodes.
 struct Checker {
   private(set) var violations: [Violation] = []
   var now = VirtualTime.start
@@ -12,24 +12,25 @@ struct Checker {
   let configuration: ProtocolConfiguration
   let roster: Roster
   let isHonest: [Bool]
-  /// Whether delays certainly stay below Delta, the bound of synchronous runs, so that no step may miss an honest node.
+  /// Whether delays are guaranteed to stay below Delta, the bound of synchronous runs. If so, every step must include
+  /// all honest nodes.
   private let holdsDelta: Bool
   private var nodes: [CheckedNode]
-  /// The range of the honest servers' models, by the step that starts from them. In `gatherModels`, of the models that
-  /// they exchange in a Gather round, by the step that ends with it.
+  /// The coordinate-wise range of the honest servers' models, keyed by the step that starts from them. `gatherModels`
+  /// has the range of the models exchanged in a Gather round, keyed by the step that ends with that round.
   private var models: [Int: CoordinateRange] = [:]
   private var gatherModels: [Int: CoordinateRange] = [:]
-  /// In synchronous runs: the honest servers' models by step, as workers receive them.
+  /// In synchronous runs: digests of the honest servers' models as workers receive them, keyed by step.
   private var fingerprints: [Int: Set<UInt64>] = [:]
   private var front = 0
-  /// For how many steps the values of honest servers are kept: fewer for large models, to save memory.
+  /// The number of steps for which ranges and digests are kept. It is lower for large models, to save memory.
   private let window: Int
-  /// The steps whose gradients each worker has computed, in any of its processes.
+  /// The steps whose gradients each worker has computed, across restarts.
   private var computedSteps: [Int: Set<Int>] = [:]
   /// The senders whose vectors any honest node has accepted, by `slot`. Servers that agree on inputs can fetch
   /// these from each other.
   private var known: [Int: NodeSet] = [:]
-  /// The nodes that have got the final model, have left or have stopped, in any generation.
+  /// The nodes that have received the final model, have left or have stopped, in any generation.
   private var concluded: Set<Int> = []
 
   init(
@@ -51,6 +52,8 @@ struct Checker {
     (Int(kind.rawValue) - 1) * configuration.modelSteps + step
   }
 
+  /// Resets what the checker knows about a node.
+  ///
   /// - Parameter isResuming: whether the node has its checkpoints. A server then waits for nothing until it knows from
   ///   which step to continue.
   mutating func restart(_ number: Int, isResuming: Bool = false) {
@@ -78,8 +81,10 @@ struct Checker {
     for number in roster.all { restart(number, isResuming: true) }
   }
 
-  /// - Parameter isWhole: false for a digest. Where servers agree on inputs, the node may use it, but may have to
-  ///   request the vector first.
+  /// Records that node `number` has accepted a vector from `sender`.
+  ///
+  /// - Parameter isWhole: false if only the hash arrived. With agreement on inputs, the node may use the vector, but
+  ///   may have to fetch it first.
   mutating func accepted(_ kind: VectorKind, step: Int, isWhole: Bool = true, from sender: Int, by number: Int) {
     guard isHonest[number], (0..<configuration.modelSteps).contains(step), isWhole || configuration.agreesOnInputs
     else { return }
@@ -137,10 +142,10 @@ struct Checker {
     if configuration.loop.mayEndEarly { computedSteps[number, default: []].insert(step) }
   }
 
-  /// Checks whether node `number` should have continued. Called after everything that an event caused.
+  /// Checks that node `number` does not keep waiting when it has a quorum. Called after all actions of an event.
   mutating func settle(_ number: Int, at time: VirtualTime) {
     guard isHonest[number], !nodes[number].isComputing else { return }
-    // Such a server also waits for the others.
+    // With agreement on inputs, a server also waits for the other servers.
     if configuration.agreesOnInputs, roster.isServer(number) { return }
     now = time
     for index in nodes[number].waits.indices {
@@ -160,7 +165,7 @@ struct Checker {
   }
 
   private func timeout(of wait: Wait) -> Int {
-    // A gather leads to the next step, so it never has the grace period of the start.
+    // A gather leads to the next step, so it never has the startup grace period.
     let grace = configuration.graceMilliseconds(at: wait.kind == .gatherModel ? wait.step + 1 : wait.step)
     if wait.kind == .momentum, configuration.keepsLockstep {
       return configuration.lockstepMilliseconds(at: wait.step, grace: grace) + 2 * (grace + 1)
@@ -197,7 +202,7 @@ extension Checker {
       nodes[number].sent = Array(repeating: nil, count: nodes[number].sent.count)
       reach(step, with: parameters, by: number)
     case .adopted(let step, let parameters, let contributors):
-      // An agreed gather need not have the server's own model.
+      // With agreement, the inputs of a gather need not include the server's own model.
       let arrived = nodes[number].arrived[slot(.model, step)]
       let isAgreedGather = configuration.agreesOnInputs && !contributors.allSatisfy { arrived.contains($0.index) }
       if contributors.contains(roster.id(number)) || isAgreedGather {
@@ -228,7 +233,7 @@ extension Checker {
     case .forged: break
     case .inputs(let step, .sentHash(of: let model)):
       checkSent(.gatherModel, step, model, TraceDigest.of(model), by: number)
-    // `AgreementChecker` judges the others.
+    // `AgreementChecker` checks the other events.
     case .inputs: break
     case .counted(let step, let counts):
       // Servers may send a worker counts of steps that it has not reached.
@@ -291,7 +296,7 @@ extension Checker {
   /// Whether models must lie between those of honest servers: always if n_ps > 3 f_ps, otherwise while Delta holds.
   private var isRangeGuaranteed: Bool { configuration.quorums.hasServerMajority || holdsDelta }
 
-  /// While Delta holds, `contributors` must include all honest nodes.
+  /// Checks that `contributors` includes all honest nodes, as it must while Delta holds.
   private mutating func checkPresence(_ contributors: [NodeID], by number: Int, of kind: VectorKind, at step: Int) {
     guard holdsDelta else { return }
     let present = Set(contributors)
@@ -323,7 +328,8 @@ extension Checker {
     }
   }
 
-  /// Distributed Median Contraction gives models between honest ones (El-Mhamdi et al., PODC 2020, section 4).
+  /// Checks a gather's quorum and result. Distributed Median Contraction must yield a model within the range of the
+  /// honest ones (El-Mhamdi et al., PODC 2020, section 4).
   private mutating func checkGather(_ result: Vector, before step: Int, by number: Int) {
     let arrived = usable(.gatherModel, of: step - 1, by: number)
     let quorum = configuration.quorums.servers.quorum
@@ -334,7 +340,7 @@ extension Checker {
     }
     let present = configuration.quorums.serverIDs.filter { arrived.contains($0.index) }
     checkPresence(present, by: number, of: .gatherModel, at: step - 1)
-    // The server's own model is an input, too. It is unknown here while the server may not sign and send it.
+    // The server's own model is an input, too. The checker sees it only once the server may sign and send it.
     let own = nodes[number].sent[slot(.gatherModel, step - 1)]
     guard isRangeGuaranteed, own != nil else { return }
     check(result, within: gatherModels[step - 1], "gathers at step \(step - 1)", by: number)
@@ -351,7 +357,7 @@ extension Checker {
     _ kind: VectorKind, _ step: Int, _ vector: Vector, _ fingerprint: UInt64, by number: Int
   ) {
     let slot = slot(kind, step)
-    // A server may replace a checkpoint that it has fetched by its own.
+    // A server may replace a fetched checkpoint with its own.
     if let known = nodes[number].sent[slot], kind != .checkpoint {
       if known != fingerprint {
         report(.consistency, number, "sent two different vectors of kind \(kind), step \(step)")
@@ -403,7 +409,7 @@ extension Checker {
     nodes[number].advancedAt = now
   }
 
-  /// Includes `model` in the honest servers' range, and its rounded form, which workers receive.
+  /// Extends the honest servers' range by `model` and by its rounded form, which workers receive.
   private mutating func includeModel(_ model: Vector, at step: Int) {
     let forgotten = front - window
     Self.include(model, in: &models, at: step, after: forgotten)
@@ -419,7 +425,8 @@ extension Checker {
     if ranges[step] == nil { ranges[step] = CoordinateRange(vector) } else { ranges[step]?.include(vector) }
   }
 
-  /// A worker waits for models, a server for momentums or, once it has sent its model for a Gather round, for models.
+  /// Sets the quorums that a node waits for at `step`. A worker waits for models. A server waits for momentums or, once
+  /// it has sent its model for a Gather round, for models.
   private mutating func setWaits(of number: Int, step: Int) {
     let previous = nodes[number].waits
     nodes[number].waits = []

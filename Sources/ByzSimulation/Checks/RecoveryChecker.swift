@@ -157,7 +157,7 @@ struct RecoveryChecker {
   }
 
   /// Whether the run waits as no protocol can avoid, and has said so: no step is held by all honest servers, or by
-  /// enough for a median (`Documentation/concepts/recovery.md`).
+  /// enough for a median (`Documentation/guides/resuming.md`).
   var hasReportedUnavoidableWait: Bool {
     let held = servers.values.map(\.held)
     let enough = min(quorums.adoptionQuorum, held.count)

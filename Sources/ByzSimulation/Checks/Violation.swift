@@ -15,7 +15,7 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     self.message = message
   }
 
-  /// The invariants. `Documentation/internals/simulator.md` says how to add one.
+  /// The invariants. `Documentation/concepts/simulator.md` says how to add one.
   public enum Invariant: String, CaseIterable, Sendable {
     /// Every step uses vectors of a quorum of distinct senders. Each sent its vector for that step over its own link.
     case quorum

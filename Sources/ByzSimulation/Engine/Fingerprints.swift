@@ -12,7 +12,7 @@ struct Fingerprints {
     guard case .send(.vector(let kind, _, let vector), _) = action else { return nil }
     let slot = node * (VectorKind.allCases.count + 1) + Int(kind.rawValue)
     if let known = latest[slot], known.vector === vector { return known.fingerprint }
-    // Honest servers often have equal models, and comparing is quicker than a digest.
+    // Honest servers often have equal models, and comparing is faster than a digest.
     let fingerprint = newest.flatMap { $0.vector == vector ? $0.fingerprint : nil } ?? TraceDigest.of(vector)
     newest = (vector, fingerprint)
     latest[slot] = newest

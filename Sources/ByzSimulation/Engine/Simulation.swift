@@ -6,8 +6,8 @@ import ByzRecord
 import ByzTopology
 import ByzWorkload
 
-/// A complete run in one process under virtual time. It has the machines of real nodes, a simulated network, and a
-/// checker.
+/// A complete run in one process, in virtual time. It drives the same state machines as real nodes over a simulated
+/// network, and checks invariants.
 ///
 /// The topology determines everything: the same topology gives the same run, bit for bit.
 ///
@@ -17,7 +17,7 @@ import ByzWorkload
 /// for violation in result.violations { print(violation) }
 /// ```
 ///
-/// It is a class, since the compiler would copy a struct for some calls, once for each message.
+/// This is a class because the compiler would copy a struct in some calls, once per message.
 public final class Simulation {
   /// The result of a simulated run.
   public struct Result: Sendable {
@@ -58,7 +58,7 @@ public final class Simulation {
     let incarnation: Int
   }
 
-  /// A class, so that reading one property copies no others.
+  /// The state of a simulated node. It is a class so that reading one property does not copy the others.
   final class Node {
     enum Condition { case running, down, ended }
 
@@ -70,9 +70,9 @@ public final class Simulation {
     var step = 0
     var disk = Disk()
     var diskLosses = 0
-    /// The step of the checkpoint that it saved last, if the disk may not have it yet.
+    /// The step of the last saved checkpoint, if that may not have been synced to disk yet.
     var unsyncedStep: Int?
-    /// If vectors are signed, a restarted node sends none at first.
+    /// Whether the node has sent a vector yet. In a signed run, a restarted node sends none at first.
     var hasSentVector = false
     /// Whether the run no longer waits for the node: it has reached the last step, left, stopped or ended.
     var isSettled = false
@@ -90,7 +90,7 @@ public final class Simulation {
   let roster: Roster
   let isHonest: [Bool]
   let faultPlan: FaultPlan
-  /// The faulty workers that use honest momentums.
+  /// The faulty workers whose attack reads the honest workers' momentums.
   let informedNodes: [Int]
   let observer: Observer?
   var nodes: [Node] = []
@@ -108,23 +108,23 @@ public final class Simulation {
   let planEnd: VirtualTime
   var fingerprints: Fingerprints
   var signatures: IdealSignatures
-  /// Nil if links lose messages, so that nodes must send them again.
+  /// Detects redundant messages. Nil if links are lossy, since nodes must then retransmit.
   var duplicateDetector: DuplicateDetector?
-  /// Nil if messages may be lost or very late.
+  /// Checks that equivocating nodes are convicted. Nil if messages may be lost or very late.
   var equivocations: EquivocationChecker?
-  /// Nil unless servers agree on inputs, and their votes are in time.
+  /// Checks the agreement on inputs. Nil unless it is enabled and votes arrive in time.
   var agreement: AgreementChecker?
-  /// Nil unless such a run is signed, too.
+  /// Checks that the final model is certified. Nil unless the run certifies it, is timely, and has no outage.
   var certificates: CertificateChecker?
   var outages = 0
-  /// Whether a node has crashed after it had told others that it was done.
+  /// Whether a node crashed after announcing that it was done.
   var hasLateCrash = false
   var unfinishedNodes: Int
   private var gradients: Gradients
   private var events = 0
   /// Whether to check the machines' own invariants, too. This is slow for many nodes.
   package var checksInvariants = false
-  /// Whether the run ends once it is unsafe. A broken protocol can take very long to end otherwise.
+  /// Whether to stop at the first safety violation. Otherwise, a broken protocol can take very long to end.
   package var endsAtViolation = false
 
   /// Prepares a run.
@@ -209,7 +209,7 @@ public final class Simulation {
     guard configuration.areVectorsSigned else { return nil }
     let incarnation = Statement.Hash(SIMD4(UInt64(node), UInt64(previous?.diskLosses ?? 0), UInt64(outages), 1))
     let disk = previous?.disk ?? Disk()
-    // Steps of such small runs take a few milliseconds.
+    // The reservation interval is short, since a simulated step takes only a few milliseconds.
     return Signing(
       by: hooks.signer(signatures.signer), in: disk.promised?.generations.entered ?? 0, reserved: disk.reserved,
       incarnation: incarnation, persistedStatements: disk.statements, proofs: disk.proofs,
@@ -306,8 +306,8 @@ public final class Simulation {
     let sender = roster.id(delivery.sender)
     let claimed = roster.id(delivery.claimed)
     let owner = hooks.authenticatesPeers ? sender : claimed
-    // If the link drops the false claim, the attacker repeats the message under its own name. So trying costs it
-    // nothing.
+    // If the link rejects a spoofed sender, the attacker resends the message under its own name, so the attempt costs
+    // it nothing.
     let speaker = Session.sender(of: envelope.message, claiming: claimed, over: owner) ?? sender
     guard case .success(let event) = nodes[node].session.receive(envelope, from: speaker) else {
       return try lose(delivery)
@@ -350,7 +350,7 @@ public final class Simulation {
     if checksInvariants, isHonest[node], let flaw = nodes[node].machine.checkInvariants() {
       checker.report(.state, node, flaw)
     }
-    // The progress of a node that may not sign yet is invisible.
+    // The checker cannot see the progress of a node that is not yet allowed to sign.
     if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.settle(node, at: now) }
   }
 
@@ -421,7 +421,7 @@ public final class Simulation {
     case .diverge: try end(node, .diverged)
     case .finish: try end(node, .finished)
     case .crash: try end(node, .crashed)
-    // In the simulator accomplices know all momentums anyway.
+    // In the simulator, colluding nodes already know all momentums.
     case .leak: break
     // No receiver can decode the message.
     case .garble(let message, let receivers, _):
@@ -438,7 +438,7 @@ public final class Simulation {
     case .left: nodes[node].hasLeft = true
     case .stopped: break
     }
-    // It reports no further signatures.
+    // From now on, this node reports no signatures that could convict a peer.
     if isHonest[node] { reportUnconvicted() }
     settle(node)
   }
@@ -463,7 +463,7 @@ public final class Simulation {
     try trace(.ended(end), at: node)
   }
 
-  /// Reports equivocating nodes that were not convicted in time, once.
+  /// Reports equivocating nodes that were not convicted in time. Later calls report nothing.
   func reportUnconvicted() {
     checker.now = now
     for node in equivocations?.unconvicted(at: now) ?? [] {

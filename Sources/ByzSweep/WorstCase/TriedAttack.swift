@@ -41,10 +41,10 @@ public struct TriedAttack: Hashable, Sendable {
     .init("little-is-enough", of: [.server]), .init("equivocation", of: [.server]), .init("reversed", of: [.server]),
   ]
 
-  /// How many attacks a quick search tries. Those that the model does not permit are not counted.
+  /// How many attacks `--quick` tries. Those that the model does not permit are not counted.
   public static let quickCount = 5
 
-  /// The candidates of a quick search: the attacks of workers, or those of servers if no worker may be Byzantine.
+  /// The candidates for `--quick`: the attacks of workers, or those of servers if no worker may be Byzantine.
   public static func quick(in quorums: Quorums) -> [TriedAttack] {
     all.filter { $0.roles.contains(.worker) == (quorums.workers.byzantine > 0) }
   }

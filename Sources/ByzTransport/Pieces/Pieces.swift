@@ -6,7 +6,7 @@ import ByzKeys
 /// a sender has at most `window` pieces under way, and the receiver grants more as it reads them. No link then needs
 /// memory in proportion to the model, and a receiver that is busy never closes its TCP window.
 enum Pieces {
-  /// In bytes. CURVE is quickest with frames that fit into a cache.
+  /// In bytes. CURVE is fastest with frames that fit into a cache.
   static let length = 1 << 18
   /// Vectors up to this size in full precision travel in one frame.
   static let maxWholeBytes = 1 << 20

@@ -232,8 +232,8 @@ def join(
 def load(module: _Module | Callable[[], _Module], path: str | os.PathLike[str]) -> _Module:
     """Loads the parameters of a file from `byzsgd export` into a PyTorch module.
 
-    Frozen and local tensors that the file lacks stay as they are in the module. Before you load a file from somebody
-    else, compare its hashes; see Documentation/reference/model-files.md.
+    Frozen and local tensors that the file lacks stay as they are in the module. Before you load a file from another
+    party, compare its hashes; see Documentation/reference/model-files.md.
 
     Args:
         module: The module, several as for `join`, or the function that returns it. The function is called with the

@@ -17,14 +17,14 @@ struct RemoteShellOptions: ParsableArguments {
   @Option(
     help:
       """
-      The path of byzsgd on the hosts. Default: with ssh, it is copied to hosts that lack it; with slurm, the path here.
+      The path of byzsgd on the hosts. By default, ssh copies it to hosts that lack it, and Slurm uses the local path.
       """
   )
   var program: String?
 
   @Option(
     help: ArgumentHelp(
-      "A directory of your own on the hosts, for byzsgd-runs with the run's files. Default: the home directory.",
+      "A directory of your own on the hosts, in which byzsgd-runs is created. Default: the home directory.",
       valueName: "path"))
   var hostDirectory: String?
 
@@ -91,7 +91,7 @@ struct HostOptions: ParsableArguments {
   @Flag(help: "Over ssh: show the files, variables and keys that the hosts would get, and contact no host.")
   var dryRun = false
 
-  @Option(help: "Over Slurm: the port of server-0. Default: a free one that follows from the job's number.")
+  @Option(help: "Over Slurm: the port of server-0. Default: a free port derived from the job ID.")
   var port: UInt16?
 
   @Option(name: .customLong("hosts"), help: "Over Slurm: the number of hosts.")

@@ -13,7 +13,7 @@ enum OptionHeading {
 /// The options of `launch` and `resume`.
 struct LaunchOptions: ParsableArguments {
   struct Verdict: ParsableArguments {
-    @Flag(help: "After the run, repeat the training with this site alone, and compare in the verdict.")
+    @Flag(help: "After the run, train a baseline on this site's data alone, and compare with it in the verdict.")
     var compareAlone = false
   }
 

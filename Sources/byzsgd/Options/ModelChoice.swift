@@ -15,10 +15,10 @@ struct ModelChoice: ParsableArguments {
     let origin: String
   }
 
-  @Flag(help: "Take the best model by training.best_by, instead of the last.")
+  @Flag(help: "Use the best model according to training.best_by, instead of the last.")
   var best = false
 
-  @Option(help: ArgumentHelp("Trust this node alone, such as worker-2: take its model.", valueName: "id"))
+  @Option(help: ArgumentHelp("Trust a single node, such as worker-2, and use its model.", valueName: "id"))
   var node: String?
 
   /// The node of `--node`, or else those of `site`; nil if no node is trusted.

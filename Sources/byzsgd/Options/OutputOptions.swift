@@ -70,7 +70,7 @@ struct RequirementOption: ParsableArguments {
   @Option(
     name: .customLong("require"),
     help: ArgumentHelp(
-      "What you need of the model: a bound on accuracy, loss, recall[CLASS], recall[*] or a metric of the program, as "
+      "A requirement for the model: a bound on accuracy, loss, recall[CLASS], recall[*] or a metric of the program, as "
         + "in 'recall[ill]>=0.8'. Repeatable.", valueName: "bound"),
     transform: { try Requirement($0) })
   var requirements: [Requirement] = []

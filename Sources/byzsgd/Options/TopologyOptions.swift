@@ -9,7 +9,7 @@ struct TopologyOverrides: ParsableArguments {
   @Option(
     name: .customLong("fault"),
     help: ArgumentHelp(
-      "Make a node attack or fail, as in worker-3=reversed:scale=10. byzsgd faults lists the names, and none "
+      "Make a node attack or fail, as in worker-3=reversed:scale=10. byzsgd faults lists the names, and 'none' "
         + "makes a node honest. Repeatable.", valueName: "node=fault"))
   var faults: [String] = []
 

@@ -149,7 +149,7 @@ extension RemoteNodes {
         + "byzsgd follow \(RunDirectory.shown(directory.path).shellQuoted)")
   }
 
-  /// Why the run, which nobody has stopped, may still be running; nil if it is not.
+  /// Why the run, which was not stopped, may still be running; nil if it is not.
   ///
   /// The hosts of f nodes of each role do not count, whether they lie or cannot be reached. The next launch stops
   /// their nodes.

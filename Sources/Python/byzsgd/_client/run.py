@@ -228,7 +228,7 @@ class Sweep:
 class WorstCases(Sweep):
     """Reads the directory of `byzsgd attack`. A notebook shows its report.
 
-    It is a `byzsgd.Sweep` with a `summary`. For the meaning of the results, see Documentation/guides/worst-case.md.
+    It is a `byzsgd.Sweep` with a `summary`. For the meaning of the results, see Documentation/guides/attacks.md.
 
     Args:
         directory: The directory, which has the file `worst-case.json`.

@@ -122,7 +122,7 @@ GENERATORS = ("random", "_inst"), ("numpy.random.mtrand", "_rand"), ("torch", "d
 def pickled_without_generators(value: object) -> bytes:
     """Pickles as Ray does, but refers to global generators by name.
 
-    After `from numpy.random import normal`, a copy would keep the server's state, from which anybody can derive noise.
+    After `from numpy.random import normal`, a copy would keep the server's state, from which any node can derive noise.
     """
     import cloudpickle
 

@@ -1,12 +1,12 @@
 """A script's training loop as a state machine: events go in, actions come out.
 
-It has no tensors, and does no input or output. `loop.py` calls a method for each event, and performs the returned
-actions in their order. Tests/Tiers/python/transcripts has commented examples.
+It holds no tensors and does no I/O. `loop.py` calls a method for each event, and performs the returned actions in
+order. Tests/Tiers/python/transcripts has commented examples.
 
-A *position* is the number of a step of the script's optimizer, counted in the whole run. A step of the run covers
+A *position* is the index of an optimizer step, counted from the start of the run. One step of the run covers
 `training.local_steps` positions. The run is the script's only clock: a late worker skips steps of the run, and a slow
-one shortens them. The script then passes through each epoch that it has missed with one step, whose change is
-discarded, so that schedules by epoch and the script's own code see every epoch.
+one shortens them. The script then takes a single step in each epoch that it has missed, and that update is discarded.
+This way, per-epoch schedulers and the script's own code still see every epoch.
 
                      local steps done                  final model
     --> TRAINING ------------------------> WAITING --------------------> ENDED or STOPPED
@@ -55,26 +55,26 @@ OWN_RESUMING = (
 class Stage(enum.Enum):
     """What a script is doing."""
 
-    # The process has begun in the middle of the run. The script repeats its setup, and has taken no step.
+    # The process started in the middle of the run. The script is repeating its setup, and has not taken a step yet.
     RESTARTING = enum.auto()
     # The script's steps count for the current step of the run.
     TRAINING = enum.auto()
-    # The change is sent, and the only possible event is `receive`.
+    # The update has been sent, and the only possible event is `receive`.
     WAITING = enum.auto()
     # The position is before the current step of the run, so the script's steps are discarded.
     CATCHING_UP = enum.auto()
-    # The module has got the final model.
+    # The module has received the final model.
     ENDED = enum.auto()
     # The run has stopped early, and the module has its last model. Steps up to the planned end are discarded.
     STOPPED = enum.auto()
-    # The process has begun after the last step. The script's loops are empty, and end with the final model.
+    # The process started after the last step. The script's loops are empty, and end with the final model.
     MISSED_END = enum.auto()
     # The script has ended early.
     LEFT = enum.auto()
 
 
 class DueSave(enum.IntEnum):
-    """Which state to save at the next `Moment`. A higher one includes a lower one."""
+    """Which state to save at the next `Moment`. A higher value includes the lower ones."""
 
     NONE = 0
     RECENT = 1
@@ -87,7 +87,7 @@ class RunStep:
 
     # Its first position.
     start: int
-    # The steps of the optimizer that it still needs. A slow worker begins with fewer than `training.local_steps`.
+    # The number of optimizer steps that remain. A slow worker begins with fewer than `training.local_steps`.
     missing: int
     is_checkpoint: bool = False
     # Whether it only delivers the final model.
@@ -96,7 +96,7 @@ class RunStep:
 
 @dataclass
 class Phase:
-    """One loop over `run.epochs`. Epochs are numbered through all loops of the script."""
+    """One loop over `run.epochs`. Epochs are numbered consecutively across all loops of the script."""
 
     epochs: range
     # Its first position.
@@ -109,14 +109,14 @@ class Phase:
 
 @dataclass
 class Epoch:
-    """The epoch whose body the script is in."""
+    """The epoch that the script is executing."""
 
     number: int
     # The position after its last step. The machine's position never exceeds it.
     end: int
     # Whether the run was beyond `end` when the script entered it.
     is_missed: bool
-    # The script's steps since it has entered the body. It does so again if it has left steps over.
+    # The steps taken since the script entered the loop body. The body is repeated if the epoch has steps left.
     steps: int = 0
 
 
@@ -132,16 +132,16 @@ class LoopMachine:
     def __init__(self, clock: Clock, first: RunStep, saved: Progress | None) -> None:
         self.clock = clock
         self.stage = Stage.RESTARTING if first.start > 0 else Stage.TRAINING
-        # Whether this process has begun after the run's first step.
+        # Whether this process started after the run's first step.
         self.is_restarted = first.start > 0
-        # The script's next step. It only grows, and is below the start of the run's step only while the script
-        # restarts or catches up.
+        # The position of the script's next step. It never decreases, and lags behind the run's step only while the
+        # script restarts or catches up.
         self.position = 0
         # How often this process has called `step`. At most `position`.
         self.steps_taken = 0
         # The current or the last loop over `run.epochs`.
         self.phase = Phase(range(0), start=0, upcoming=0, has_steps=False)
-        # None outside of such a loop.
+        # The current epoch; None outside of a loop over `run.epochs`.
         self.epoch: Epoch | None = None
         # Whether the current or the last epoch has iterated `run.loader`. Otherwise, an epoch has one step.
         self.has_loader = False
@@ -167,11 +167,11 @@ class LoopMachine:
 
     @property
     def schedule_start(self) -> int:
-        """The position at which a scheduler begins that the script makes now."""
+        """The starting position of a scheduler that the script creates now."""
         is_between_phases = self.epoch is None and self.clock.epochs
         return self.clock.start(self.phase.epochs.stop) if is_between_phases else self.position
 
-    # Events of the node
+    # Events from the node
 
     def start(self) -> list[Action]:
         """The script has joined."""
@@ -182,7 +182,7 @@ class LoopMachine:
         return [Warn(warning), Finish()]
 
     def receive(self, step: RunStep) -> list[Action]:
-        """The node's next request has arrived after `SendChange`, and the module has its model."""
+        """The node's next request has arrived after `SendChange`, and the module holds that request's model."""
         assert self.stage is Stage.WAITING
         self._run_step = step
         if step.is_final:
@@ -195,10 +195,10 @@ class LoopMachine:
         """The saved state has turned out not to fit the script."""
         self._saved = None
 
-    # Events of the script
+    # Events from the script
 
     def plan_phase(self, count: int | None) -> range:
-        """Divides the run for a loop over `count` epochs, or over all that remain. Returns the epochs' numbers."""
+        """Allocates steps to a loop over `count` epochs, or over all that remain. Returns the epochs' numbers."""
         if self.stage is Stage.LEFT:
             raise ProgramError("run.epochs cannot be called after run.leave()")
         if self.epoch:
@@ -255,7 +255,7 @@ class LoopMachine:
     def complete_phase(self) -> list[Action]:
         """A loop over `run.epochs` has come to its end, and leaves the module with the last common model.
 
-        The adapters of frameworks do not call this, since a trainer may end with its best model.
+        Framework adapters do not call this, since a trainer may end with its best model.
         """
         if self.stage is Stage.LEFT or self._has_change_aside:
             return []
@@ -309,7 +309,7 @@ class LoopMachine:
     # Epochs
 
     def _warn_of_early_end(self) -> list[Action]:
-        """Says if the final model has arrived before the script's last epoch, or before the run's last step."""
+        """Warns if the final model has arrived before the script's last epoch, or before the run's last step."""
         if self.stage is Stage.STOPPED:
             cause = "the run has stopped before its last step"
         elif self.epoch and self.epoch.end < self.clock.steps:
@@ -345,7 +345,7 @@ class LoopMachine:
                 actions = [Warn(warning)]
                 continue
             is_missed = end <= self._run_step.start
-            # Epochs of one step are steps. Passing through those that it has missed, a worker would never catch up.
+            # Skip missed epochs that have only one step: a worker that executed each of them would never catch up.
             is_one_step = self.steps_taken > 0 and not self.has_loader
             if self.has_ended or end <= self.position or (is_missed and is_one_step):
                 continue
@@ -414,7 +414,7 @@ class LoopMachine:
         return [SaveState(Progress(moment, self.position, epoch, self.clock.epochs, self.clock.origin), is_checkpoint)]
 
     def _undo_setup(self, moment: Moment) -> list[Action]:
-        """Undoes what a restarted script has done a second time, such as loading a model or lowering the rate."""
+        """Undoes setup that a restarted script has repeated, such as loading a model or lowering the learning rate."""
         actions: list[Action] = [LoadCommonModel()] if self._run_step.start > self.phase.start else []
         if self._saved is None or self._saved.moment != moment:
             return actions

@@ -26,13 +26,13 @@ from .tensors import all_finite, concatenated, describe, is_batch_object, outlin
 # Indices of examples.
 Rows = Union[list[int], NDArray[Any]]
 
-# The number of skipped examples that are all listed in the log.
+# The number of skipped examples up to which each one is logged.
 MAX_LISTED = 20
-# The share of the examples that may be unusable at a time. With more, the model would be that of other data.
+# The maximum fraction of unusable examples. Skipping more would train the model on a different distribution.
 MAX_SKIPPED = 0.1
-# How many examples from all over the data are tried in place of an unusable one, including itself.
+# The maximum number of examples tried for one position in a batch: the original, then replacements.
 MAX_TRIES = 16
-# The seconds between attempts while no example can be read.
+# The backoff in seconds between retries while no example can be read.
 PAUSES = 0.1, 0.4, 1.5, 3, 5, 10, 10, 30, 30, 30
 
 
@@ -43,7 +43,7 @@ class Examples:
              example
     origin   the name of the data in messages
     collate  a function that makes a batch from a list of examples; None for PyTorch's default
-    alignment  what gives the data the run's names; by default, they keep their own
+    alignment  maps the data's column and class names to those of the run; by default, the data keep their own
     """
 
     def __init__(
@@ -59,10 +59,10 @@ class Examples:
         self.collate_name = "collate=" if collate else "the collate_fn of the DataLoader"
         self.loader: DataLoader | None = None
         self.epoch: tuple[tuple[int, int], list[list[int]]] | None = None
-        # The rows that were unusable when they were last drawn, and the number of times that a row was added.
+        # The rows that were unusable when last sampled, and how often a row has been added to this set.
         self.skipped: set[int] = set()
         self.skips = 0
-        # Whether an example has been read, and whether the model has handled one with infinite numbers or NaN.
+        # Whether any example has been read, and whether the model has handled one with non-finite values.
         self.was_readable = False
         self.handles_nonfinite = False
         self.is_screened = False
@@ -103,7 +103,7 @@ class Examples:
             self.data = each(parts, lambda part: part if is_text(part) or is_sparse(part) else tensor_of(part))
         if self.count == 0:
             raise NoExamples(f"{origin} returned no examples")
-        # Whether batches need no check for infinite numbers and NaN. Large arrays may be on a disk.
+        # Whether all data are known to be finite. Large arrays are not scanned, since they may be memory-mapped.
         self.is_finite = self.is_whole and all(
             isinstance(part, torch.Tensor)
             and (not part.is_floating_point() or part.numel() <= 1 << 27 and math.isfinite(part.sum()))
@@ -118,7 +118,7 @@ class Examples:
     def unpack(self, loader: DataLoader) -> Any:
         """Takes the settings of a DataLoader, and returns its data set.
 
-        The loader is not iterated, because a restarted worker continues in the middle.
+        The loader is not iterated, because a restarted worker must continue in the middle of an epoch.
         """
         if isinstance(loader.dataset, IterableDataset) or loader.batch_sampler is None:
             raise ProgramError(
@@ -137,7 +137,7 @@ class Examples:
         return loader.dataset
 
     def order(self, key: list[int], step: int) -> NDArray[Any] | None:
-        """The rows of the DataLoader's batch number `step` over all epochs; None without a DataLoader."""
+        """The rows of the DataLoader's batch number `step` (counted across epochs); None without a DataLoader."""
         if self.loader is None:
             return None
         sampler = self.loader.batch_sampler
@@ -160,7 +160,7 @@ class Examples:
         return np.asarray(batches[index % len(batches)])
 
     def batches(self, size: int, seed: int) -> list[NDArray[Any]]:
-        """The rows of all examples in batches of up to 2 `size`, or in those of the DataLoader.
+        """The rows of all examples in batches of up to `2 * size`, or in those of the DataLoader.
 
         No batch has a single row, which a module might squeeze.
         """
@@ -174,7 +174,7 @@ class Examples:
     def at(self, rows: Rows, replaces: bool) -> tuple[Any, NDArray[Any]]:
         """The batch of these rows, and the rows that are in it; None for an empty batch.
 
-        With `replaces`, others replace unreadable rows, because some layers depend on the batch size.
+        With `replaces`, unreadable rows are replaced instead of dropped, because some layers depend on the batch size.
         """
         rows = np.asarray(rows, dtype=int)
         if self.alignment.excluded:
@@ -185,13 +185,13 @@ class Examples:
             return self.with_public(self.public, rows, replaces)
         data, indices = self.unwrapped(rows)
         if self.is_whole or type(data) is TensorDataset and self.collate is None and not self.alignment.found.classes:
-            # Selects all rows together where that is equivalent. A user's class may process single examples.
+            # Index all rows at once where that is equivalent. A user's Dataset may transform each example.
             return each(data.tensors if type(data) is TensorDataset else data, lambda part: picked(part, indices)), rows
         examples, used = self.singles(rows, replaces)
         return (self.collated(examples) if examples else None), used
 
     def with_public(self, public: Examples, rows: NDArray[Any], replaces: bool) -> tuple[Any, NDArray[Any]]:
-        """Like `at`, for rows of which some are public. These come last in the batch."""
+        """Like `at`, for rows that include public examples. These come last in the batch."""
         fetch = Examples.singles if self.collate else Examples.at
         own, own_rows = fetch(self, rows[rows < self.count], replaces)
         added, added_rows = fetch(public, rows[rows >= self.count] - self.count, replaces)
@@ -223,7 +223,7 @@ class Examples:
         return examples, np.asarray(used, dtype=int)
 
     def unwrapped(self, rows: Rows) -> tuple[Any, NDArray[Any]]:
-        """The data set of which the data are a part, and the indices of these rows in it."""
+        """The data set underneath any `Share` or `Subset`, and the indices of these rows in it."""
         data = self.data
         while type(data) in (Share, Subset):
             rows = [int(data.indices[row]) for row in rows]
@@ -231,9 +231,9 @@ class Examples:
         return data, np.asarray(rows)
 
     def read(self, row: int) -> tuple[int, Any]:
-        """The row and its example. If that cannot be read, it is skipped, and the result is another one.
+        """Returns (row, example). An unreadable row is skipped, and a replacement is returned instead.
 
-        If no other can be read either, the cause is not the example, but a disk or a network. This then waits.
+        If no replacement can be read either, the cause is the disk or the network, so this waits and retries.
         """
         pauses = iter(PAUSES)
         while True:
@@ -276,8 +276,8 @@ class Examples:
 
         Returns the number of rows in it and the result. Without `replaces`, that is (0, None) if no row is usable.
 
-        If `is_good` is false for the result, the batch is repeated without examples that have infinite numbers or NaN.
-        So a model that can handle such numbers gets them. The examples count as skipped only if that helps.
+        If `is_good` rejects the result, the batch is repeated without the examples that have non-finite values. A model
+        that can handle such values thus still gets them. The examples count as skipped only if removing them helps.
         """
         suspects: dict[int, str] = {}
         outcome = 0, None
@@ -312,11 +312,11 @@ class Examples:
         )
 
     def screen(self, size: int, function: Callable[..., Any], is_good: Callable[[Any], bool]) -> None:
-        """Raises the error for too many unusable examples now, and not when the run has met enough of them.
+        """Fails early if too many examples are unusable, instead of in the middle of the run.
 
-        It reads random batches of `size` rows, or those of the DataLoader, until the share of unusable examples
-        is clearly below the limit. Without any, that takes 37 examples. The other arguments are those of `compute`,
-        which gets only batches with infinite numbers or NaN.
+        Reads random batches of `size` rows, or those of the DataLoader, until the fraction of unusable examples is
+        clearly below the limit. For clean data, that takes 37 examples. The other arguments are passed to `compute`,
+        which is called only for batches with non-finite values.
         """
         self.is_screened = True
         if self.is_finite:
@@ -369,7 +369,7 @@ class Examples:
                 "that makes a batch from a list of "
                 "examples, or return the DataLoader of your library"
             ) from None
-        # Several targets stay a tuple. A list could also have an element for each example.
+        # Keep multiple targets as a tuple, since a list could be mistaken for one element per example.
         has_group = isinstance(batch, list) and type(examples[0][-1]) is tuple
         return [*batch[:-1], tuple(batch[-1])] if has_group else batch
 
@@ -378,14 +378,14 @@ class Examples:
             self.skip(row, reason)
 
     def skip(self, row: int, reason: str) -> None:
-        """Counts an example as unusable until it has been used. Raises an error if too many are."""
+        """Marks an example as unusable until it is next used successfully. Raises an error if too many are marked."""
         # A log or a limit would reveal private examples.
         if row in self.skipped or self.alignment.is_private:
             return
         self.skipped.add(row)
         count = len(self.skipped)
         self.skips += 1
-        # Later examples are logged when the number has doubled.
+        # Beyond `MAX_LISTED`, log only at powers of two.
         if self.skips <= MAX_LISTED or self.skips & (self.skips - 1) == 0:
             log(f"{self.origin}: skipping example {row}, which {reason} ({count} of {self.count} so far)")
         if count > max(1, MAX_SKIPPED * self.count):
@@ -396,7 +396,7 @@ class Examples:
 
 
 def nonfinite_rows(batch: Any, count: int) -> dict[int, str]:
-    """The positions in a batch of examples with an infinite number or NaN. The values describe the first one."""
+    """Maps the index of each example with non-finite values in the batch to a description of its first such value."""
     found: dict[int, str] = {}
     for number, tensor in enumerate(tensors_in(batch)):
         if not tensor.dim() or len(tensor) != count or not tensor.is_floating_point() or all_finite(tensor):

@@ -27,7 +27,7 @@ TWISTER_WORDS = 624
 
 
 def seed_all(seed: int) -> None:
-    """Seeds all generators. Anybody can repeat their numbers, since PyTorch and NumPy use 32 bits of the seed."""
+    """Seeds all generators. Their output is predictable, since PyTorch and NumPy use 32 bits of the seed."""
     seed_generators(seed)
     # Without a GPU, `torch.manual_seed` formats the stack each time, in case CUDA starts later. That takes as long as a
     # small layer.

@@ -310,7 +310,7 @@ def grouped(slots: list[Slot]) -> dict[int, list[Slot]]:
 
 
 def structure_of(module: torch.nn.Module) -> list[tuple[int, int, torch.Size]]:
-    """A value that changes with the layers, their tensors, or the shapes of these. It is quicker than `slots_of`."""
+    """A value that changes with the layers, their tensors, or the shapes of these. It is faster than `slots_of`."""
     return [
         (id(part), id(tensor), tensor.shape)
         for _, part in module.named_modules()

@@ -1,4 +1,4 @@
-"""A PyTorch module that computes with the parameters of a vector."""
+"""Wraps a PyTorch module, so that it exchanges parameters and gradients as flat vectors."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ from .poison import (
 )
 from .tensors import each_tensor, is_floating, real, tensors_in
 
-# Changes the output of a module before the training loss gets it.
+# A function that transforms the module's output before it is passed to the training loss.
 Adjustment = Callable[[torch.Tensor], torch.Tensor]
 
 
 class Probe(NamedTuple):
-    """A batch, with the module's outputs for it and its state before the training."""
+    """A batch, with the module's outputs and state before training. It detects state that is not sent to peers."""
 
     batch: Any
     outputs: list[torch.Tensor] | None
@@ -48,7 +48,7 @@ class Probe(NamedTuple):
 class Network:
     """A module with its loss.
 
-    A vector has the trained tensors, then statistics and counters, then what nodes only compare.
+    Its vector holds the trainable tensors, then statistics and counters, then entries that nodes only compare.
 
     sharing               another network of the same program, whose frozen parameters this one shares
     backdoor              the program's function for the fault `backdoor`; None for the default
@@ -89,13 +89,13 @@ class Network:
         self.caller = Caller(module, loss)
         # The number of requests, for `is_checked`.
         self.checks = 0
-        # Only between `begin_probe` and the first check.
+        # The pending probe, set only between `begin_probe` and the first check.
         self.probe: Probe | None = None
         self.needs_probe = True
-        # The parts, and their modes after `module.train`, which takes as long as a small layer.
+        # The submodules and their modes after `module.train`. Cached, since that call costs as much as a small layer.
         self.parts = list(module.modules())
         self.modes: list[bool] | None = None
-        # Networks can share a part, whose mode the first one has changed since.
+        # The submodules that stay in eval mode. Taken from `sharing`, which may have changed the mode of shared ones.
         self.kept_in_evaluation: set[str] = sharing.kept_in_evaluation if sharing else parts_kept_in_evaluation(module)
 
     @property
@@ -120,13 +120,13 @@ class Network:
         return sum(tensor.numel() for tensor in (*self.trained.values(), *self.local.values()))
 
     def compare_frozen(self, vector: Vector) -> None:
-        """Warns if the servers have other frozen tensors than `initial_model`. An error would let them end a worker."""
+        """Warns if the servers' frozen tensors differ from `initial_model`. An error would let them kill a worker."""
         own = self.layout.fingerprints if self.initial_model else {}
         if other := [name for name in own if not are_close(own[name].samples, vector.tensors[FROZEN_PREFIX + name])]:
             warn(f"the run has other frozen tensors {some(other)} than this worker: compare the files of initial_model")
 
     def start(self) -> tuple[dict[str, Any], dict[str, Any]]:
-        """The initial parameters, and the initial statistics with what nodes compare."""
+        """The initial parameters, and the initial statistics together with the entries that nodes only compare."""
         # Copies, because training changes the originals.
         trained, others = (
             {name: real(tensor.detach()).float().cpu().numpy().copy() for name, tensor in tensors.items()}
@@ -137,7 +137,7 @@ class Network:
     def load(self, vector: Vector) -> None:
         """Copies the parameters in `vector` into the module.
 
-        Some modules, such as an embedding with `max_norm`, change their parameters when they compute.
+        Some modules, such as an embedding with `max_norm`, change their parameters in the forward pass.
         """
         with torch.no_grad():
             for tensor, view in zip((*self.trained.values(), *self.statistics.values()), views(vector)):
@@ -148,7 +148,10 @@ class Network:
             tensor.grad = None
 
     def write(self, result: Vector, moved_from: Vector | None = None) -> None:
-        """Writes the statistics, and the last gradient or, with `moved_from`, this vector minus the parameters."""
+        """Writes the last gradient and the statistics to `result`.
+
+        With `moved_from`, writes the pseudo-gradient instead: that vector minus the current parameters.
+        """
         self.layout.follow()
         with torch.no_grad():
             starts = views(moved_from) if moved_from else views(result)
@@ -190,7 +193,7 @@ class Network:
         return output, target, value, comparison
 
     def begin_training(self) -> None:
-        """Puts the module into training mode, except for frozen parts that the program has in evaluation mode."""
+        """Puts the module into training mode, except for frozen submodules that the program keeps in eval mode."""
         if [part.training for part in self.parts] != self.modes:
             self.module.train()
             for name, part in self.module.named_modules():
@@ -199,10 +202,10 @@ class Network:
             self.modes = [part.training for part in self.parts]
 
     def differentiate(self, batch: Any, poison: Poison | None, adjust: Adjustment | None = None) -> float:
-        """Stores the gradient of the loss in the parameters, and returns the loss.
+        """Runs the forward and backward passes, and returns the loss. The gradients are left in `.grad`.
 
-        If the batch contains infinite numbers or NaN and the loss is not finite, the statistics do not change, because
-        the batch is repeated without these examples.
+        If the batch has non-finite values and the loss is not finite, the statistics are restored, because the batch
+        will be repeated without these examples.
         """
         self.begin_training()
         previous = [tensor.clone() for tensor in self.running]
@@ -241,8 +244,8 @@ class Network:
     ) -> dict[str, float]:
         """Evaluates the model on all examples.
 
-        Returns the metrics by name. `batch` is the number of examples for which training needs memory. With
-        `classes`, a new `ClassMetrics`, its metrics are added. `sample` counts the examples.
+        Returns the metrics by name. `batch` is the training batch size, which limits memory use. If `classes` is given,
+        it must be a new `ClassMetrics`, and its metrics are included. `sample` counts the examples.
         """
         batches = seeded(seed, examples.batches, batch, seed)
         evaluation = Evaluation(self.caller.loss, metrics)
@@ -305,7 +308,7 @@ class Network:
         output = self.predict(batch)
         values = self.other_state()
         if output and values != made:
-            # The first batch may permanently affect the module's output. The servers' modules have other first batches.
+            # The first batch may permanently affect the output, and the servers' modules see different first batches.
             other = make()
             other.load(vector)
             other.predict(
@@ -321,7 +324,7 @@ class Network:
 
     @contextlib.contextmanager
     def using(self, local: dict[str, torch.Tensor]) -> Iterator[None]:
-        """Gives the local tensors the values in `local` for a while."""
+        """Temporarily sets the local tensors to the values in `local`."""
         current = {tensor: tensor.data for tensor in self.local.values()}
         for name, tensor in self.local.items():
             tensor.data = local[name].to(tensor)
@@ -333,11 +336,11 @@ class Network:
 
     @property
     def is_checked(self) -> bool:
-        """Whether the current request is one for `check_parameters`: the first, second, fourth, eighth..."""
+        """Whether `check_parameters` is due: at the first, second, fourth, eighth... request."""
         return not self.checks & (self.checks + 1)
 
     def check_parameters(self, vector: Vector) -> None:
-        """Raises an error if a gradient has changed a parameter. `vector` has the parameters from before."""
+        """Raises an error if computing a gradient has changed a parameter. `vector` has the previous values."""
         for (name, tensor), view in zip(self.trained.items(), views(vector)):
             if not torch.equal(real(tensor.detach()), view.to(real(tensor.detach()))):
                 raise ProgramError(
@@ -384,7 +387,7 @@ class Network:
         )
 
     def other_state(self) -> dict[str, str]:
-        """The state of the module's parts, except tensors that are sent or local."""
+        """The state of all submodules, except tensors that are sent or local."""
         own = {id(tensor) for tensor in (*self.trained.values(), *self.statistics.values(), *self.local.values())}
         found = {}
         for prefix, part in self.module.named_modules():
@@ -421,7 +424,7 @@ def differ(previous: torch.Tensor, now: torch.Tensor) -> bool:
 
 
 def views(vector: Vector) -> list[torch.Tensor]:
-    """The vector's tensors. Those of the statistics come last."""
+    """The vector's tensors as PyTorch views, with the statistics last."""
     if vector.views is None:
         vector.views = [torch.from_numpy(array) for array in vector.tensors.values()]
     return vector.views

@@ -71,7 +71,7 @@ def concatenated(first: Any, second: Any) -> Any:
 
 
 def all_finite(tensor: torch.Tensor) -> bool:
-    """Whether no element is infinite or NaN. A sum is quicker to compute, and nearly always enough."""
+    """Whether no element is infinite or NaN. A sum is faster to compute, and nearly always enough."""
     tensor = torch.view_as_real(tensor) if tensor.is_complex() else tensor
     return math.isfinite(tensor.sum()) or bool(tensor.isfinite().all())
 

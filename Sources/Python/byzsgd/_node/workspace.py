@@ -80,7 +80,7 @@ def is_foreign(directory: Path) -> bool:
 
 
 def data_links(data: Path, source: Path) -> dict[Path, Path]:
-    """The targets of the links, by their paths in the working directory. Data in `source` also keep their place."""
+    """The targets of the links, by their paths in the working directory. Data in `source` also keep their path."""
     data = data.resolve()
     if data == source.resolve():
         return {}

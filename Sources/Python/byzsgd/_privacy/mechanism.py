@@ -77,12 +77,12 @@ def norms_of(rows: torch.Tensor) -> torch.Tensor:
 class ClippedSum:
     """Sums the clipped gradients of examples, in chunks.
 
-    All chunks have the same size. Other sizes would round otherwise, which hostile weights could amplify. A rehearsal
+    All chunks have the same size. Other sizes would round otherwise, which hostile weights could amplify. A dry run
     finds that size, so the network must have the initial model when this is made.
 
     Attributes:
         size: The number of examples in a chunk.
-        obstacle: Why that is 1, although larger chunks would be quicker; None otherwise.
+        obstacle: Why that is 1, although larger chunks would be faster; None otherwise.
     """
 
     def __init__(self, network: Network, examples: Examples, plan: NoisePlan, poison: Poison | None) -> None:
@@ -98,7 +98,7 @@ class ClippedSum:
         # A function that pads or mixes examples must get only one.
         is_vectorized = planned > 1 and not examples.collate and checks.can_vectorize(self.loss, examples)
         self.size = planned if is_vectorized else 1
-        # `example_loss` has rehearsed single examples.
+        # `example_loss` has already done a dry run with single examples.
         while self.size > 1 and not checks.mostly_works(self._rehearse, examples):
             self.size = math.ceil(self.size / 2)
         self.obstacle = checks.obstacle_to_chunks(network, examples) if self.size == 1 < planned else None

@@ -29,7 +29,7 @@ ADJUSTMENT_EXPONENT = 0.25
 class RowsByClass:
     """The rows of each class of some examples, and of their public ones.
 
-    All examples are read once. An attribute such as `targets` would be quicker, but a transform may change them.
+    All examples are read once. An attribute such as `targets` would be faster, but a transform may change them.
 
     Args:
         examples: Each needs one class as its target.

@@ -145,7 +145,7 @@ class Training:
         validation = self.validate(runtime.network, request) if self.program.validate else None
         # Reduced work omits the batches that the node would omit.
         first = request.full_local_steps - request.local_steps if request.descent else 0
-        # All at once, since that is much quicker than between the gradients, which fill the caches.
+        # All at once, since that is much faster than between the gradients, which fill the caches.
         batches = [
             PrivateBatch(runtime, mechanism, request, number)
             if mechanism

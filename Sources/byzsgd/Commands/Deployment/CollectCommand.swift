@@ -15,12 +15,12 @@ struct CollectCommand: Command {
 
         byzsgd collect topology.yaml from-alpha from-beta --run-directory run
 
-      You need not trust the hosts, but pass your own copy of the topology. If it has public keys, only files that \
-      their node has signed in this run are taken. Nodes that are missing or did not reach the last step count as \
-      lost.
+      You need not trust the hosts, but pass your own copy of the topology. If it has public keys, a file is accepted \
+      only if its node signed it in this run. Nodes that are missing or did not reach the last step count as lost.
 
-      With --kubernetes, kubectl copies the files from your nodes' claims, during the run or after it. For a node that \
-      is not running, it starts a temporary pod. The copy has your nodes' logs, so it is private.
+      With --kubernetes, kubectl copies the files from your nodes' PersistentVolumeClaims, during or after the run. \
+      For a node that is not running, it starts a temporary pod. The copy includes your nodes' logs, so keep it \
+      private.
 
       Exit status: as for launch; with --kubernetes, 0 if all nodes were copied.
       """)

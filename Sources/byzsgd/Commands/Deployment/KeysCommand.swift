@@ -11,7 +11,7 @@ struct KeysCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "keys", abstract: "Create or exchange the keys of nodes.",
     discussion: """
-      Each node has a key pair, with which it proves who it is and encrypts its links. Public keys belong in the \
+      Each node has a key pair, which authenticates it and encrypts its connections. Public keys belong in the \
       topology. Never give a secret key to others. Existing keys are never overwritten.
 
       If all nodes are yours, this creates the missing keys, and adds the public ones to the topology:
@@ -24,9 +24,9 @@ struct KeysCommand: Command {
         byzsgd keys topology.yaml --site alpha
         byzsgd keys topology.yaml --import beta.pub gamma.pub
 
-      Once the topology has all keys, both forms print a hash of the terms: the topology, the keys and the program. \
-      Compare it with every other site before you launch. Neither form executes the program. Both store the \
-      options that begin with --allow beside your keys, for the sandbox of later commands.
+      Once the topology has all keys, both commands print a hash of the terms, which are the topology, the keys and \
+      the program. Compare this hash with every other site before you launch. Neither command executes the program. \
+      Both save any --allow-* options beside your keys, and later commands apply them to the sandbox.
 
       With --node and no topology, it creates one node's key, and prints the public key.
       """)
@@ -45,16 +45,16 @@ struct KeysCommand: Command {
     completion: .directory)
   var keys: String?
 
-  @Option(help: "Create the keys of the nodes with this site or host, and write SITE.pub beside the topology.")
+  @Option(help: "Create the keys of the nodes at this site or host, and write SITE.pub beside the topology.")
   var site: String?
 
   @Option(
     name: .customLong("import"), parsing: .upToNextOption,
-    help: ArgumentHelp("Add the public keys in these files of other sites to the topology.", valueName: "file.pub"),
+    help: ArgumentHelp("Add other sites' public keys from these files to the topology.", valueName: "file.pub"),
     completion: .file(extensions: ["pub"]))
   var imports: [String] = []
 
-  @Flag(help: "With --site: accept keys that you made elsewhere. Never for received keys.")
+  @Flag(help: "With --site: accept keys that you made elsewhere. Never use this for keys that you received.")
   var adopt = false
 
   @OptionGroup var code: CodeOption

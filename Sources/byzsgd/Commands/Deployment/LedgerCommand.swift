@@ -10,13 +10,13 @@ struct LedgerCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "ledger", abstract: "Show or limit this site's privacy budget.",
     discussion: """
-      Each run with differential privacy (training.privacy) spends some of a budget, epsilon. A ledger records what \
-      all runs on one data set have spent together, and can limit that:
+      Each run with differential privacy (training.privacy) spends part of a privacy budget, epsilon. A ledger records \
+      the total that all runs on one data set have spent, and can limit it:
 
         byzsgd ledger patients --limit 8 --examples 5000
 
-      A run uses the ledger that the variable BYZSGD_LEDGER names, or else the one called default. If that has a \
-      limit, the site computes only private gradients, whatever a topology says.
+      A run uses the ledger named by the environment variable BYZSGD_LEDGER, or else the one called default. If that \
+      ledger has a limit, the site computes only differentially private gradients, whatever the topology says.
 
       Ledgers are kept in $XDG_STATE_HOME/byzsgd/ledgers, by default under ~/.local/state. Showing one needs Python \
       with Opacus.
@@ -25,15 +25,15 @@ struct LedgerCommand: Command {
   @Argument(help: "The ledger. Default: all of them.")
   var name: String?
 
-  @Option(help: ArgumentHelp("The most that all runs together may spend, or none.", valueName: "epsilon"))
+  @Option(help: ArgumentHelp("The maximum epsilon of all runs together, or 'none'.", valueName: "epsilon"))
   var limit: String?
 
-  @Option(help: "The probability with which the limit may fail. Default: 1e-5.")
+  @Option(help: "The delta of the limit: the probability that its guarantee fails. Default: 1e-5.")
   var delta: Double?
 
   @Option(
     help: ArgumentHelp(
-      "About how many examples the data set has; a limit needs it. Peers learn this number instead of the true one.",
+      "The approximate size of the data set, required for a limit. Peers learn this number instead of the true one.",
       valueName: "count"))
   var examples: Int?
 

@@ -17,21 +17,23 @@ struct ManifestsCommand: Command {
       that you create.
 
       The nodes keep their state on PersistentVolumeClaims. --claims prints these separately, so that you can delete \
-      all else without losing the run. This command contacts no cluster, and does not execute your Python files.
+      the other objects without losing the run. This command contacts no cluster, and does not execute your Python \
+      files.
 
-      With keys of byzsgd keys --site, it refuses terms other than those that you have compared, and so does each pod. \
-      Pods cannot make a sandbox, so a site's program needs --no-sandbox.
+      If your keys come from byzsgd keys --site, this command and each pod accept only the terms (topology, keys and \
+      program) that you compared with the other sites. Pods cannot create a sandbox, so a site's program needs \
+      --no-sandbox.
       """)
 
   @OptionGroup var options: TopologyOptions
 
-  @Option(help: "The image, built with scripts/packaging/Dockerfile.")
+  @Option(help: "The container image, built with scripts/packaging/Dockerfile.")
   var image: String
 
-  @Flag(help: "Print the nodes' claims instead, which hold their checkpoints, signing records and ledgers.")
+  @Flag(help: "Print the nodes' volume claims instead, which hold their checkpoints, signing records and ledgers.")
   var claims = false
 
-  @Option(help: "Only the nodes with this site or host. Default: all nodes.")
+  @Option(help: "Only the nodes at this site or host. Default: all nodes.")
   var site: String?
 
   @Option(help: "The directory of your secret keys. Default: keys beside the topology.", completion: .directory)
@@ -40,25 +42,25 @@ struct ManifestsCommand: Command {
   @Option(
     name: .customLong("data-claim"),
     help: ArgumentHelp(
-      "A claim with the data, which pods mount read-only. worker-1=NAME is for one node. Repeatable.", valueName: "name"
+      "A volume claim with the data, mounted read-only. Use worker-1=NAME for one node. Repeatable.", valueName: "name"
     ))
   var dataClaims: [String] = []
 
   @Option(help: ArgumentHelp("The directory of the data in the image, for nodes without a claim.", valueName: "path"))
   var data: String?
 
-  @Option(name: .customLong("file"), help: "A further file to put beside the program. Repeatable.", completion: .file())
+  @Option(name: .customLong("file"), help: "An extra file to put beside the program. Repeatable.", completion: .file())
   var files: [String] = []
 
   @Option(help: "The storage class of the nodes' claims. Default: that of the cluster.")
   var storageClass: String?
 
   @Option(
-    help: "The request and the limit of processors for each pod, and its threads. Default: 0.1, with a limit of 1.")
+    help: "The CPU request, CPU limit and thread count of each pod. Default: a request of 0.1 and a limit of 1.")
   var cpus: Int?
 
   @Option(
-    help: "The request and the limit of memory for each pod, such as 4Gi. Default: a request by the model's size.")
+    help: "The memory request and limit of each pod, such as 4Gi. Default: a request based on the model's size.")
   var memory: String?
 
   @Option(help: "The number of NVIDIA GPUs for each worker.")

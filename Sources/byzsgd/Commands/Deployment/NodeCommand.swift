@@ -23,22 +23,22 @@ struct NodeCommand: Command {
 
         byzsgd node server-0 topology.yaml --run-directory run --resume
 
-      The topology must have an address for every server, as those of byzsgd init do. Nodes can start in any order. \
-      With --resume, any number of them can be restarted at any time.
+      The topology must have an address for every server; byzsgd init writes these. Nodes can start in any order. With \
+      --resume, any number of them can be restarted at any time.
 
-      With a key of byzsgd keys --site, the node runs only the terms that you have compared, and the program only in \
-      a sandbox. It needs the file terms.txt beside its key.
+      If its key comes from byzsgd keys --site, the node accepts only the terms (topology, keys and program) that you \
+      compared with the other sites, and runs the program in a sandbox. It needs the file terms.txt beside its key.
 
-      Exit status, after which a restart can help:
+      Exit status, if a restart may help:
         75   the host lacks something, such as disk space, data or a port
         130  the node was interrupted
         1    it failed for another reason, which may or may not recur
-      and after which it cannot:
+      Exit status, if a restart will not help:
         0    the node completed the run
         3    the run stopped early, because workers left
         4    the model diverged, or the privacy budget is spent
         64   wrong usage, an invalid topology, or missing or changed terms
-        70   the injected fault crash ended the node
+        70   the injected fault 'crash' ended the node
       """)
 
   @Argument(help: "The node, such as server-0 or worker-3.")

@@ -6,15 +6,15 @@ import Foundation
 
 struct PackCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "pack", abstract: "Archive the files of a run that other sites may get.",
+    commandName: "pack", abstract: "Archive a run's files for sharing with other sites.",
     discussion: """
-      A run directory is private: it has all that your program has printed, raised or written. Send partners this \
-      archive instead, which they unpack for byzsgd collect:
+      A run directory is private: it contains your program's output, exceptions and files. Send partners this archive \
+      instead, which they unpack for byzsgd collect:
 
         byzsgd pack runs/joint beta.tar
 
-      It has what your nodes have recorded about the protocol, their checkpoints, your workers' training losses, and \
-      your servers' test metrics.
+      The archive contains your nodes' protocol records and checkpoints, your workers' training losses, and your \
+      servers' test metrics.
       """)
 
   @OptionGroup var run: RunArgument

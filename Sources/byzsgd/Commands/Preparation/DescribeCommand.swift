@@ -15,10 +15,10 @@ struct DescribeCommand: Command {
       into the topology. Other organisations can then check the topology without running your code. Repeat this \
       whenever you change the program.
 
-      If the data on this host have named columns or classes, it records these names, too, so that each site can \
-      compare its own. With differential privacy, it instead warns of sites whose noise is too large. For a script \
-      that calls byzsgd.join, it prints the value of training.steps that trains as long as the script does by itself, \
-      and for a Flower app its number of rounds.
+      If the data on this host have named columns or classes, it also records these names, so that each site can check \
+      its own data against them. With differential privacy, it instead warns about sites whose noise is too large. For \
+      a script that calls byzsgd.join, it prints the value of training.steps that matches the script's standalone \
+      training. For a Flower app, it prints the number of rounds.
       """)
 
   @Argument(help: "The topology, a YAML file.", completion: .file(extensions: ["yaml", "yml"]))

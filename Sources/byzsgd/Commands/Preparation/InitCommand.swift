@@ -18,9 +18,10 @@ struct InitCommand: Command {
 
         byzsgd init --host alpha --host beta --host gamma --host delta
 
-      With three hosts, any one may crash. With four or more, any one may also lie. Two hosts tolerate neither.
+      With three hosts, the run tolerates the crash of any one. With four or more, that host may also be Byzantine. \
+      Two hosts tolerate neither.
 
-      The nodes are assigned to the hosts in turn. The topology trains a small network on MNIST, unless you pass \
+      The nodes are assigned to the hosts round-robin. The topology trains a small network on MNIST, unless you pass \
       --model. It has no keys yet; byzsgd keys adds them. An existing file is never overwritten.
       """)
 
@@ -29,13 +30,13 @@ struct InitCommand: Command {
     help: "A host name or address that all hosts can reach, such as alpha; ada@alpha if ssh needs a user. Repeatable.")
   var hosts: [String] = []
 
-  @Flag(help: "Instead of hosts, make the servers' addresses the names of Services in one Kubernetes namespace.")
+  @Flag(help: "Address the servers by their Service names in one Kubernetes namespace, instead of by hosts.")
   var kubernetes = false
 
-  @Option(help: "The number of servers. Default: one for each host and at most 8, but 8 for four hosts, and 5 for one.")
+  @Option(help: "The number of servers. Default: one per host, up to 8; but 8 for four hosts, and 5 for a single host.")
   var servers: Int?
 
-  @Option(help: "The number of workers. Default: one for each host, or as many as --workers-of gives it.")
+  @Option(help: "The number of workers. Default: one per host, unless --workers-of sets a host's number.")
   var workers: Int?
 
   @Option(help: ArgumentHelp("Give a large site several workers, as in alpha=3. Repeatable.", valueName: "host=number"))

@@ -14,21 +14,21 @@ import Foundation
 
 struct TryCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "try", abstract: "Test your Python program by training it alone.",
+    commandName: "try", abstract: "Test your Python program with a single worker.",
     discussion: """
       Trains your model with one worker and one server, so that you find mistakes before a distributed run. It needs \
       no topology:
 
         byzsgd try model.py --set training.steps=200
 
-      Unless you set the steps, a script that calls byzsgd.join runs as long as it does by itself. The \
-      directory of a Flower app can take the place of the program:
+      Unless you set training.steps, a script that calls byzsgd.join trains as long as it would standalone. You can \
+      also pass the directory of a Flower app:
 
         byzsgd try my-app -- --run-config 'num-server-rounds=2'
         byzsgd try my-scripts --set model.server=server.py --set model.client=client.py
 
-      A site tests a proposal with its own data, before it compares the terms. The program runs in its sandbox for a \
-      few steps. Nothing is sent or kept, and no privacy is spent:
+      With --site, you test a proposed topology on your own data before you agree to it. The program runs in its \
+      sandbox for a few steps. Nothing is sent or saved, and no privacy budget is spent:
 
         byzsgd try topology.yaml --site beta
 

@@ -15,38 +15,38 @@ import Foundation
 
 struct EvaluateCommand: Command {
   static let configuration = CommandConfiguration(
-    commandName: "evaluate", abstract: "Measure how good a trained model is.",
+    commandName: "evaluate", abstract: "Evaluate a trained model on test or validation data.",
     discussion: """
-      Measures the model of a run, or a file that export wrote, and prints its hash. For a Python model, name the \
-      program, since code that only a run directory names is never executed:
+      Evaluates the model of a run, or an exported file, and prints its hash. For a Python model, pass the program, \
+      since code is never executed just because a run directory names it:
 
         byzsgd evaluate runs/first model.py
         byzsgd evaluate model.safetensors model.py --data patients
 
-      The second form also serves a site that has not taken part. Add --sandbox if it has received the program.
+      The second form also works at a site that did not take part. Add --sandbox if others wrote the program.
 
-      A whole run is measured on the test data. One site's run, one node's model and the file of a Python model are \
-      measured on the validation data. If there is only one kind of data, that is used.
+      A whole run is evaluated on the test data. One site's run, one node's model and an exported Python model are \
+      evaluated on the validation data. If only one kind of data exists, it is used.
 
-      Exit status: 0 if the model was measured; 1 or 64 after an error. With --require, as for byzsgd verdict.
+      Exit status: 0 if the model was evaluated; 1 or 64 after an error. With --require, as for byzsgd verdict.
       """)
 
   @Argument(help: "The run directory, or a file that export wrote.", completion: .file())
   var model: String
 
   @Argument(
-    help: "The program of a Python model. After a file, it can also be the topology.",
+    help: "The program of a Python model. For an exported file, you can pass the topology instead.",
     completion: .file(extensions: ["py", "yaml", "yml"]))
   var program: String?
 
-  @Option(help: "The data directory. Default: the one of the run.", completion: .directory)
+  @Option(help: "The data directory. Default: the one that the run used.", completion: .directory)
   var data: String?
 
   enum DataKind: EnumerableFlag {
     case test, validation
   }
 
-  @Flag(help: "Measure only on this kind of data.")
+  @Flag(help: "Evaluate only on this kind of data.")
   var kind: DataKind?
 
   @Flag(help: "Print the result and its verdict as JSON.")

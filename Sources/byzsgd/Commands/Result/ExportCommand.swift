@@ -26,23 +26,23 @@ struct ExportCommand: Command {
 
         byzsgd export runs/first model.safetensors
 
-      That executes no code. Name your program to add the frozen and tied tensors, which plain PyTorch needs:
+      This executes no code. Pass your program to add the frozen and tied tensors, which plain PyTorch needs:
 
         byzsgd export runs/first model.safetensors train.py
 
       In Python, byzsgd.load(model, path) loads either file. For another format, such as .pt or ONNX, load it and save \
-      it with PyTorch. For a model of Hugging Face, you can name a directory instead, and save_pretrained writes it:
+      it with PyTorch. For a Hugging Face model, you can name a directory instead, and save_pretrained writes it:
 
         byzsgd export runs/first tuned train.py
 
-      Since no single server is trusted, each parameter is the median of the servers' values. That needs checkpoints \
-      of one step from 2f + 1 servers, if f may be Byzantine, and also works during a run. After launch --site, you \
-      get the final model of your own worker, or else the newest one of your server; with --best, your validation data \
-      then decide.
+      Since no single server is trusted, each parameter is the median of the servers' values. If f servers may be \
+      Byzantine, this needs checkpoints of the same step from 2f + 1 servers. It also works during a run. After launch \
+      --site, you get your own worker's final model, or else your server's newest one, and --best selects by your \
+      validation data.
 
-      The command prints a hash of the model. Equal hashes show that two sites have the same model. Unequal ones do \
-      not show an attack, since honest sites can end with slightly different models. After a run with signatures and \
-      agreed inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
+      The command prints a hash of the model. Equal hashes show that two sites have the same model. Different hashes \
+      do not imply an attack, since honest sites can end with slightly different models. If the run used signatures \
+      and agreement on inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
       """)
 
   @OptionGroup var run: RunArgument
@@ -53,7 +53,7 @@ struct ExportCommand: Command {
   @Argument(help: "The program of a PyTorch model, which is executed.", completion: .file(extensions: ["py"]))
   var program: String?
 
-  @Flag(help: "Also add your worker's local layers, which come from its private data.")
+  @Flag(help: "Include your worker's local layers, which were trained on its private data.")
   var local = false
 
   @OptionGroup var choice: ModelChoice

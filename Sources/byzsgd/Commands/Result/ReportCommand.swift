@@ -10,11 +10,11 @@ struct ReportCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "report", abstract: "Show runs or a sweep as a page with charts.",
     discussion: """
-      Writes a page as a single HTML file. --format svg writes a file for each chart instead, csv and json write the \
-      values of the charts, and tensorboard writes files for TensorBoard.
+      Writes the report as a single HTML file. --format svg writes one file per chart instead, csv and json write the \
+      charts' data, and tensorboard writes files for TensorBoard.
 
-      With --page, it serves the page of one run to browsers on this host until Ctrl-C. That page follows the run \
-      directory, so it also shows runs on other hosts while launch or follow copies their files.
+      With --page, it serves a live report of one run to browsers on this host until you press Ctrl-C. The page tracks \
+      the run directory, so it also shows a remote run while byzsgd launch or byzsgd follow copies its files.
       """)
 
   enum Format: String, ExpressibleByArgument, CaseIterable {

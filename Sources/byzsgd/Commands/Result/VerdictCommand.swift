@@ -14,22 +14,23 @@ struct VerdictCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "verdict", abstract: "Judge the final model for your site, and save it.",
     discussion: """
-      Use this when your site's nodes have ended, however you have started them. Name your own copy of the topology, \
+      Use this after your site's nodes have ended, no matter how you started them. Pass your own copy of the topology, \
       and the run directory of your nodes:
 
         byzsgd verdict topology.yaml model.safetensors --site beta \\
             --run-directory run --require 'recall[ill]>=0.8'
 
-      It says whether the model meets your requirements on your workers' validation data, and writes the model even if \
-      it does not. It needs no file of a partner, and sends nothing. The program runs only to measure what the workers \
-      have not, only with the terms that you have compared, and in its sandbox. \
-      Afterwards, export, evaluate and report take the directory as that of your site.
+      It reports whether the model meets your requirements on your workers' validation data, and writes the model \
+      either way. It needs no files from partners, and sends nothing. The program runs only for evaluations that the \
+      workers have not already done. It then runs in its sandbox, and only under the terms (topology, keys and \
+      program) that you compared with the other sites. Afterwards, export, evaluate and report treat the directory as \
+      your site's run.
 
       With --kubernetes, kubectl first copies your nodes' files into the run directory.
 
-      Exit status: 0 if you have stated requirements, and all hold despite the sampling error; 5 if one clearly fails, \
-      or if there is none and the model is plainly useless; 6 if the model is not judged; 1 if a measurement has \
-      failed; 64 for wrong usage or changed terms, or if there is no final model.
+      Exit status: 0 if you gave requirements and all hold, allowing for sampling error; 5 if one clearly fails, or if \
+      you gave none and the model is plainly useless; 6 if the model is not judged; 1 if an evaluation failed; 64 for \
+      wrong usage or changed terms, or if there is no final model.
       """)
 
   @Argument(help: "Your copy of the topology.", completion: .file(extensions: ["yaml", "yml"]))
@@ -38,7 +39,7 @@ struct VerdictCommand: Command {
   @Argument(help: "The file for the model, NAME.safetensors. Default: none is written.", completion: .file())
   var file: String?
 
-  @Option(help: "Your site or host in the topology. Default: the one of the run directory.")
+  @Option(help: "Your site or host in the topology. Default: the one recorded in the run directory.")
   var site: String?
 
   @Option(help: "The run directory of your nodes. Default: runs/NAME, as for launch --site.", completion: .directory)
@@ -50,10 +51,10 @@ struct VerdictCommand: Command {
   @Option(name: .shortAndLong, help: "With --kubernetes: the namespace. Default: that of kubectl's context.")
   var namespace: String?
 
-  @Flag(help: "Repeat the training with this site alone, and compare.")
+  @Flag(help: "Train a baseline on this site's data alone, and compare.")
   var compareAlone = false
 
-  @Option(help: "Measure again, on the worker's data in this directory.", completion: .directory)
+  @Option(help: "Evaluate again, on the worker's data in this directory.", completion: .directory)
   var data: String?
 
   @Option(

@@ -12,18 +12,18 @@ struct VerifyCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "verify", abstract: "Check a model's certificate, or a proof against a node.",
     discussion: """
-      After a run with signatures and agreed inputs, an exported model has a certificate: the servers' signatures of \
-      its hash. This command says which servers have signed, and whether they are enough. It needs no program and no \
-      data:
+      If a run used signatures and agreement on inputs, its exported model has a certificate: the servers' signatures \
+      of its hash. This command shows which servers signed, and whether there are enough of them. It needs no program \
+      and no data:
 
         byzsgd verify model.safetensors topology.yaml
 
-      In a run with signatures, a node that sends different vectors where all should get the same (it equivocates) is \
-      exposed by its own signatures. Honest nodes save the proof in their directories:
+      A node equivocates if it sends different vectors to peers that should all get the same one. In a run with \
+      signatures, its own signatures prove this, and honest nodes save the proof in their directories:
 
         byzsgd verify evidence-worker-5.json topology.yaml
 
-      Nobody can forge a signature without the node's secret key, so you can accept such files from anyone. The \
+      A signature cannot be forged without the node's secret key, so you can accept such files from any source. The \
       topology has the public keys, and must come from a source that you trust.
 
       Exit status: 0 if the model is certified or the proof is valid, 1 if not, and 7 if a certified model has further \

@@ -14,9 +14,9 @@ struct AttackCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "attack", abstract: "Find the known attack that harms your run most.",
     discussion: """
-      Simulates the topology without attack, and then under each of the strong attacks that we know, with as many \
-      attackers as it tolerates. Its own faults are ignored. The worst attacks are repeated with more seeds, and with \
-      attackers that also delay honest workers. You can compare defences, too:
+      Simulates the topology without an attack, and then under each strong known attack, with as many attackers as it \
+      tolerates. Faults in the topology are ignored. The worst attacks are repeated with more seeds, and with \
+      attackers that also delay honest workers. You can also compare defences:
 
         byzsgd attack topologies/mnist.yaml --quick --rules guarded-mda,median
 
@@ -36,7 +36,7 @@ struct AttackCommand: Command {
 
   @Option(
     help: ArgumentHelp(
-      "The rules to compare, as in 'mda,median,{rule: mda, before: [nnm]}'. Repeatable. Default: that of the topology.",
+      "The rules to compare, as in 'mda,median,{rule: mda, before: [nnm]}'. Repeatable. Default: the topology's.",
       valueName: "rule,rule"))
   var rules: [String] = []
 
@@ -62,13 +62,13 @@ struct AttackCommand: Command {
   @Flag(help: "Omit the case in which attackers delay honest workers.")
   var noDelays = false
 
-  @Option(help: "Fail if a worst case has a lower accuracy, from 0 to 1.")
+  @Option(help: "Fail if a worst-case accuracy is below this value, from 0 to 1.")
   var minAccuracy: Double?
 
-  @Option(help: "Compare attacks by the loss, and fail if a worst case has a higher one.")
+  @Option(help: "Compare attacks by loss, and fail if a worst-case loss is above this value.")
   var maxLoss: Double?
 
-  @Option(help: "The number of concurrent runs. Default: the number of processors.")
+  @Option(help: "The number of concurrent runs. Default: the number of CPUs.")
   var jobs: Int?
 
   @Option(help: "The directory for the runs and the report. Default: runs/NAME-attack.", completion: .directory)

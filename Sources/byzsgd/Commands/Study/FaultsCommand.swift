@@ -12,7 +12,7 @@ struct FaultsCommand: Command {
 
         --fault worker-3=reversed:scale=10,from=100
 
-      To give a node several faults, join them with ' + ', including the spaces. The fault none makes a node honest.
+      To give a node several faults, join them with ' + ', including the spaces. The fault 'none' makes a node honest.
       """)
 
   private static let width = 80

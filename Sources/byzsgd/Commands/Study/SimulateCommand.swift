@@ -14,9 +14,9 @@ struct SimulateCommand: Command {
 
         byzsgd simulate topologies/mnist.yaml --fault worker-5=sign-flip
 
-      The section simulation of the topology sets delays, lost messages and restarts.
+      The topology's 'simulation' section sets delays, message loss and restarts.
 
-      Exit status: 0 if all went well, 1 if not, 64 for wrong usage, 130 after an interrupt.
+      Exit status: 0 on success, 1 on failure, 64 for wrong usage, 130 after an interrupt.
       """)
 
   @Argument(

@@ -12,15 +12,16 @@ struct SweepCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "sweep", abstract: "Compare rules, attacks or settings in many runs.",
     discussion: """
-      Makes a run for each combination in a grid: a YAML file that names a topology, and lists the values to try for \
-      some of its fields, the axes. Combinations that the protocol or a rule does not permit are listed as refused.
+      Runs each combination in a grid. A grid is a YAML file that names a topology and lists values to try for some of \
+      its fields, called axes. Combinations that the protocol or an aggregation rule does not permit are listed as \
+      refused.
 
-      The results go to results.csv and table.md in the sweep's directory, and byzsgd report draws them. To continue \
+      The results go to results.csv and table.md in the sweep's directory, and byzsgd report plots them. To continue \
       after an interrupt, run the same command again. It skips finished runs, unless their topology or program has \
       changed.
 
-      Exit status: 0 if every run completed or its model diverged, which is a result; 1 if a run failed; 64 for wrong \
-      usage, or an invalid grid or topology; 130 after an interrupt.
+      Exit status: 0 if every run completed or diverged (divergence counts as a result); 1 if a run failed; 64 for \
+      wrong usage, or an invalid grid or topology; 130 after an interrupt.
       """)
 
   @Argument(help: "The grid, a YAML file.", completion: .file(extensions: ["yaml", "yml"]), transform: pathOrExample)
@@ -42,7 +43,7 @@ struct SweepCommand: Command {
   @Flag(help: "Start a process for each node, instead of simulating the runs.")
   var processes = false
 
-  @Option(help: "The number of concurrent runs. Default: the number of processors; 1 with --processes.")
+  @Option(help: "The number of concurrent runs. Default: the number of CPUs; 1 with --processes.")
   var jobs: Int?
 
   @Option(help: "The directory of the sweep. Default: runs/NAME-sweep.", completion: .directory)

@@ -30,8 +30,8 @@ struct FollowCommand: Command {
 
   @Flag(
     help: """
-      After the run, remove it from all hosts that it has used, unless only they have its newest model. It cannot be \
-      resumed then.
+      After the run, delete its files from all hosts that it used, unless its newest model exists only there. The run \
+      can then no longer be resumed.
       """)
   var remove = false
 

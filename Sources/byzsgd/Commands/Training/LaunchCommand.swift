@@ -9,22 +9,22 @@ struct LaunchCommand: Command {
     abstract: "Start a run, on this host or on others.",
     discussion: """
       Starts each node of the topology as a process, shows the progress, and prints a summary. Logs and checkpoints go \
-      to the run directory, which resume, report and export take:
+      to the run directory, which you later pass to resume, report and export:
 
         byzsgd launch topologies/mnist.yaml --run-directory runs/first
 
       With --over ssh, each node runs on the host that the topology names. ssh must work without a password. The hosts \
-      get byzsgd, your Python files, the modules that these import, and the topology's launch.files; other data must \
-      already be there. Each host keeps the run in ~/byzsgd-runs, with its nodes' secret keys until they have ended. \
-      The nodes continue if the connection is lost or this command is killed. To stop them, press Ctrl-C or use \
-      byzsgd follow --stop.
+      receive byzsgd, your Python files, the modules that these import, and the topology's launch.files; other data \
+      must already be there. Each host stores the run in ~/byzsgd-runs, and keeps its nodes' secret keys there until \
+      the nodes end. The nodes continue if the connection is lost or this command is killed. To stop them, press \
+      Ctrl-C or use byzsgd follow --stop.
 
       With --over slurm, the nodes are spread over a Slurm allocation, which is requested if you have none. A requeued \
       job resumes its run.
 
-      With --site, only your organisation's nodes run, on this host, and by default in runs/NAME. First exchange keys \
-      with the others (byzsgd keys --site). The summary and the exit status are then about your nodes, and a verdict \
-      says how good the model is on your validation data.
+      With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
+      exchange keys with the other sites (byzsgd keys --site). The summary and the exit status then cover only your \
+      nodes, and a verdict says how good the model is on your validation data.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
       model diverged; 64 for wrong usage or an invalid topology; 130 after an interrupt.
@@ -40,7 +40,7 @@ struct LaunchCommand: Command {
   }
 
   struct Selection: ParsableArguments {
-    @Option(help: "Run only the nodes with this site or host. The other sites launch theirs.")
+    @Option(help: "Run only the nodes at this site or host. The other sites launch theirs.")
     var site: String?
   }
 

@@ -16,18 +16,18 @@ struct ResumeCommand: Command {
 
         byzsgd resume runs/first --set training.steps=1000
 
-      If the learning rate has fallen over the second half of the run, it rises again, since that half moves with the \
-      new length.
+      If the learning rate decayed over the second half of the run, adding steps raises it again, because the schedule \
+      is stretched to the new length.
 
       To add, remove or move nodes, pass a new topology with --topology. The command then first prints what the run \
       tolerates with its new members.
 
-      After launch --site, only your site's nodes continue. To change what the sites have agreed on, each edits its \
-      topology, compares the new value of byzsgd keys --site with the others, and passes --topology.
+      After launch --site, only your site's nodes continue. To change what the sites have agreed on, each site edits \
+      its topology, compares the new hash from byzsgd keys --site with the others, and passes --topology.
 
-      A run directory may come from somebody else, so it never decides which code runs or which of your keys \
-      are used. Name your Python files with --code. Name your secret keys with --keys for a run over ssh, or if you \
-      have moved the run directory.
+      A run directory may come from an untrusted source, so it never decides which code runs or which of your keys are \
+      used. Pass your Python files with --code. Pass your secret keys with --keys for a run over ssh, or if you have \
+      moved the run directory.
 
       Exit status: as for launch.
       """)
