@@ -44,7 +44,7 @@ import Testing
       directory.record(StatusEvent(kind), of: .server(2))
     }
     let missed = [InputReport](repeating: .missedDeadline(.server(2)), count: 4)
-    let summary = try summarize(unequal: 3) { [.gaveUp] + ($0 == 2 ? [] : missed + lateVotes(isRecorded ? 5 : 1)) }
+    let summary = try summarize(unequal: 3) { [.gaveUp] + ($0 == 2 ? [] : missed + lateVotes(isRecorded ? 18 : 1)) }
     #expect(!summary.warnings.contains { $0.contains("delta_ms") })
   }
 

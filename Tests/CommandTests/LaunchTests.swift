@@ -106,8 +106,8 @@ import Testing
     let result = try run.wait()
     #expect(result.status == 1)
     let summary = try files.summary()
-    #expect(
-      summary.outcome == .failed && summary.reasons.first?.hasPrefix("lost server-1, server-3: more servers") == true)
+    #expect(summary.outcome == .failed)
+    #expect(summary.reasons.first == "lost server-1, server-3: a step needs 4 of 5 servers")
     // The run had made progress, and no other node was lost.
     #expect(summary.lost == ["server-1", "server-3"] && summary.steps > 0)
   }

@@ -127,7 +127,7 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     equalSteps = compared.dropLast(modelSpread ?? 0 > 0 ? 1 : 0).count { Set($0).count == 1 }
   }
 
-  /// How many failures or late votes of `server` its incidents can explain.
+  /// How many failures of `server` its incidents can explain.
   private static func effects(of incidents: [Period], on server: String) -> Int {
     minRecurrences * (NodeID(server).flatMap { incidents.absences[$0]?.count } ?? 0)
   }
@@ -184,10 +184,13 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     let hasFailed =
       Double(counts.failed) > Self.maxFailures * Double(steps)
       || Double(comparedSteps - equalSteps) > Self.maxFailures * Double(comparedSteps)
-    let oftenLate = counts.lateVotes.filter { server, votes in
-      let recurs = votes.arrived ?? 0 >= Self.minRecurrences + Self.effects(of: incidents, on: server)
-      return recurs && Double(votes.count) > Self.maxFailures * Double(steps)
-        && NodeID(server).flatMap { topology.faults[$0] } == nil
+    let minLateVotes = max(Double(Self.minRecurrences), Self.maxFailures * Double(steps))
+    let oftenLate = counts.lateVotes.filter { name, votes in
+      // If the server was away, its longest delay measures that absence, and not its link.
+      guard let server = NodeID(name), topology.faults[server] == nil, incidents.absences[server] == nil else {
+        return false
+      }
+      return Double(votes.arrived ?? 0) >= minLateVotes
     }
     guard hasFailed, let delay = oftenLate.values.compactMap(\.maxMilliseconds).max() else { return nil }
     let delta = topology.protocolConfiguration.agreementDeltaMilliseconds
