@@ -125,12 +125,12 @@ package struct NumberBounds: CustomStringConvertible, Sendable {
     -Double.greatestFiniteMagnitude...Double.greatestFiniteMagnitude, description: "a finite number")
 
   /// Exactly representable as a 32-bit float, and larger than any sensible value.
-  package static let largest = 1_000_000_000
+  package static let maxValue = 1_000_000_000
 
   package static let positive = NumberBounds(
-    0...Double(largest), isOpenBelow: true, description: "a number above 0 and at most \(largest)")
+    0...Double(maxValue), isOpenBelow: true, description: "a number above 0 and at most \(maxValue)")
 
-  package static let notNegative = NumberBounds(0...Double(largest), description: "a number from 0 to \(largest)")
+  package static let notNegative = NumberBounds(0...Double(maxValue), description: "a number from 0 to \(maxValue)")
 
   package static let belowOne = NumberBounds(0...1, isOpenAbove: true, description: "a number from 0 to below 1")
 }

@@ -19,7 +19,7 @@ public struct KeyDirectory: Sendable {
     return lstat(file(of: name), &status) == 0 || ![.noSuchFileOrDirectory, .notDirectory].contains(Errno.last)
   }
 
-  private static let largestSize = 4096
+  private static let maxFileBytes = 4096
 
   /// The second line in the file of a site's key. It stays with the key if that is copied to a service or a cluster.
   private static let siteMark = "only for the terms in terms.txt"
@@ -70,7 +70,7 @@ public struct KeyDirectory: Sendable {
       throw KeyFailure(
         description: "other users can read the secret key \(path): run chmod 600, or better, make a new key")
     }
-    let text = String(decoding: (try? descriptor.read(upTo: Self.largestSize)) ?? [], as: UTF8.self)
+    let text = String(decoding: (try? descriptor.read(upTo: Self.maxFileBytes)) ?? [], as: UTF8.self)
     return text.split(whereSeparator: \.isNewline).map(String.init)
   }
 

@@ -10,13 +10,13 @@ import Synchronization
 package final class RecordQueue: Sendable {
   private let queue: DispatchQueue?
   private let pendingCount = Atomic(0)
-  private let processorNanoseconds = Atomic(0)
+  private let cpuNanoseconds = Atomic(0)
 
   /// - Parameter usesThread: if false, all work is done at once, as a simulation needs it.
   package init(usesThread: Bool) { queue = usesThread ? DispatchQueue(label: "records") : nil }
 
-  /// The processor time of the work on the other thread, in seconds.
-  package var processorSeconds: Double { Double(processorNanoseconds.load(ordering: .relaxed)) * 1e-9 }
+  /// The CPU time of the work on the other thread, in seconds.
+  package var cpuSeconds: Double { Double(cpuNanoseconds.load(ordering: .relaxed)) * 1e-9 }
 
   /// Does `work` after all earlier work. Light work is done at once if nothing is pending, which is cheaper than to
   /// wake a thread.
@@ -28,7 +28,7 @@ package final class RecordQueue: Sendable {
     queue.async { [self] in
       let start = nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
       work()
-      processorNanoseconds.add(nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start, ordering: .relaxed)
+      cpuNanoseconds.add(nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start, ordering: .relaxed)
       pendingCount.subtract(1, ordering: .releasing)
     }
   }

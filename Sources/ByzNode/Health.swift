@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// The main thread is *blocked* while it neither turns its loop nor uses a processor, as in a write to a dead disk.
 /// Peers cannot cause that: the loop also turns while they are silent, and a flood of messages or a hard aggregation
-/// takes processor time.
+/// takes CPU time.
 final class Health: Sendable {
   /// The main loop turns at least this often, and is checked as often.
   static let turnMilliseconds = 1_000
@@ -26,8 +26,8 @@ final class Health: Sendable {
     var progress = Progress.starting
     /// The step that was last recorded.
     var step: Int?
-    /// The main thread's processor time at the last check; nil if its loop has turned since.
-    var processorSeconds: Double?
+    /// The main thread's CPU time at the last check; nil if its loop has turned since.
+    var cpuSeconds: Double?
     var blocked = Duration.zero
   }
 
@@ -47,7 +47,7 @@ final class Health: Sendable {
     state.withLock { state in
       if let previous = state.step, previous != step { state.progress = .running(step: step) }
       state.step = step
-      state.processorSeconds = nil
+      state.cpuSeconds = nil
     }
   }
 
@@ -57,18 +57,18 @@ final class Health: Sendable {
     guard pthread_getcpuclockid(pthread_self(), &clock) == 0 else { return }
     Thread.detachNewThread { [weak self, clock] in
       while self != nil {
-        self?.check(processorSeconds: ProcessorMeter.seconds(of: clock))
+        self?.check(cpuSeconds: CPUMeter.seconds(of: clock))
         usleep(UInt32(Self.turnMilliseconds) * 1_000)
       }
     }
   }
 
-  /// Records the main thread's processor time, `turnMilliseconds` after the last check.
-  func check(processorSeconds: Double) {
+  /// Records the main thread's CPU time, `turnMilliseconds` after the last check.
+  func check(cpuSeconds: Double) {
     state.withLock { state in
-      let isBlocked = state.processorSeconds == processorSeconds
+      let isBlocked = state.cpuSeconds == cpuSeconds
       state.blocked = isBlocked ? state.blocked + .milliseconds(Self.turnMilliseconds) : .zero
-      state.processorSeconds = processorSeconds
+      state.cpuSeconds = cpuSeconds
     }
   }
 

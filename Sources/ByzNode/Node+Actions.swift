@@ -176,16 +176,16 @@ extension Node {
     }
   }
 
-  var processorTime: ProcessorTime {
+  var cpuTime: CPUTime {
     meter.total(
       work: gradients?.thread.cpuSeconds ?? evaluations?.thread.cpuSeconds ?? 0, records: record.threadSeconds,
-      links: links.linkProcessorSeconds)
+      links: links.linkCPUSeconds)
   }
 
   func note(_ report: Report) {
     meter.charge(\.links)
     record.note(
-      report, processor: { [self] in processorTime }, traffic: { try? links.report(silentFor: .zero).counters })
+      report, cpu: { [self] in cpuTime }, traffic: { try? links.report(silentFor: .zero).counters })
     meter.charge(\.records)
     gradients?.note(report)
     log.note(report, at: record.step, lacksPeers: !watchdog.unconnectedPeers.isEmpty)

@@ -70,7 +70,7 @@ extension Node {
       if stat(directory, &status) != 0 {
         reason = "there is no directory \(directory) (`launch` removes its own when a run ends); create it first"
       } else if lstat(path, &status) == 0 && status.st_mode & S_IFMT != S_IFSOCK {
-        reason = "\(path) exists and is no socket"
+        reason = "\(path) exists and is not a socket"
       }
       guard let reason else { continue }
       throw RunDirectoryFailure(description: "\(node) cannot listen at \(address): \(reason)")

@@ -68,7 +68,7 @@ public final class Node {
   let log: NodeLog
   let watchdog: Watchdog
   var initialModels: InitialModelCheck
-  var meter = ProcessorMeter()
+  var meter = CPUMeter()
   private let metricsPage: WebServer?
 
   var logger: Logger { log.logger }

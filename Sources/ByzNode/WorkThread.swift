@@ -49,8 +49,8 @@ final class WorkThread<Tool>: Sendable {
     thread.start()
   }
 
-  /// Seconds of processor time that the thread has used. Valid before `end`.
-  var cpuSeconds: Double { clock.withLock { $0 }.map(ProcessorMeter.seconds) ?? 0 }
+  /// Seconds of CPU time that the thread has used. Valid before `end`.
+  var cpuSeconds: Double { clock.withLock { $0 }.map(CPUMeter.seconds) ?? 0 }
 
   /// When the thread began to prepare, or began its current closure; nil while it waits.
   var workingSince: MonotonicTime? { workStart.withLock { $0 } }
@@ -119,7 +119,7 @@ enum NodeEvent: Sendable {
   /// The process received a signal to stop.
   case interrupted
   /// A request for the node's current metrics.
-  case metricsRequested(@Sendable (NodeSummary, ProcessorTime) -> Void)
+  case metricsRequested(@Sendable (NodeSummary, CPUTime) -> Void)
 }
 
 /// Passes events to a node's main thread, and wakes it.

@@ -1,12 +1,12 @@
 import Glibc
 import Synchronization
 
-/// Processor time that threads use on behalf of others, whose clocks do not include it.
+/// CPU time that threads use on behalf of others, whose clocks do not include it.
 package enum HelperThreads {
   private static let totalNanoseconds = Atomic<Int>(0)
 
   /// The sum over all helping threads of this process, in seconds.
-  package static var processorSeconds: Double { Double(totalNanoseconds.load(ordering: .relaxed)) * 1e-9 }
+  package static var cpuSeconds: Double { Double(totalNanoseconds.load(ordering: .relaxed)) * 1e-9 }
 
   /// Runs `work` on behalf of the thread `caller`.
   package static func work(for caller: pthread_t, _ work: () -> Void) {

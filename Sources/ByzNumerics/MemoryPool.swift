@@ -3,7 +3,7 @@ import Synchronization
 
 /// Keeps the memory of released large vectors for new ones.
 ///
-/// The system would map and clear it again: half of the processor time of a step with vectors of 40 MB. All vectors of
+/// The system would map and clear it again: half of the CPU time of a step with vectors of 40 MB. All vectors of
 /// a process have the length of its model, so a few blocks are enough.
 package enum MemoryPool {
   private struct Block: @unchecked Sendable {  // Safe: no other code uses memory in the pool.

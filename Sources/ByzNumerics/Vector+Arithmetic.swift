@@ -86,7 +86,7 @@ extension Vector {
 extension Vector {
   /// The elements in `range`, without a copy.
   public func part(_ range: Range<Int>) -> Vector {
-    precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is no part of \(count) elements")
+    precondition(range.lowerBound >= 0 && range.upperBound <= count, "\(range) is not a part of \(count) elements")
     guard range.count < count else { return self }
     if halves == 0 { return Vector(borrowing: base + 4 * range.lowerBound, count: range.count, halves: 0, owner: self) }
     // Elements after those in half precision are few, and need not be aligned.

@@ -24,7 +24,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
   public var failure: (any Error)? { lock.withLock { firstFailure } }
 
   private struct Request: Encodable {
-    let place, name: String
+    let location, name: String
     let parameters: [String: Double]
     let facts: Facts
     /// The number of vectors in the first argument, and the number of elements of each.
@@ -37,7 +37,7 @@ public final class CustomFunctions: @unchecked Sendable {  // Safe: everything t
       throws
     {
       if function.isInFile { try PermittedCode.check(.file(function.location)) }
-      place = Confinement.location(of: function.location)
+      location = Confinement.location(of: function.location)
       name = function.name
       parameters = function.parameters
       self.facts = Facts(facts)

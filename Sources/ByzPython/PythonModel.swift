@@ -104,7 +104,7 @@ public struct PythonModel: Hashable, Sendable {
     let model = isFlowerApp ? self : withNewProcess()
     defer { if !isFlowerApp { model.release() } }
     let answer = try PythonWorker(worker, of: model, in: probe).firstAnswer(at: model.initialParameters(seed: run.seed))
-    return (answer.stepsAlone.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }, answer.warnings ?? [])
+    return (answer.stepsAlone.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }, answer.warnings ?? [])
   }
 
   /// The fields of the section `model` that describe what the program trains. Empty if that is unknown.

@@ -119,7 +119,7 @@ final class PythonWorker {
       gradient: gradient, loss: answer.loss ?? .nan, skippedExamples: max(0, answer.skippedExamples ?? 0),
       validation: try answer.validation?.evaluation(by: model.program.path),
       ignoresWork: answer.unread?.isEmpty == false)
-    sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.largest ~= $0 ? $0 : nil }
+    sample.trainingExamples = answer.trainingExamples.flatMap { 1...NumberBounds.maxValue ~= $0 ? $0 : nil }
     sample.warnings = answer.warnings ?? []
     sample.epsilon = answer.isEpsilonUnknown == true ? Double.nan : answer.epsilon
     // The program may be restarted while its node runs on.
@@ -136,7 +136,7 @@ final class PythonWorker {
 
   /// The resets since the previous answer. A restarted program counts from 0.
   private func newResets(in answer: Answer) -> Int {
-    guard let resets = answer.resets, 0...NumberBounds.largest ~= resets else { return 0 }
+    guard let resets = answer.resets, 0...NumberBounds.maxValue ~= resets else { return 0 }
     let start = model.program.starts
     defer { reported = (resets, start) }
     return max(0, resets - (start == reported.start ? reported.resets : 0))

@@ -69,7 +69,7 @@ final class ScriptGradients: GradientSource {
   }
 
   func awaitEnd(unless isCancelled: () -> Bool) throws {
-    // The run has stopped early. The script's loop ends with the last common model, so that it can still save that.
+    // The run has stopped early. The script's loop ends with the last global model, so that it can still save that.
     if !own.hasEnded, model.program.isRunning, let lastModel, let step = own.step {
       _ = try endLoop(with: lastModel, of: step)
     }

@@ -10,29 +10,29 @@ import ByzWorkload
 ///
 /// It is simulated in this process and sends nothing. So it needs no noise, and spends no privacy budget.
 package struct TrainingAlone {
-  private let joint: Topology
+  private let federated: Topology
   private let workers: [NodeID]
 
   /// - Parameter workers: at least one worker of `topology`.
   package init(_ topology: Topology, workers: [NodeID]) {
-    joint = topology.with {
+    federated = topology.with {
       // Only the final model is of interest.
       $0.training.evaluateEvery = topology.training.steps
-      // Their proposer could otherwise spoil the model with which the joint one is compared.
+      // Their proposer could otherwise spoil the model with which the global one is compared.
       $0.training.publicExamples = nil
     }
     self.workers = workers
   }
 
-  /// The run of the machines. Gradients come from the workers of `joint`, which so keep their shares of the data.
+  /// The run of the machines. Gradients come from the workers of `federated`, which so keep their shares of the data.
   private var alone: Topology {
-    var training = joint.training
+    var training = federated.training
     training.mode = .asynchronous
     training.privacy = nil
     var topology = Topology(
-      name: joint.name, seed: joint.seed, model: joint.model, training: training,
+      name: federated.name, seed: federated.seed, model: federated.model, training: training,
       quorums: Quorums(servers: (1, 0), workers: (workers.count, 0)), rule: Average())
-    topology.initialModel = joint.initialModel
+    topology.initialModel = federated.initialModel
     return topology
   }
 
@@ -41,7 +41,7 @@ package struct TrainingAlone {
   /// - Parameter progress: gets the number of completed steps. If it throws an error, the training ends.
   package func run(progress: @escaping (Int) throws -> Void = { _ in }) throws -> [NodeID: Evaluation] {
     let common = CommonExamples()
-    let sources = try workers.map { try GradientPlan.source(of: $0, in: joint, sharing: common, staysAtSite: true) }
+    let sources = try workers.map { try GradientPlan.source(of: $0, in: federated, sharing: common, staysAtSite: true) }
     let simulation = try Simulation(
       of: alone,
       observer: { event in
@@ -53,7 +53,8 @@ package struct TrainingAlone {
         }
       }, gradients: { sources[$0.index] })
     _ = try simulation.run()
-    guard let last = simulation.checkpoint(of: .server(0)), last.step == joint.training.steps, let model = last.model
+    guard let last = simulation.checkpoint(of: .server(0)), last.step == federated.training.steps,
+      let model = last.model
     else { throw Failure(description: "the training ended before its last step") }
     var results: [NodeID: Evaluation] = [:]
     for (worker, source) in zip(workers, sources) { results[worker] = try source.finish(with: model) }

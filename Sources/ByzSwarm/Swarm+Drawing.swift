@@ -170,7 +170,7 @@ extension Draw {
     var draw = stream(.leaves)
     guard draw.happens(0.2), quorums.workers.quorum > 2 * quorums.workers.byzantine else { return }
     var spare = draw.happens(0.3) ? .max : quorums.spareWorkers - faults.keys.count { $0.role == .worker }
-    // Scripts that stop early by the common model leave together.
+    // Scripts that stop early by the global model leave together.
     let common = draw.happens(0.5) ? draw.integer(0...steps - 1) : nil
     for worker in quorums.workerIDs {
       let leaves = (faults[worker] != nil || spare > 0) && draw.happens(0.6)
@@ -197,7 +197,7 @@ extension Draw {
   /// Half of the runs that stop continue with new workers and servers. At least 3 f_ps + 1 servers remain.
   fileprivate mutating func addMembers(to schedule: inout Schedule, _ quorums: Quorums) {
     guard let first = schedule.outages.first, happens(0.5) else { return }
-    let spare = quorums.servers.count - quorums.fewestRemainingServers
+    let spare = quorums.servers.count - quorums.minRemainingServers
     let joining = Set(some(of: quorums.serverIDs).prefix(spare) + some(of: quorums.workerIDs))
     schedule.outages = [Schedule.Outage(at: first.at, after: first.after, isOrderly: true, joining: joining)]
   }

@@ -64,7 +64,7 @@ package struct MemberChange {
   /// Why the new servers may be unable to get the model; nil if they can.
   package var problem: String? {
     let servers = next.quorums.servers
-    let needed = next.quorums.fewestRemainingServers
+    let needed = next.quorums.minRemainingServers
     let remaining = servers.count - Set(newcomers + moving).count { $0.role == .server }
     if remaining >= min(needed, servers.count) { return nil }
     return

@@ -58,7 +58,7 @@ package struct SealedProgram {
     let examples = topology.training.publicExamples?.path.map { [(field: "training.public_examples", name: $0)] } ?? []
     let mainFiles = code.flatMap { file in file.source.mainNames.map { (field: file.field, name: $0) } }
     for (field, name) in mainFiles + examples where access("\(copy)/\(name)", F_OK) != 0 {
-      throw Failure(description: "\(path): \(field): '\(name.shown())' is no file in \(directory.sanitized)")
+      throw Failure(description: "\(path): \(field): '\(name.shown())' is not a file in \(directory.sanitized)")
     }
   }
 
@@ -111,7 +111,7 @@ package struct SealedProgram {
 
   /// What a file or directory of this name is, if it must not be part of a program.
   private static func foreignKind(of name: String) -> String? {
-    if name.contains(/\.(pyc|so(\.\d+)*)$/) { return "compiled code, which nobody can read" }
+    if name.contains(/\.(pyc|so(\.\d+)*)$/) { return "compiled code, which cannot be reviewed" }
     if name.hasSuffix(".secret") { return "a secret key" }
     if name.wholeMatch(of: /topology\.yaml|(server|worker)-\d+/) != nil { return "a topology, or part of a run" }
     return ["pyvenv.cfg", "conda-meta"].contains(name) ? "part of a Python environment" : nil

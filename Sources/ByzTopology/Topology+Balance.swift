@@ -4,7 +4,7 @@ import ByzWorkload
 
 /// The settings that make the updates of different sites alike.
 extension Topology {
-  package static let unequalDataGuide = "Documentation/guides/unequal-data.md"
+  package static let nonIIDDataGuide = "Documentation/guides/non-iid-data.md"
 
   /// The field of `training` that makes workers draw their examples by class.
   var balanceKey: String { training.publicExamples == nil ? "balance" : "public_examples" }
@@ -17,11 +17,11 @@ extension Topology {
     guard training.publicExamples == nil, training.privacy == nil, !(model is AnalyticProblem) else { return nil }
     let condition = model.python == nil ? "" : " with byzsgd.train"
     if training.balance == .classes {
-      return "training.public_examples gives every site a few examples of each class; see \(Self.unequalDataGuide)"
+      return "training.public_examples gives every site a few examples of each class; see \(Self.nonIIDDataGuide)"
     }
     let remedy = drawsOwnBatches ? "a WeightedRandomSampler in the program" : "'training.balance: classes'\(condition)"
     return "\(remedy) makes their momentums more alike, but changes what the model's probabilities mean; see "
-      + Self.unequalDataGuide
+      + Self.nonIIDDataGuide
   }
 
   /// What `training.examples_per_round` costs a site, as a sentence; nil without that field.
@@ -56,7 +56,7 @@ extension Topology {
     guard drawsOwnBatches else { return nil }
     return "\(isFlowerApp ? "a Flower app" : "a script with byzsgd.join") draws its own batches; leave it out, and "
       + (training.publicExamples == nil ? "" : "let it add them to its data, and ")
-      + "give its DataLoader a WeightedRandomSampler, as \(Self.unequalDataGuide) shows"
+      + "give its DataLoader a WeightedRandomSampler, as \(Self.nonIIDDataGuide) shows"
   }
 
   private var publicExamplesObstacle: String? {
@@ -68,7 +68,7 @@ extension Topology {
       return classes == nil ? nil : "a built-in network draws them from its training set; give a number, such as 100"
     case .drawn where partition.kind == .own:
       return "a number needs one training set for all workers, and with data.partition: own each has another; name a "
-        + "file that public= of byzsgd.train reads, as \(Self.unequalDataGuide) shows"
+        + "file that public= of byzsgd.train reads, as \(Self.nonIIDDataGuide) shows"
     case .drawn(let count):
       guard let classes, count < classes else { return nil }
       return "must be at least \(classes), one for each class, not \(count)"

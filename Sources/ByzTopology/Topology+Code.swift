@@ -154,7 +154,7 @@ public struct CodeConsent: Sendable {
     return files.first { !running.contains($0) }
   }
 
-  /// Whether each main file is in the topology's directory, or in a subdirectory of it that is no run directory.
+  /// Whether each main file is in the topology's directory, or in a subdirectory of it that is not a run directory.
   package func isBeside(_ file: CodeFile) -> Bool {
     file.source.mainFiles.allSatisfy { isBeside($0, importingFrom: file.source.directory) }
   }

@@ -30,8 +30,8 @@ public protocol Links: AnyObject {
   /// The traffic so far, and the peers that sent no valid message for `time`.
   func report(silentFor time: Duration) throws -> LinkReport
 
-  /// Processor seconds of the separate process with the sockets, as last reported.
-  var linkProcessorSeconds: Double { get }
+  /// CPU seconds of the separate process with the sockets, as last reported.
+  var linkCPUSeconds: Double { get }
 }
 
 /// Called for each event of the links.
@@ -75,6 +75,6 @@ public struct LinkReport: Codable, Sendable {
   public var silentPeers: [SilentPeer] = []
   /// The peers that should connect to this server, and never have.
   public var unconnectedPeers: [NodeID] = []
-  /// The processor time of the separate process with the sockets, if there is one.
-  public var processorSeconds = 0.0
+  /// The CPU time of the separate process with the sockets, if there is one.
+  public var cpuSeconds = 0.0
 }

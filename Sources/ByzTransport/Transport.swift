@@ -63,7 +63,7 @@ public final class Transport: Links {
     let context = try ZeroMQContext(linkCount: 2 * endpoints.count)
     let window = codec.usesPieces ? Pieces.window : 0
     let limits = SocketLimits(
-      largestFrame: codec.largestFrame, queuedMessages: codec.maxBurst + window, isProtected: keys != nil,
+      maxFrameBytes: codec.maxFrameBytes, queuedMessages: codec.maxBurst + window, isProtected: keys != nil,
       hasUnboundedReceiveQueue: host != nil, firstVectors: max(2, window))
     let shared = SharedDirectory(besideSocketsAt: endpoints.values, dimension: codec.dimension)
     hostVectors = HostVectors(in: shared, codec)
@@ -93,7 +93,7 @@ public final class Transport: Links {
     // The queues have room for the momentums of two steps.
     let pieces = codec.usesPieces ? 4 * codec.dimension / Pieces.length + 1 : 1
     let busLimits = SocketLimits(
-      largestFrame: codec.largestFrame, queuedMessages: 2 * codec.configuration.quorums.workers.count * pieces,
+      maxFrameBytes: codec.maxFrameBytes, queuedMessages: 2 * codec.configuration.quorums.workers.count * pieces,
       isProtected: keys != nil)
     bus = try BusSockets(adversaryBus, in: context, keys: keys, limits: busLimits, usesPieces: codec.usesPieces)
     sockets =
@@ -113,7 +113,7 @@ public final class Transport: Links {
 // MARK: - Status
 
 extension Transport {
-  public var linkProcessorSeconds: Double { 0 }
+  public var linkCPUSeconds: Double { 0 }
 
   public func report(silentFor time: Duration) -> LinkReport {
     let start = ContinuousClock.now - time

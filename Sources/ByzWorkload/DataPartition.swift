@@ -31,7 +31,7 @@ public struct DataPartition: Hashable, Sendable {
       case .equal, .own: nil
       case .dirichlet:
         requiredParameter(
-          "alpha", "the distribution's parameter (a smaller one makes shares more unequal)", in: 0.01...1e6)
+          "alpha", "the distribution's parameter (a smaller one gives more label skew)", in: 0.01...1e6)
       case .classes:
         requiredParameter("count", "how many parts of the sorted examples a worker gets", in: 1...256, isInteger: true)
       case .sizes: requiredParameter("exponent", "how fast the sizes decrease", in: 0...10)
@@ -188,9 +188,9 @@ extension DataPartition {
   package static var schema: JSONValue {
     JSONValue.either(.anyText, .mapping(from: ".*", to: .number(in: .finite))).described(
       "How training examples are divided among workers: `equal` (random shares of equal size), `dirichlet:alpha=0.1` "
-        + "(shares of each class from a Dirichlet distribution; a smaller alpha makes them more unequal), "
+        + "(shares of each class from a Dirichlet distribution; a smaller alpha gives more label skew), "
         + "`classes:count=1` (mostly one class for each worker), `sizes:exponent=1` (random shares of decreasing "
-        + "size), or `own` (all examples in the node's own directory). [unequal-data.md](../guides/unequal-data.md) "
+        + "size), or `own` (all examples in the node's own directory). [non-iid-data.md](../guides/non-iid-data.md) "
         + "explains them, and how to list the shares. "
         + "All nodes must agree on it.", defaultValue: "equal")
   }

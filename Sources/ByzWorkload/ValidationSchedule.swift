@@ -1,4 +1,4 @@
-/// Decides with which gradients a worker measures the common model on its own data: at intervals, and at the end.
+/// Decides with which gradients a worker measures the global model on its own data: at intervals, and at the end.
 public struct ValidationSchedule: Sendable {
   private let every: Int
   private let steps: Int
@@ -17,7 +17,7 @@ public struct ValidationSchedule: Sendable {
     self.gradientsPerStep = gradientsPerStep
   }
 
-  /// Whether to measure before the gradient with this number. Only a step's first gradient is at the common model. A
+  /// Whether to measure before the gradient with this number. Only a step's first gradient is at the global model. A
   /// worker that skips a step measures in its next one.
   package mutating func isDue(before gradient: Int) -> Bool {
     let step = gradient / gradientsPerStep

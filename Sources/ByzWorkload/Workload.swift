@@ -149,7 +149,7 @@ public struct WorkloadRun: Sendable {
   public let state: StateDirectory?
   /// Examples that the workers of this process share. Nil for a single worker, which loads only its own share.
   public let common: CommonExamples?
-  /// When a worker evaluates the common model on its own data; nil for never.
+  /// When a worker evaluates the global model on its own data; nil for never.
   public var validation: ValidationSchedule?
   /// How a worker balances classes when it samples examples.
   public var balance = Balance.none
@@ -251,7 +251,7 @@ public struct GradientSample: Sendable {
   public let skippedExamples: Int
   /// Whether the worker's own training loop has ended early (`TrainingLoop.mayEndEarly`). The gradient is then NaN.
   public let hasLeft: Bool
-  /// The quality of the common model on the worker's own validation data, if it was measured.
+  /// The quality of the global model on the worker's own validation data, if it was measured.
   public var validation: Evaluation?
   /// Whether the user's program was asked to reduce its work, but never read the requested amount.
   public var ignoresWork = false

@@ -27,7 +27,7 @@ struct BenchStep: Benchmark {
     commandName: "step", abstract: "Time whole steps in real processes, with and without the defence.",
     discussion: """
       The topology runs without its faults, in turn with the same workers and one trusted server that averages. Both \
-      also run over TCP. If each node has its own host, the defence costs the processor time of the busiest node. Then \
+      also run over TCP. If each node has its own host, the defence costs the CPU time of the busiest node. Then \
       the topology runs in each mode that its bounds permit, over the links of `launch`, over TCP, and over TCP with \
       encryption.
       """)
@@ -78,7 +78,7 @@ struct BenchLinks: Benchmark {
 
       The attackers have no valid key, and connect to every server again and again. Some stay connected and send \
       nothing, random bytes, or a byte now and then. Some announce a frame of 2 GB, and some speak ZeroMQ without a \
-      key or with an unknown one. They use processor time of the same host.
+      key or with an unknown one. They use CPU time of the same host.
       """)
 
   @OptionGroup var options: BenchTopology
@@ -102,7 +102,7 @@ struct BenchScaling: Benchmark {
   static let configuration = CommandConfiguration(
     commandName: "scaling", abstract: "Measure how the cost of a step grows with workers, servers and parameters.",
     discussion: """
-      Runs real processes with a trivial gradient, and up to 40 workers and 10 million parameters. Needs about 12 GB \
+      Runs real processes with a trivial gradient, and up to 200 workers and 10 million parameters. Needs about 12 GB \
       of memory.
       """)
 

@@ -17,7 +17,7 @@ enum LinksBenchmark {
       let way: Way
       let stepsPerSecond: Timing
       /// Per step, of all nodes together.
-      let processorSeconds: Timing
+      let cpuSeconds: Timing
       let accuracy: Double?
       /// The highest proportional memory of a server.
       let serverBytes: Int?
@@ -27,7 +27,7 @@ enum LinksBenchmark {
       init(_ way: Way, _ summaries: [RunSummary]) {
         self.way = way
         stepsPerSecond = Timing(summaries.map { $0.stepsPerSecond ?? 0 })
-        processorSeconds = Timing(summaries.map { $0.processorSecondsPerStep["all"]?.total ?? 0 })
+        cpuSeconds = Timing(summaries.map { $0.cpuSecondsPerStep["all"]?.total ?? 0 })
         accuracy = median(of: summaries.compactMap(\.accuracy))
         serverBytes = summaries.compactMap { $0.memory["server"]?.proportionalBytes }.max()
         refused = summaries.reduce(0) { $0 + $1.messagesDropped.values.reduce(0) { $0 + $1.values.reduce(0, +) } }
@@ -50,7 +50,7 @@ enum LinksBenchmark {
         + "at every server clients without a key\nopen \(hostileConnectionsPerSecond) connections a second\n"
       let lines = rows.map { row in
         [
-          row.way.rawValue, fixed(row.stepsPerSecond.median, digits: 1), milliseconds(row.processorSeconds.median),
+          row.way.rawValue, fixed(row.stepsPerSecond.median, digits: 1), milliseconds(row.cpuSeconds.median),
           row.accuracy.map { fixed($0, digits: 4) } ?? "",
           row.serverBytes.map { fixed(Double($0) / 1e6, digits: 0) } ?? "", "\(row.refused)",
         ]

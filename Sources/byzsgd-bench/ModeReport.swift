@@ -37,7 +37,7 @@ struct ModeReport: Codable, Sendable {
     let modelsPerStep: Double
     let bytesPerStep: Int
     /// Per step, of all nodes together.
-    let processorSeconds: Double
+    let cpuSeconds: Double
 
     init(links: Links, mode: Mode, _ runs: [RunSummary], beside asynchronous: [RunSummary]) {
       self.links = links
@@ -46,7 +46,7 @@ struct ModeReport: Codable, Sendable {
       ratio = median(of: zip(runs, asynchronous).map { ($0.stepsPerSecond ?? 0) / ($1.stepsPerSecond ?? 0) })
       modelsPerStep = median(of: runs.compactMap(\.modelsPerStep)) ?? 0
       bytesPerStep = Int(Timing(runs.map(\.bytesPerStep)).median)
-      processorSeconds = Timing(runs.map { $0.processorSecondsPerStep["all"]?.total ?? 0 }).median
+      cpuSeconds = Timing(runs.map { $0.cpuSecondsPerStep["all"]?.total ?? 0 }).median
     }
   }
 
@@ -57,7 +57,7 @@ struct ModeReport: Codable, Sendable {
       [
         "\(row.mode.rawValue), \(row.links.rawValue)", fixed(row.stepsPerSecond.median, digits: 1),
         row.ratio.map { fixed($0) } ?? "", fixed(row.modelsPerStep), fixed(Double(row.bytesPerStep) / 1e6),
-        milliseconds(row.processorSeconds),
+        milliseconds(row.cpuSeconds),
       ]
     }
     return table([["", "steps/s", "x asynchronous", "models/step", "MB/step", "CPU ms/step"]] + rows)

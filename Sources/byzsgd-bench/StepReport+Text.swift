@@ -4,7 +4,7 @@ import Foundation
 extension StepReport {
   /// Tables.
   var text: String {
-    [stepText, processorText, undefendedText, modes.text, memoryText].joined(separator: "\n\n")
+    [stepText, cpuText, undefendedText, modes.text, memoryText].joined(separator: "\n\n")
   }
 
   private var stepText: String {
@@ -22,16 +22,16 @@ extension StepReport {
       ])
   }
 
-  private var processorText: String {
-    let all = processor["all"] ?? ProcessorTime()
+  private var cpuText: String {
+    let all = cpu["all"] ?? CPUTime()
     let idle = max(0, Double(cores) * step.median - all.total)
-    let rows = ProcessorTime.parts.map { part, name in
+    let rows = CPUTime.parts.map { part, name in
       [explanations[name] ?? name]
-        + ["all", "server", "worker"].map { milliseconds(processor[$0]?[keyPath: part] ?? 0) }
+        + ["all", "server", "worker"].map { milliseconds(cpu[$0]?[keyPath: part] ?? 0) }
     }
-    let totals = ["all", "server", "worker"].map { milliseconds(processor[$0]?.total ?? 0) }
+    let totals = ["all", "server", "worker"].map { milliseconds(cpu[$0]?.total ?? 0) }
     return table(
-      [["processor time of a step, ms", "all nodes", "a server", "a worker"]] + rows + [["together"] + totals]
+      [["CPU time of a step, ms", "all nodes", "a server", "a worker"]] + rows + [["together"] + totals]
         + [["\(cores) cores idle", milliseconds(idle), "", ""]])
   }
 
@@ -49,7 +49,7 @@ extension StepReport {
     func rows(_ defence: Defence, _ way: String) -> [[String]] {
       [
         row("a step \(way), ms", defence.step.median, defence.undefendedStep.median),
-        row("processor time of the costliest node, ms", defence.largest, defence.undefendedLargest),
+        row("CPU time of the costliest node, ms", defence.largest, defence.undefendedLargest),
       ]
     }
     return table(

@@ -28,8 +28,8 @@ struct StepReport: BenchmarkReport {
   let gradientsSeconds: Double
   /// `step` divided by the sum of `bytesSeconds` and `gradientsSeconds`.
   let ratio: Double
-  /// Processor time per step: all nodes together, and the costliest server and worker.
-  let processor: [String: ProcessorTime]
+  /// CPU time per step: all nodes together, and the costliest server and worker.
+  let cpu: [String: CPUTime]
   /// The cost of the defence on one host.
   let onOneMachine: Defence
   /// The cost of the defence over TCP, as between hosts.
@@ -44,7 +44,7 @@ struct StepReport: BenchmarkReport {
   struct Defence: Codable, Sendable {
     let step: Timing
     let undefendedStep: Timing
-    /// The highest processor time per step of any node.
+    /// The highest CPU time per step of any node.
     let largest: Double
     let undefendedLargest: Double
     /// `largest` divided by `undefendedLargest`.
@@ -53,8 +53,8 @@ struct StepReport: BenchmarkReport {
     init(_ runs: Runs) {
       step = stepTiming(runs.defended)
       undefendedStep = stepTiming(runs.undefended)
-      largest = largestTime(runs.defended)
-      undefendedLargest = largestTime(runs.undefended)
+      largest = maxTime(runs.defended)
+      undefendedLargest = maxTime(runs.undefended)
       ratio = largest / undefendedLargest
     }
   }
@@ -84,7 +84,7 @@ struct StepReport: BenchmarkReport {
     bytesSeconds = Double(bytes) * secondsPerByte.median
     gradientsSeconds = gradient.median * Double(workers) / Double(min(cores, workers))
     ratio = step.median / (bytesSeconds + gradientsSeconds)
-    processor = Dictionary(uniqueKeysWithValues: ["all", "server", "worker"].map { ($0, Self.time($0, in: runs)) })
+    cpu = Dictionary(uniqueKeysWithValues: ["all", "server", "worker"].map { ($0, Self.time($0, in: runs)) })
     onOneMachine = Defence(local)
     acrossMachines = Defence(tcp)
     secondsToFirstStep = Timing(runs.compactMap(\.secondsToFirstStep))
@@ -95,16 +95,16 @@ struct StepReport: BenchmarkReport {
     }
   }
 
-  private static func time(_ key: String, in runs: [RunSummary]) -> ProcessorTime {
-    let times = runs.compactMap { $0.processorSecondsPerStep[key] }
-    return ProcessorTime.parts.reduce(into: ProcessorTime()) { time, part in
+  private static func time(_ key: String, in runs: [RunSummary]) -> CPUTime {
+    let times = runs.compactMap { $0.cpuSecondsPerStep[key] }
+    return CPUTime.parts.reduce(into: CPUTime()) { time, part in
       time[keyPath: part.0] = median(of: times.map { $0[keyPath: part.0] }) ?? 0
     }
   }
 }
 
-private func largestTime(_ runs: [RunSummary]) -> Double {
-  let times = runs.map { run in ["server", "worker"].compactMap { run.processorSecondsPerStep[$0]?.total }.max() }
+private func maxTime(_ runs: [RunSummary]) -> Double {
+  let times = runs.map { run in ["server", "worker"].compactMap { run.cpuSecondsPerStep[$0]?.total }.max() }
   return median(of: times.compactMap(\.self)) ?? 0
 }
 

@@ -127,8 +127,8 @@ import Testing
 
   /// The paper's formula, and the quantile from the C library's error function.
   @Test(arguments: [(50, 24), (7, 2), (10, 3), (51, 24), (25, 5), (100, 33), (13, 4), (5, 1), (4, 1), (3, 1), (2, 0)])
-  func largestHiddenShift(count: Int, byzantine: Int) {
-    let shift = LittleIsEnough.largestHiddenShift(among: Group(count: count, byzantine: byzantine))
+  func maxHiddenShift(count: Int, byzantine: Int) {
+    let shift = LittleIsEnough.maxHiddenShift(among: Group(count: count, byzantine: byzantine))
     let needed = Double(count / 2 + 1 - byzantine)
     let honest = Double(count - byzantine)
     let probability = (honest - needed) / honest
@@ -139,9 +139,9 @@ import Testing
     }
   }
 
-  @Test func largestHiddenShiftOfKnownRuns() {
+  @Test func maxHiddenShiftOfKnownRuns() {
     func shift(_ count: Int, _ byzantine: Int) -> Double {
-      LittleIsEnough.largestHiddenShift(among: Group(count: count, byzantine: byzantine))
+      LittleIsEnough.maxHiddenShift(among: Group(count: count, byzantine: byzantine))
     }
     // (26 - 2) / 26 = 0.923 and (5 - 2) / 5 = 0.6, from tables of the normal distribution.
     #expect(abs(shift(50, 24) - 1.426_077) < 1e-5)

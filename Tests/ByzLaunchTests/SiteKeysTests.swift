@@ -129,7 +129,7 @@ import Testing
   @Test func thePublicExamplesArePartOfTheProgram() throws {
     try proposeProgram()
     try edit("beta", "steps: 5", "steps: 5, public_examples: public.csv")
-    #expect(refusal { try value("beta") }.contains("training.public_examples: 'public.csv' is no file"))
+    #expect(refusal { try value("beta") }.contains("training.public_examples: 'public.csv' is not a file"))
     try root.write("39.5,ill", to: "beta/program/public.csv")
     #expect(refusal { try value("beta") }.hasPrefix("accepted"))
   }

@@ -13,12 +13,12 @@ import Testing
   @Test func aBlockedNodeHangsUntilItRunsAgain() {
     health.note(step: 3)
     health.note(step: 4)
-    for _ in 0...10 { health.check(processorSeconds: 1) }
+    for _ in 0...10 { health.check(cpuSeconds: 1) }
     #expect(text(health.readiness) == "503 blocked for 10 s\n")
     #expect(text(health.liveness) == "200 alive\n")
-    for _ in 11...60 { health.check(processorSeconds: 1) }
+    for _ in 11...60 { health.check(cpuSeconds: 1) }
     #expect(text(health.liveness) == "503 blocked for 60 s\n")
-    health.check(processorSeconds: 2)
+    health.check(cpuSeconds: 2)
     #expect(text(health.liveness) == "200 alive\n")
   }
 
@@ -26,19 +26,19 @@ import Testing
     health.noteStall(at: 4)
     for _ in 0...3_600 {
       health.note(step: 4)
-      health.check(processorSeconds: 1)
+      health.check(cpuSeconds: 1)
     }
     #expect(text(health.liveness) == "200 alive\n")
   }
 
   @Test func aLongAggregationIsNoHang() {
-    for second in 0...3_600 { health.check(processorSeconds: Double(second)) }
+    for second in 0...3_600 { health.check(cpuSeconds: Double(second)) }
     #expect(text(health.liveness) == "200 alive\n")
   }
 
   @Test func largeCheckpointsMayTakeLong() {
     let large = Health(checkpointBytes: 1e9)
-    for _ in 0...600 { large.check(processorSeconds: 1) }
+    for _ in 0...600 { large.check(cpuSeconds: 1) }
     #expect(text(large.liveness) == "200 alive\n")
   }
 

@@ -79,7 +79,7 @@ import Testing
   @Test func noFileMakesRoomForASocket() throws {
     let path = temporary["socket"]
     try Data([1]).write(to: URL(filePath: path))
-    #expect(refusal() == "server-0 cannot listen at ipc://\(path): \(path) exists and is no socket")
+    #expect(refusal() == "server-0 cannot listen at ipc://\(path): \(path) exists and is not a socket")
     #expect(FileManager.default.contents(atPath: path) == Data([1]))
   }
 

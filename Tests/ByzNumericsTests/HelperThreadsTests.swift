@@ -8,7 +8,7 @@ import Testing
       let start = clock()
       while clock() - start < CLOCKS_PER_SEC / 1000 {}
     }
-    let before = HelperThreads.processorSeconds
+    let before = HelperThreads.cpuSeconds
     let isOver = DispatchSemaphore(value: 0)
     let caller = pthread_self()
     Thread {
@@ -16,6 +16,6 @@ import Testing
       isOver.signal()
     }.start()
     isOver.wait()
-    #expect(HelperThreads.processorSeconds > before)
+    #expect(HelperThreads.cpuSeconds > before)
   }
 }

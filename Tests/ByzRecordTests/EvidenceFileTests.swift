@@ -110,7 +110,7 @@ import Testing
     }
     #expect(try change("worker-3", "worker-9") == "there is no node 'worker-9' in the topology")
     #expect(try change("\"momentum\"", "\"beginning\"") == "it does not name two vectors of one kind")
-    #expect(try change("\"step\"", "\"steps\"")?.contains("is no proof") == true)
+    #expect(try change("\"step\"", "\"steps\"")?.contains("is not a proof") == true)
     #expect(
       objection("/nowhere/evidence.json", in: topology)
         == "cannot read /nowhere/evidence.json: No such file or directory")

@@ -89,6 +89,6 @@ import Testing
     let signature = Data(run.key(of: server).sign(text)).base64EncodedData()
     let file = Data(text) + signature + Data("\n".utf8)
     let failure = #expect(throws: Failure.self) { try FileList(file, of: server, in: topology) }
-    #expect(failure?.description == "it is no list of files of version 1")
+    #expect(failure?.description == "it is not a list of files of version 1")
   }
 }

@@ -64,7 +64,7 @@ import Testing
     let node = directory.nodeDirectory(of: .worker(1))
     let elsewhere = temporary["elsewhere"]
     try FileManager.default.moveItem(atPath: node, toPath: elsewhere)
-    for name in ["summary.json", "ending", "checkpoint-3.safetensors"] {
+    for name in ["summary.json", "exit-status", "checkpoint-3.safetensors"] {
       try temporary.write("precious", to: "elsewhere/\(name)")
     }
     try #require(symlink(elsewhere, node) == 0)

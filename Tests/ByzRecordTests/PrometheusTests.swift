@@ -50,7 +50,7 @@ import Testing
     let record = try NodeRecord(of: node, in: topology, directory: directory)
     var traffic = TrafficCounters()
     work(record, &traffic)
-    let usage = ResourceUsage(step: 1, residentBytes: 1, proportionalBytes: 1, processor: ProcessorTime())
+    let usage = ResourceUsage(step: 1, residentBytes: 1, proportionalBytes: 1, cpu: CPUTime())
     return PrometheusText(of: record.summary(.interrupted, reason: nil, traffic), using: usage, steps: 10).text
   }
 }

@@ -106,7 +106,7 @@ import Testing
     try leaveAll()
     for name in ["nowhere", "host-0/nodes/server-0"] {
       let failure = #expect(throws: Failure.self) { try collect([name]) }
-      #expect(failure?.description.contains("\(temporary.path)/\(name) is no run directory") == true)
+      #expect(failure?.description.contains("\(temporary.path)/\(name) is not a run directory") == true)
     }
     try FileManager.default.createDirectory(atPath: host("evil").path, withIntermediateDirectories: true)
     try FileManager.default.createSymbolicLink(
@@ -205,7 +205,7 @@ import Testing
     (
       "\"usage\" : [",
       "\"usage\" : [{\"step\": 3, \"resident_bytes\": 9223372036854775807, \"proportional_bytes\": 1, "
-        + "\"processor\": {\"machine\": 0, \"links\": 0, \"network\": 0, \"work\": 0, \"records\": 0}}"
+        + "\"cpu\": {\"machine\": 0, \"links\": 0, \"network\": 0, \"work\": 0, \"records\": 0}}"
     ),
     ("\"outcome\" : \"completed\"", "\"outcome\" : \"won\""), ("\"outcome\" : \"completed\"", "\"outcome\" : 1"),
     ("\"started_at\" : ", "\"last_step_at\" : 1e308, \"started_at\" : -1e308, \"x\" : "),

@@ -49,7 +49,7 @@ import Testing
 
   @Test func anEmptyDirectoryIsSkipped() throws {
     try FileManager.default.createDirectory(atPath: run["empty"].path, withIntermediateDirectories: true)
-    #expect(try run.collect(["empty", "honest"], in: topology).messages.contains("empty is no run directory"))
+    #expect(try run.collect(["empty", "honest"], in: topology).messages.contains("empty is not a run directory"))
   }
 
   enum Forgery: CaseIterable {

@@ -40,10 +40,10 @@ import Testing
   }
 
   private func usage(at step: Int, seconds: Double) -> ResourceUsage {
-    var processor = ProcessorTime()
-    processor.machine = seconds
-    processor.network = 2 * seconds
-    return ResourceUsage(step: step, residentBytes: 100 + step, proportionalBytes: 50 * step, processor: processor)
+    var cpu = CPUTime()
+    cpu.machine = seconds
+    cpu.network = 2 * seconds
+    return ResourceUsage(step: step, residentBytes: 100 + step, proportionalBytes: 50 * step, cpu: cpu)
   }
 
   @Test func putsARunTogether() throws {
@@ -83,9 +83,9 @@ import Testing
     #expect(run.memoryOverTime.map(\.step) == [1, 11])
     #expect(run.memoryOverTime.map(\.proportionalBytes) == [200, 2200])
     // In ten steps the servers used 10, 11, 12 and 14 seconds and twice that; the last one is not honest.
-    #expect(run.processorSecondsPerStep["server"]?.machine == 1.2)
-    #expect(run.processorSecondsPerStep["server"]?.network == 2.4)
-    #expect(abs((run.processorSecondsPerStep["all"]?.total ?? 0) - 3 * 4.7) < 1e-9)
+    #expect(run.cpuSecondsPerStep["server"]?.machine == 1.2)
+    #expect(run.cpuSecondsPerStep["server"]?.network == 2.4)
+    #expect(abs((run.cpuSecondsPerStep["all"]?.total ?? 0) - 3 * 4.7) < 1e-9)
     let text = run.text(directory: directory)
     #expect(text.hasPrefix("completed: 11 steps in 12.0 s (0.8 steps/s), accuracy 0.8000"))
     var resumed = run

@@ -47,7 +47,7 @@ import Testing
     var rejections = NodeSummary.Rejections()
     rejections.models = models
     rejections.meanExcess = mean
-    rejections.largestExcess = largest
+    rejections.maxExcess = largest
     return rejections
   }
 
@@ -119,7 +119,7 @@ import Testing
     var looks = 0
     record.note(refusal) {
       looks += 1
-      return ProcessorTime()
+      return CPUTime()
     }
     // A rejected model completes no step, has no time, and does not count as arrived.
     #expect(record.step == 0 && looks == 0)
@@ -139,10 +139,10 @@ import Testing
     var counted = NodeSummary.Rejections()
     counted.add(.outliers(value: 1, bound: 0))
     counted.add(.outliers(value: .infinity, bound: 1))
-    #expect(counted.models == 2 && counted.meanExcess == nil && counted.largestExcess == nil)
+    #expect(counted.models == 2 && counted.meanExcess == nil && counted.maxExcess == nil)
     counted.add(.outliers(value: 4, bound: 1))
     counted.add(.outliers(value: 6, bound: 1))
-    #expect(counted.models == 4 && counted.meanExcess == 5 && counted.largestExcess == 6)
+    #expect(counted.models == 4 && counted.meanExcess == 5 && counted.maxExcess == 6)
   }
 
   /// Forty steps; servers send 40, 41, 39, 40, and the faulty one 80 models. Workers 0 to 2 take a median in 10 steps

@@ -38,74 +38,74 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
   ])
   func requirementsMustHoldAtTheCautiousEnd(texts: [String], outcome: VerdictOutcome) throws {
     // The range of the second recall is 0.711 to 0.867.
-    let checks = ModelChecks(joint: classifier([1, 0.8]), requirements: try texts.map { try Requirement($0) })
+    let checks = ModelChecks(global: classifier([1, 0.8]), requirements: try texts.map { try Requirement($0) })
     #expect(checks.outcome == outcome)
   }
 
   @Test func aRecallThatWasNotMeasuredIsNotAccepted() throws {
     let onlyAccuracy = Validation(step: 40, accuracy: 0.9, metrics: [:], sample: ValidationSample(examples: 400))
-    #expect(ModelChecks(joint: onlyAccuracy, alone: onlyAccuracy).outcome == .notJudged)
-    for joint in [onlyAccuracy, classifier([1], examples: [400]), classifier([1, 0], examples: [400, 0])] {
-      #expect(try ModelChecks(joint: joint, requirements: [Requirement("recall[*]>=0.5")]).outcome == .notJudged)
+    #expect(ModelChecks(global: onlyAccuracy, alone: onlyAccuracy).outcome == .notJudged)
+    for global in [onlyAccuracy, classifier([1], examples: [400]), classifier([1, 0], examples: [400, 0])] {
+      #expect(try ModelChecks(global: global, requirements: [Requirement("recall[*]>=0.5")]).outcome == .notJudged)
     }
   }
 
   @Test func aClassWithTwentyExamplesMustBeRecognised() {
-    let findings = ModelChecks(joint: classifier([0.9, 0.9, 0, 0], examples: [100, 100, 20, 19])).findings
+    let findings = ModelChecks(global: classifier([0.9, 0.9, 0, 0], examples: [100, 100, 20, 19])).findings
     #expect(findings == ["never recognises class 2 (20 examples)"])
   }
 
   @Test func aRareClassAndAHardTaskAreNoFindings() {
-    #expect(ModelChecks(joint: classifier([0.9, 0.9, 0], examples: [100, 100, 5])).findings.isEmpty)
-    #expect(ModelChecks(joint: classifier([0.9, 0.2], examples: [200, 5])).findings.isEmpty)
-    #expect(ModelChecks(joint: classifier(Array(repeating: 0.3, count: 10))).findings.isEmpty)
+    #expect(ModelChecks(global: classifier([0.9, 0.9, 0], examples: [100, 100, 5])).findings.isEmpty)
+    #expect(ModelChecks(global: classifier([0.9, 0.2], examples: [200, 5])).findings.isEmpty)
+    #expect(ModelChecks(global: classifier(Array(repeating: 0.3, count: 10))).findings.isEmpty)
   }
 
   @Test func aLossThatIsNotFiniteIsAFinding() {
-    var joint = classifier([0.9, 0.9])
-    joint.sample?.overflows = 3
-    #expect(ModelChecks(joint: joint).findings == ["has an infinite or undefined loss on 3 of 200 examples"])
+    var global = classifier([0.9, 0.9])
+    global.sample?.overflows = 3
+    #expect(ModelChecks(global: global).findings == ["has an infinite or undefined loss on 3 of 200 examples"])
   }
 
   @Test func aSiteWithOneClassIsJudged() {
-    #expect(ModelChecks(joint: classifier([0, 0], examples: [0, 100])).findings.count == 1)
+    #expect(ModelChecks(global: classifier([0, 0], examples: [0, 100])).findings.count == 1)
   }
 
   @Test func aHighAccuracyDoesNotHideGuessing() {
-    let findings = ModelChecks(joint: classifier([1, 0], examples: [970, 30])).findings
+    let findings = ModelChecks(global: classifier([1, 0], examples: [970, 30])).findings
     #expect(findings.last?.contains("better than guessing") == true)
-    #expect(ModelChecks(joint: regression(loss: 1.02)).findings.count == 1)
+    #expect(ModelChecks(global: regression(loss: 1.02)).findings.count == 1)
   }
 
   @Test func theComparisonWithTrainingAloneComesFirst() {
-    let checks = ModelChecks(joint: classifier([0.9, 0.9, 0]), alone: classifier([0.9, 0.9, 0.9]))
+    let checks = ModelChecks(global: classifier([0.9, 0.9, 0]), alone: classifier([0.9, 0.9, 0.9]))
     #expect(checks.findings.first == "is worse than training alone: its accuracy is 0.600 instead of 0.900")
   }
 
   @Test func aLowerLossIsBetter() {
-    #expect(ModelChecks(joint: regression(loss: 0.5), alone: regression(loss: 0.2)).findings.count == 1)
-    #expect(ModelChecks(joint: regression(loss: 0.2), alone: regression(loss: 0.5)).findings.isEmpty)
+    #expect(ModelChecks(global: regression(loss: 0.5), alone: regression(loss: 0.2)).findings.count == 1)
+    #expect(ModelChecks(global: regression(loss: 0.2), alone: regression(loss: 0.5)).findings.isEmpty)
   }
 
   @Test func lossesWithoutErrorsAreNotCompared() {
-    let checks = ModelChecks(joint: regression(loss: 0.5, error: nil), alone: regression(loss: 0.2, error: nil))
+    let checks = ModelChecks(global: regression(loss: 0.5, error: nil), alone: regression(loss: 0.2, error: nil))
     #expect(checks.findings.isEmpty)
   }
 
   @Test func aModelThatMissesTheIllIsWorseThanAloneAtTheSameAccuracy() {
     let checks = ModelChecks(
-      joint: classifier([1, 0.3], examples: [360, 40]), alone: classifier([0.93, 0.9], examples: [360, 40]))
+      global: classifier([1, 0.3], examples: [360, 40]), alone: classifier([0.93, 0.9], examples: [360, 40]))
     #expect(
       checks.findings == ["is worse than training alone: its lowest recall is 0.300, for class 1, instead of 0.900"])
   }
 
   @Test func untrainedLocalLayersMakeNoModelPoor() {
-    #expect(ModelChecks(joint: classifier([1, 0]), lacksLocalLayers: true).outcome == .notJudged)
+    #expect(ModelChecks(global: classifier([1, 0]), lacksLocalLayers: true).outcome == .notJudged)
   }
 
   @Test(arguments: [[360, 40], [40, 360]]) func callingEverybodyIllAloneIsNotBetter(examples: [Int]) {
     let checks = ModelChecks(
-      joint: classifier([0.8, 0.6], examples: examples), alone: classifier([0, 1], examples: examples))
+      global: classifier([0.8, 0.6], examples: examples), alone: classifier([0, 1], examples: examples))
     #expect(checks.outcome == .notJudged)
   }
 
@@ -114,8 +114,8 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     classifier([1, 0], examples: [400, 0]),
     classifier([1, 1], examples: [397, 3]), classifier([0.9, 0.9, 0], examples: [200, 200, 5]),
   ])
-  func fewExamplesProveNothing(joint: Validation) {
-    #expect(ModelChecks(joint: joint).outcome == .notJudged)
+  func fewExamplesProveNothing(global: Validation) {
+    #expect(ModelChecks(global: global).outcome == .notJudged)
   }
 
   @Test func eachLabelIsComparedWithGuessingAndWithTrainingAlone() {
@@ -124,19 +124,19 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
       result.sample?.labels = [[95, 95], right].map { ValidationSample.Label(examples: [100, 100], right: $0) }
       return result
     }
-    let guessed = ModelChecks(joint: labelled([55, 45])).findings
+    let guessed = ModelChecks(global: labelled([55, 45])).findings
     #expect(guessed.first?.hasPrefix("is not measurably better than guessing for label 1") == true)
-    #expect(ModelChecks(joint: labelled([95, 60])).outcome == .notJudged)
-    #expect(ModelChecks(joint: labelled([95, 60]), alone: labelled([95, 95])).outcome == .poor)
+    #expect(ModelChecks(global: labelled([95, 60])).outcome == .notJudged)
+    #expect(ModelChecks(global: labelled([95, 60]), alone: labelled([95, 95])).outcome == .poor)
     #expect(!labelled([95, 101]).isPossible)
   }
 
   @Test func aModelWithoutRecallsMustBeatTheMostFrequentClass() {
-    var joint = Validation(step: 40, accuracy: 0.2, metrics: [:], sample: ValidationSample(examples: 500))
-    joint.sample?.majority = 0.2
-    #expect(ModelChecks(joint: joint).outcome == .poor)
-    joint.sample?.majority = 0.1
-    #expect(ModelChecks(joint: joint).outcome == .notJudged)
+    var global = Validation(step: 40, accuracy: 0.2, metrics: [:], sample: ValidationSample(examples: 500))
+    global.sample?.majority = 0.2
+    #expect(ModelChecks(global: global).outcome == .poor)
+    global.sample?.majority = 0.1
+    #expect(ModelChecks(global: global).outcome == .notJudged)
   }
 
   @Test(arguments: [50, 70, 90]) func aRareClassThatBothModelsLearnIsNotPoorIn19Of20Draws(recallPercent: Int) {
@@ -150,7 +150,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     }
     let passes = (0..<200).count { _ in
       let ill = count(among: 500, percent: 5)
-      return ModelChecks(joint: drawn([500 - ill, ill]), alone: drawn([500 - ill, ill])).outcome == .notJudged
+      return ModelChecks(global: drawn([500 - ill, ill]), alone: drawn([500 - ill, ill])).outcome == .notJudged
     }
     #expect(passes >= 190)
   }
@@ -161,7 +161,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
       let hits = (0..<10).map { _ in (0..<examples).count { _ in generator.index(below: 10) < 7 } }
       return classifier(hits.map { Double($0) / Double(examples) }, examples: hits.map { _ in examples })
     }
-    let alarms = (0..<200).count { _ in !ModelChecks(joint: drawn(), alone: drawn()).findings.isEmpty }
+    let alarms = (0..<200).count { _ in !ModelChecks(global: drawn(), alone: drawn()).findings.isEmpty }
     #expect(alarms <= 3)
   }
 }
@@ -197,7 +197,7 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
 
   @Test func aPoorModelIsNamedFirst() throws {
     try write(poor)
-    #expect(try verdict().text.hasPrefix("Verdict for beta: the joint model is POOR for this site.\n  It never"))
+    #expect(try verdict().text.hasPrefix("Verdict for beta: the global model is POOR for this site.\n  It never"))
     #expect(try verdict().markup.text.contains("class 2 (100)"))
   }
 
@@ -222,12 +222,12 @@ private func regression(loss: Double, error: Double? = 0.01) -> Validation {
     var forged = good
     forged.sample = sample
     try write(forged)
-    try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.joint = forged }
-    #expect(try verdict().workers[0].joint == nil)
+    try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.global = forged }
+    #expect(try verdict().workers[0].global == nil)
   }
 
   @Test func resultsFromAfterTheRunAreInTheVerdictAndInNoSummary() throws {
-    try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.joint = poor }
+    try run.directory.updateLocalResults(of: .worker(1), in: run.topology) { $0.global = poor }
     #expect(try verdict().outcome == .poor)
     #expect(run.directory.readSummary()?.validations.isEmpty == true)
   }

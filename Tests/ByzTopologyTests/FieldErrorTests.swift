@@ -88,8 +88,8 @@ struct Mistake: CustomTestStringConvertible {
     Mistake(
       4, "data: {dataset: mnist, path: x, partition: dirichlet}",
       """
-      data.partition: 'dirichlet' needs 'alpha', the distribution's parameter (a smaller one makes shares more \
-      unequal), as in 'dirichlet:alpha=10'
+      data.partition: 'dirichlet' needs 'alpha', the distribution's parameter (a smaller one gives more \
+      label skew), as in 'dirichlet:alpha=10'
       """
     ),
     Mistake(6, "  mode: lockstep", "training.mode: must be asynchronous or synchronous, not 'lockstep'"),

@@ -54,6 +54,6 @@ import Testing
     let topology = try Examples.read(
       "{model: {analytic: quadratic}, servers: {count: 2}, workers: {count: 4, byzantine: 1}, quorum: {grace_share: 1}}"
     )
-    #expect(TopologyReport(topology, file: "t.yaml").text.contains("can cost 50 % of the steps a second"))
+    #expect(TopologyReport(topology, file: "t.yaml").text.contains("can cost 50 % of the steps per second"))
   }
 }

@@ -32,7 +32,7 @@ import Testing
 
   private let start = ContinuousClock.now
   private var connections = Connections(
-    under: SocketLimits(largestFrame: 64, queuedMessages: 6, isProtected: false), from: 4)
+    under: SocketLimits(maxFrameBytes: 64, queuedMessages: 6, isProtected: false), from: 4)
 
   @Test mutating func silentConnectionsAreClosed() throws {
     let silent = try Pair()
@@ -73,7 +73,7 @@ import Testing
   /// As at the start of a run.
   @Test func aThousandPeersMayConnectAtOnce() {
     var connections = Connections(
-      under: SocketLimits(largestFrame: 64, queuedMessages: 6, isProtected: false), from: 1_000)
+      under: SocketLimits(maxFrameBytes: 64, queuedMessages: 6, isProtected: false), from: 1_000)
     // Descriptors that are not open.
     for descriptor in 1_000_000..<1_001_000 as Range<Int32> { connections.opened(descriptor, at: start) }
     #expect(connections.check(at: start).isEmpty)

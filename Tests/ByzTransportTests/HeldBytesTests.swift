@@ -9,7 +9,7 @@ import Testing
 
   private var now = ContinuousClock.now
   private var connections = Connections(
-    under: SocketLimits(largestFrame: vectorBytes, queuedMessages: 12, isProtected: false), from: 4)
+    under: SocketLimits(maxFrameBytes: vectorBytes, queuedMessages: 12, isProtected: false), from: 4)
   private var sockets: [TCPSocket] = []
 
   /// Opens a connection on which so many bytes have been read. Returns its descriptor.
@@ -62,7 +62,7 @@ import Testing
   /// libzmq accepts frames as large as a vector from anyone.
   @Test mutating func anOutsiderMaySendOnlyAHandshake() throws {
     connections = Connections(
-      under: SocketLimits(largestFrame: Self.vectorBytes, queuedMessages: 12, isProtected: true), from: 4)
+      under: SocketLimits(maxFrameBytes: Self.vectorBytes, queuedMessages: 12, isProtected: true), from: 4)
     _ = try open(of: nil, holding: 10_000)
     #expect(check() == [.endlessMessage])
   }

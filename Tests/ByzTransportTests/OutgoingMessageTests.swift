@@ -74,7 +74,7 @@ import Testing
   @Test func aLinkThatGoesBetweenHeaderAndPayloadIsNoError() throws {
     let address = "ipc:///tmp/byzsgd-no-listener"
     let socket = try ZeroMQSocket(ZMQ_DEALER, in: ZeroMQContext())
-    try SocketLimits(largestFrame: 64, queuedMessages: 6, isProtected: false).apply(to: socket)
+    try SocketLimits(maxFrameBytes: 64, queuedMessages: 6, isProtected: false).apply(to: socket)
     try socket.connect(to: address)
     let message = try OutgoingMessage(header: [1], payload: Message.vector(.model, step: 0, Vector([1, 2])).payload)
     #expect(zmq_send(socket.raw, message.header, 1, ZMQ_SNDMORE | ZMQ_DONTWAIT) == 1)

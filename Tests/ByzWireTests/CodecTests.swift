@@ -134,9 +134,9 @@ import Testing
     return vector
   }
 
-  @Test func largestFrameIsThatOfAVoteOrAVector() {
-    #expect(codec(.server(0)).largestFrame == 392)
-    #expect([1, 16, 17, 79_510].map { WireFormat.largestFrame(dimension: $0) } == [392, 392, 392, 318_040])
+  @Test func maxFrameIsThatOfAVoteOrAVector() {
+    #expect(codec(.server(0)).maxFrameBytes == 392)
+    #expect([1, 16, 17, 79_510].map { WireFormat.maxFrameBytes(dimension: $0) } == [392, 392, 392, 318_040])
     #expect(WireFormat.headerLength == 64)
     #expect(WireFormat.digestLength == 32)
     #expect(WireFormat.version == 9)

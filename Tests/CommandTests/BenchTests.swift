@@ -35,8 +35,8 @@ import Testing
     // replies to them come on top, and a busy host has more of these.
     #expect((7_488..<2 * 7_488).contains(report.bytes))
     #expect(report.ratio == report.step.median / (report.bytesSeconds + report.gradientsSeconds))
-    let all = try #require(report.processor["all"])
-    let server = try #require(report.processor["server"])
+    let all = try #require(report.cpu["all"])
+    let server = try #require(report.cpu["server"])
     #expect(all.total > server.total && server.machine > 0 && server.network > 0 && server.links > 0)
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
@@ -67,7 +67,7 @@ import Testing
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(LinksBenchmark.Results.self, result.output)
     #expect(report.rows.map(\.way) == [.open, .protected, .attacked] && report.hostileConnectionsPerSecond == 150)
-    #expect(report.rows.allSatisfy { $0.stepsPerSecond.median > 0 && $0.processorSeconds.median > 0 })
+    #expect(report.rows.allSatisfy { $0.stepsPerSecond.median > 0 && $0.cpuSeconds.median > 0 })
     let calm = report.rows[1]
     let attacked = report.rows[2]
     #expect(attacked.refused > calm.refused + 100)

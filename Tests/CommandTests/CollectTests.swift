@@ -73,9 +73,9 @@ import Testing
     for (hosts, message) in [
       ([], "pass either the run directories of the hosts, or --kubernetes"),
       ([host(0), host(0)], "server-0 is in \(host(0)) and in \(host(0))"),
-      (["/nowhere"], "/nowhere is no run directory: its directory nodes cannot be read: No such file"),
-      (["\(host(0))/nodes"], "is no run directory"),
-      ([quadratic], "is no run directory"),
+      (["/nowhere"], "/nowhere is not a run directory: its directory nodes cannot be read: No such file"),
+      (["\(host(0))/nodes"], "is not a run directory"),
+      ([quadratic], "is not a run directory"),
     ] {
       let result = try collect(hosts)
       #expect(result.status == 64, "\(result.errors)")

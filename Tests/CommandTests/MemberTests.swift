@@ -103,7 +103,7 @@ import Testing
     for node in ["server-4", "worker-3"] {
       // A server always has the initial model.
       #expect(files.log(of: node).contains(node == "server-4" ? "checkpoints of steps 0\n" : "no checkpoint found"))
-      #expect(access("\(files.path)/former-members/\(node)-1/checkpoint-20.safetensors", F_OK) == 0)
+      #expect(access("\(files.path)/previous-members/\(node)-1/checkpoint-20.safetensors", F_OK) == 0)
     }
     let history = try RunHistory(in: RunDirectory(path: files.path)).updated()
     #expect(history.momentumShares[3]?.steps ?? 99 <= 20)

@@ -29,7 +29,7 @@ import Testing
     for command in [["report"], ["report", "--page"]] {
       let result = try Running(command + [directory.path]).wait()
       #expect(result.status == 64, "\(result.errors)")
-      #expect(result.errors.contains("\(directory.path) is no run directory"), "\(result.errors)")
+      #expect(result.errors.contains("\(directory.path) is not a run directory"), "\(result.errors)")
     }
   }
 }

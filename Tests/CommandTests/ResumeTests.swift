@@ -138,7 +138,7 @@ import Testing
     let result = try Program.run("resume", directory.path)
     #expect(result.status == 64)
     #expect(
-      result.errors == "byzsgd: \(directory.path) is no run directory: there is no topology.yaml in it. "
+      result.errors == "byzsgd: \(directory.path) is not a run directory: there is no topology.yaml in it. "
         + "Name the directory that the run was written to. If its nodes were started by hand, first run byzsgd "
         + "collect TOPOLOGY DIRECTORY, or for the nodes of one site byzsgd verdict TOPOLOGY --site SITE "
         + "--run-directory DIRECTORY\n")

@@ -119,7 +119,7 @@ import Testing
     #expect(try Program.run("resume", run, "--compare-alone").errors.contains("needs a run of launch --site"))
 
     try root.write("many", to: "run/site")
-    #expect(try Running(comparison).wait().output.contains("Verdict for many: the joint model is not judged"))
+    #expect(try Running(comparison).wait().output.contains("Verdict for many: the global model is not judged"))
 
     try root.write("few", to: "run/site")
     let outvoted = try Running(comparison).wait()

@@ -39,7 +39,7 @@ import Testing
     for worker in summary.workers where worker.honest {
       let refused = try #require(worker.rejected?["server-4"]?[reason], "\(worker)")
       #expect(refused.models > 0)
-      #expect((refused.largestExcess != nil) == (reason == "outliers"))
+      #expect((refused.maxExcess != nil) == (reason == "outliers"))
     }
     let report = try files.report()
     #expect(report.contains("models sent per step"))

@@ -50,7 +50,7 @@ enum SampleRun {
 
   /// The summaries of a server and a worker, with almost all fields.
   static func summaries(in topology: Topology = topology) -> [NodeSummary] {
-    var time = ProcessorTime()
+    var time = CPUTime()
     time.machine = 0.5
     time.work = 0.25
     return [NodeID.server(0), .worker(0)].map { node in
@@ -61,7 +61,7 @@ enum SampleRun {
         momentums: momentums, forged: .init(overheard: 1, estimated: 2), pulled: ["median": 3],
         sent: ["model": .init(messages: 12, bytes: 960)],
         dropped: ["worker-0": ["late": 2], "unknown": ["magic": 1], "10.0.0.1": ["unknownKey": 1]], missingLines: 1,
-        usage: [1, 3].map { ResourceUsage(step: $0, residentBytes: 4096, proportionalBytes: 2048, processor: time) },
+        usage: [1, 3].map { ResourceUsage(step: $0, residentBytes: 4096, proportionalBytes: 2048, cpu: time) },
         seed: topology.seed, topologyDigest: topology.digestText, version: Version.current)
     }
   }
@@ -74,7 +74,7 @@ enum SampleRun {
     let frames = [
       try piece("log.txt", 0, "one\n"), try piece("log.txt", 4, "two\n"),
       try HostFrame.encode(HostEvent.status(HostStatus(phase: .running))),
-      try piece("checkpoint-3.safetensors", 0, "model"), try piece("ending", 0, "exit 0\n"),
+      try piece("checkpoint-3.safetensors", 0, "model"), try piece("exit-status", 0, "exit 0\n"),
       try HostFrame.encode(HostEvent.refused("no")), try HostFrame.encode(HostEvent.status(HostStatus(phase: .ended))),
     ]
     return Array("Welcome!\(HostFrame.greeting)".utf8) + frames.joined()
@@ -84,7 +84,7 @@ enum SampleRun {
   static func subdirectory() throws -> [UInt8] {
     try summaries(in: small).reduce(into: Array("=strange\n".utf8)) { files, summary in
       files += Array("=\(summary.id)/metrics.jsonl\n\(metrics)=\(summary.id)/log.txt\nsaid\n".utf8)
-      files += Array("=\(summary.id)/ending\nexit 0\n=\(summary.id)/summary.json\n".utf8)
+      files += Array("=\(summary.id)/exit-status\nexit 0\n=\(summary.id)/summary.json\n".utf8)
       files += try JSON.text(of: summary)
     }
   }

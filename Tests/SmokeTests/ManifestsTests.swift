@@ -153,7 +153,8 @@ import Testing
       case "$1 $2" in
         'get pvc') echo worker-0 worker-1 ;;
         'get pods') echo pod/hostile ;;
-        *) cd "$(mktemp -d "$HOME/pod-XXXX")" && echo text >log.txt && ln -s "$HOME" link && ln -s /etc/passwd ending
+        *) cd "$(mktemp -d "$HOME/pod-XXXX")" && echo text >log.txt && ln -s "$HOME" link
+           ln -s /etc/passwd exit-status
           echo forged >stolen && tar -c . ./link/program.py --transform='s,stolen,../server-0/log.txt,' ;;
       esac
       """, to: "kubectl")
@@ -165,8 +166,10 @@ import Testing
     try #require(result.status == 0, "\(result.errors)")
     #expect(try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes").sorted() == ["worker-0", "worker-1"])
     #expect(
-      try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes/worker-1").sorted() == ["ending", "log.txt"])
-    let texts = try ["ending", "log.txt"].map {
+      try FileManager.default.contentsOfDirectory(atPath: "\(run)/nodes/worker-1").sorted() == [
+        "exit-status", "log.txt",
+      ])
+    let texts = try ["exit-status", "log.txt"].map {
       try String(contentsOfFile: "\(run)/nodes/worker-1/\($0)", encoding: .utf8)
     }
     #expect(texts == ["", "text\n"])

@@ -147,7 +147,7 @@ import Testing
       let here = "\(hosts.files.path)/nodes/\(node)"
       let there = "\(try hosts.remoteDirectory(Hosts.host(of: node)))/nodes/\(node)"
       let names = try FileManager.default.contentsOfDirectory(atPath: there)
-      #expect(names.contains("summary.json") && names.contains("ending"))
+      #expect(names.contains("summary.json") && names.contains("exit-status"))
       // The lock file is always empty. Models and checkpoints stay on the hosts, except the last ones of servers.
       let kept = names.filter { $0.hasPrefix("checkpoint-") && $0 != "checkpoint-200.safetensors" }
       for name in names

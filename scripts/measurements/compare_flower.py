@@ -1,4 +1,4 @@
-"""The processor time and the memory of the example app; `compare-flower` starts this with the path of `byzsgd`.
+"""The CPU time and the memory of the example app; `compare-flower` starts this with the path of `byzsgd`.
 
 A round's time is the difference between a long and a short run, divided by that of their rounds. The memory is the peak
 of the long run, summed over all its processes, with each shared page divided among them.
@@ -50,7 +50,7 @@ def simulate_with_flower(rounds):
 
 
 def measure(command):
-    """The processor seconds of a command with all its descendants, and their peak memory in bytes."""
+    """The CPU seconds of a command with all its descendants, and their peak memory in bytes."""
     seconds = {}
     peak = 0
     environment = {**os.environ, "PYTHONPATH": str(APP)}
@@ -92,7 +92,7 @@ def main(program, repetitions):
             per_round = (long - short) / (LONG - SHORT)
             results[name].append((per_round, short - SHORT * per_round, memory))
             print(f"{name}: {short:.1f} and {long:.1f} s, {memory / 1e6:.0f} MB", file=sys.stderr)
-    print("| | processor time of a round | of the start | memory |\n| --- | --- | --- | --- |")
+    print("| | CPU time of a round | of the start | memory |\n| --- | --- | --- | --- |")
     for name, rows in results.items():
         per_round, start, memory = map(statistics.median, zip(*rows))
         print(f"| {name} | {per_round:.2f} s | {start:.0f} s | {memory / 1e6:.0f} MB |")

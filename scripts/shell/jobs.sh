@@ -32,5 +32,5 @@ await() {
   return $status
 }
 
-# From now on, the calling job uses only the processor time that others leave.
+# From now on, the calling job uses only the CPU time that others leave.
 use_spare_time() { renice --priority 19 "$BASHPID" >/dev/null; }

@@ -198,7 +198,7 @@ extension FaultCatalogue {
       "arbitrary", [share(0.5, "the probability for each message")],
       summary: "tampers with its messages at random",
       details: "For each receiver, it may change the vector or the step, drop or repeat the message, or add one that "
-        + "nobody requested."
+        + "was not requested."
     ) {
       Arbitrary(
         share: $0.float("share"), node: $0.node, steps: $0.configuration.training.steps,

@@ -90,7 +90,7 @@ extension FaultCatalogue {
     ) { setting in
       let quorums = setting.configuration.quorums
       let group = setting.node.role == .server ? quorums.servers : quorums.workers
-      let z = setting.optional("z") ?? LittleIsEnough.largestHiddenShift(among: group)
+      let z = setting.optional("z") ?? LittleIsEnough.maxHiddenShift(among: group)
       if setting.node.role == .server { return LittleIsEnoughOnModels(deviations: Float(z), node: setting.node) }
       if setting.specification.searches { return setting.searching { _, honest, _ in honest.deviation.scaled(by: -1) } }
       return setting.forging { samples in

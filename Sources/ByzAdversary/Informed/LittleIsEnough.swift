@@ -25,7 +25,7 @@ enum LittleIsEnough {
   /// z_max, the largest z at which the forgeries still look like the majority: the normal quantile of (n - f - s) /
   /// (n - f), from 0 to 3. Here s = floor(n / 2 + 1) - f is the number of honest workers that must be farther from
   /// the mean than the forgeries.
-  static func largestHiddenShift(among workers: Group) -> Double {
+  static func maxHiddenShift(among workers: Group) -> Double {
     let honest = workers.count - workers.byzantine
     let needed = workers.count / 2 + 1 - workers.byzantine
     return normalQuantile(Double(honest - needed) / Double(honest))

@@ -73,7 +73,7 @@ struct PodFiles {
   /// The key of a file in the ConfigMap, which has no directories.
   private static func key(of name: String) -> String { name.replacing("/", with: "..") }
 
-  /// The fields of a pod's volume that put the files into their directories; empty if there are none.
+  /// The fields of a pod's volume that put the files into their directories; nil if no file has a directory.
   var volumeItems: JSONValue? {
     guard contents.keys.contains(where: { $0.contains("/") }) else { return nil }
     return .list(contents.keys.sorted().map { ["key": .text(Self.key(of: $0)), "path": .text($0)] })

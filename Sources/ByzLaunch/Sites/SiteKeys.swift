@@ -138,7 +138,7 @@ package struct SiteKeys {
         if let other = known[node] {
           let advice =
             file.site == site
-            ? "somebody has sent keys in your name, so warn the other sites"
+            ? "another party has sent keys in your name, so warn the other sites"
             : "ask \(file.site.shown()) which one is genuine, and remove the other"
           throw Failure(description: "\(name) and \(other.source) have different keys for \(node); \(advice)")
         }

@@ -166,7 +166,7 @@ extension AgreementInstances {
   /// nodes also introduce themselves.
   var distanceAllowance: Duration {
     guard current.step > 0 else { return .milliseconds(configuration.agreementDeltaMilliseconds) }
-    return roundTrips.longest(skipping: deadlines.skipped)
+    return roundTrips.maximum(skipping: deadlines.skipped)
   }
 
   /// The live servers whose message keeps the instance from being decided, once most servers have sent theirs.

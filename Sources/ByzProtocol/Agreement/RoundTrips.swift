@@ -31,7 +31,7 @@ struct RoundTrips {
   }
 
   /// The longest round trip to a server that is not `skipped`.
-  func longest(skipping skipped: Set<Int>) -> Duration {
+  func maximum(skipping skipped: Set<Int>) -> Duration {
     times.indices.lazy.filter { !skipped.contains($0) }.map { times[$0] }.max() ?? .zero
   }
 }

@@ -109,7 +109,7 @@ public struct ProtocolSettings: Hashable, Sendable {
         + "the same model. `false` is the protocol of the ByzSGD paper. Only an asynchronous run with one or two "
         + "Byzantine servers and the default quorum of servers can agree, and it does by default."),
     .integer(
-      "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.largest / 10, scope: .shared,
+      "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.maxValue / 10, scope: .shared,
       "With `agreement`, the number of steps after which servers compare what their aggregation rule remembers. They "
         + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
   ]
@@ -117,7 +117,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   /// The section `checkpoint` of a topology.
   package static let checkpointFields: [FieldDeclaration<Self>] = [
     .integer(
-      "every", \.checkpointEvery, in: 0...NumberBounds.largest, scope: .shared,
+      "every", \.checkpointEvery, in: 0...NumberBounds.maxValue, scope: .shared,
       "The number of steps between checkpoints; 0 for none. A node that is stopped saves one, too. With "
         + "`training.privacy`, the default is at most a fifth of the steps that its `reserve` pays for."),
     .integer(

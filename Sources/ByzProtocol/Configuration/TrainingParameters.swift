@@ -161,7 +161,7 @@ extension TrainingParameters {
   package static let fields: [FieldDeclaration<Self>] = [
     .mode, .pull,
     .integer(
-      "steps", \.steps, in: 1...NumberBounds.largest, scope: .shared,
+      "steps", \.steps, in: 1...NumberBounds.maxValue, scope: .shared,
       "The length of the run: how often each server updates its model. Other federated systems call these "
         + "rounds."),
     .integer(
@@ -171,18 +171,18 @@ extension TrainingParameters {
     .publicExamples,
     .choice(
       "balance", of: Balance.allCases.map(\.rawValue), scope: .shared,
-      "With `classes`, each worker [draws its own classes equally often](../guides/unequal-data.md). That protects "
-        + "sites with unequal classes, but the model then predicts as if all classes were equally frequent.",
+      "With `classes`, each worker [draws its own classes equally often](../guides/non-iid-data.md). That protects "
+        + "sites with label skew, but the model then predicts as if all classes were equally frequent.",
       name: { $0.balance.rawValue }, take: { name, training in training.balance = Balance(rawValue: name) ?? .none }),
     FieldDeclaration(
       "examples_per_round", scope: .shared,
       "For a Flower app whose sites differ in size: usually the largest site's `num-examples`. Smaller sites then "
-        + "[repeat their training](../guides/unequal-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
+        + "[repeat their training](../guides/non-iid-data.md#sites-of-different-sizes) up to \(maxTrainCalls) times "
         + "in a round, so that all do about equal work. By default, each site trains once.",
-      schema: .integer(in: 1...NumberBounds.largest), yaml: { $0.examplesPerRound?.description },
+      schema: .integer(in: 1...NumberBounds.maxValue), yaml: { $0.examplesPerRound?.description },
       read: { field, training in
         guard field.value != nil else { return }
-        training.examplesPerRound = field.integer(in: 1...NumberBounds.largest, defaultValue: 1)
+        training.examplesPerRound = field.integer(in: 1...NumberBounds.maxValue, defaultValue: 1)
       }),
     .integer(
       "local_steps", \.localSteps, in: 1...maxLocalSteps, scope: .shared,
@@ -193,7 +193,7 @@ extension TrainingParameters {
       "The learning rate of a worker's local steps. By default, it is `learning_rate`."),
     .precision, .learningRate,
     .integer(
-      "warmup_steps", \.warmupSteps, in: 0...NumberBounds.largest, scope: .shared,
+      "warmup_steps", \.warmupSteps, in: 0...NumberBounds.maxValue, scope: .shared,
       "The number of steps at the start over which the learning rate rises to its full value. Each local step "
         + "counts."),
     .cooldown,
@@ -209,7 +209,7 @@ extension TrainingParameters {
     .privacy,
     .gatherEvery,
     .integer(
-      "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.largest,
+      "evaluate_every", \.evaluateEvery, in: 1...NumberBounds.maxValue,
       "The number of steps between evaluations of a server's model on the test data. Training continues "
         + "meanwhile, so some evaluations are skipped if they take too long."),
     .bestBy,
@@ -218,7 +218,7 @@ extension TrainingParameters {
 
 extension FieldDeclaration<TrainingParameters> {
   fileprivate static var cooldown: Self {
-    let range = 0...NumberBounds.largest * TrainingParameters.maxLocalSteps
+    let range = 0...NumberBounds.maxValue * TrainingParameters.maxLocalSteps
     return FieldDeclaration(
       "cooldown_steps", scope: .shared,
       "The number of steps at the end over which the learning rate falls linearly towards 0. Each local step "
@@ -229,7 +229,7 @@ extension FieldDeclaration<TrainingParameters> {
   }
 
   fileprivate static var gatherEvery: Self {
-    let range = 1...NumberBounds.largest
+    let range = 1...NumberBounds.maxValue
     return FieldDeclaration(
       "gather_every", scope: .shared,
       "The number of steps between gathers, in which the servers pull their models back together by taking "

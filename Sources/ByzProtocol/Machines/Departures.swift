@@ -74,8 +74,8 @@ extension Quorums {
   ///   - convicted: how many convicted workers have no momentum that counts.
   ///   - left: how many others have left.
   public func momentumQuorum(besides convicted: Int, left: Int) -> Int {
-    let fewest = min(2 * workers.byzantine + 1, workers.count - min(convicted, workers.byzantine))
-    return max(fewest, momentumQuorum(besides: convicted + left))
+    let minCount = min(2 * workers.byzantine + 1, workers.count - min(convicted, workers.byzantine))
+    return max(minCount, momentumQuorum(besides: convicted + left))
   }
 
   /// How many workers may leave, or be silent after others have left, while the run continues.

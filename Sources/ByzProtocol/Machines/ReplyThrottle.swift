@@ -11,12 +11,12 @@ struct ReplyThrottle {
     let author: NodeID?
   }
 
-  private let shortestPause: Duration
+  private let minPause: Duration
   /// When each request was last granted, and the pause after that.
   private var granted: [Request: (at: Duration, pause: Duration)] = [:]
 
   init(_ settings: ProtocolSettings, dimension: Int) {
-    shortestPause = max(.milliseconds(settings.retryMilliseconds) / 2, .nanoseconds(32 * dimension))
+    minPause = max(.milliseconds(settings.retryMilliseconds) / 2, .nanoseconds(32 * dimension))
   }
 
   /// Whether `peer` gets a vector that it requests at `time`.
@@ -27,11 +27,11 @@ struct ReplyThrottle {
   ) -> Bool {
     let request = Request(kind: kind, step: step, peer: peer, author: author)
     guard let last = granted[request] else {
-      granted[request] = (time, shortestPause)
+      granted[request] = (time, minPause)
       return true
     }
     guard time >= last.at + last.pause else { return false }
-    granted[request] = (time, min(last.pause * 2, shortestPause * 8))
+    granted[request] = (time, min(last.pause * 2, minPause * 8))
     return true
   }
 

@@ -209,19 +209,19 @@ struct WaitPolicy {
     let pause = retryPause(after: elapsed)
     let shortest = configuration.settings.retryMilliseconds
     let milliseconds =
-      if pause > .milliseconds(max(shortest, Self.quickMilliseconds)) {
+      if pause > .milliseconds(max(shortest, Self.fastStepMilliseconds)) {
         Int((pause / .milliseconds(1)).rounded(.up))
       } else {
         // A server that is behind counts its requests to decide how it catches up, so they keep their pace.
-        areStepsQuick && wait.requestsWhileBehind == 0 ? backedOffMilliseconds(after: elapsed) : shortest
+        areStepsFast && wait.requestsWhileBehind == 0 ? backedOffMilliseconds(after: elapsed) : shortest
       }
     return .schedule(wait.retryTimer, afterMilliseconds: milliseconds)
   }
 
   /// Faster steps begin with pauses of `retry_ms`, which is lower only if the user wants frequent requests.
-  private static let quickMilliseconds = 250
+  private static let fastStepMilliseconds = 250
 
-  private var areStepsQuick: Bool { stepTimes.median ?? .zero <= .milliseconds(Self.quickMilliseconds) }
+  private var areStepsFast: Bool { stepTimes.median ?? .zero <= .milliseconds(Self.fastStepMilliseconds) }
 
   /// The time that the step has taken, between `retry_ms` and `maxRetryFactor` times that. So pauses double.
   ///

@@ -77,7 +77,7 @@ public struct Quorums: Hashable, Sendable {
 
   /// How many servers must keep their checkpoints if others join: these take the median of 2 f_ps + 1, and f_ps may be
   /// silent.
-  public var fewestRemainingServers: Int { 3 * servers.byzantine + 1 }
+  public var minRemainingServers: Int { 3 * servers.byzantine + 1 }
 
   /// The nodes that `node` has links to. Workers have none among themselves.
   public func peers(of node: NodeID) -> [NodeID] {

@@ -139,8 +139,8 @@ struct SigningGuard {
   private mutating func reserve(_ position: SigningPosition, at time: Duration) -> [Action] {
     guard position >= reserved else { return [] }
     if let reservedAt {
-      let isQuick = time - reservedAt < reservationInterval
-      reservedSteps = isQuick ? min(2 * reservedSteps, Self.maxReservedSteps) : max(reservedSteps / 2, 1)
+      let isFast = time - reservedAt < reservationInterval
+      reservedSteps = isFast ? min(2 * reservedSteps, Self.maxReservedSteps) : max(reservedSteps / 2, 1)
     }
     // A server that restarts shortly before the end must still be able to sign the final model.
     let end = max(position.step + 1, min(position.step + reservedSteps, configuration.training.steps))

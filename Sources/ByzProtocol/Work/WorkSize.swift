@@ -12,7 +12,7 @@ public struct WorkSize: Hashable, Sendable {
   }
 
   /// Batch normalisation needs two examples.
-  private static let smallestBatch = 2
+  private static let minBatch = 2
 
   /// At most `share` of this work, from 0 to 1, but at least one gradient of two examples.
   ///
@@ -21,7 +21,7 @@ public struct WorkSize: Hashable, Sendable {
   public func reduced(to share: Double) -> WorkSize {
     // The small term keeps a product such as 0.29 * 100 from being rounded down to 28.
     let examples = Int(share * Double(batch * localSteps) + 1e-6)
-    let smaller = max(min(batch, Self.smallestBatch), examples / localSteps)
+    let smaller = max(min(batch, Self.minBatch), examples / localSteps)
     return WorkSize(batch: smaller, localSteps: max(1, min(localSteps, examples / smaller)))
   }
 

@@ -56,14 +56,14 @@ extension FileList {
       throw Failure(description: "the topology has no public key of \(node)")
     }
     let text = data.dropLast(Self.signatureLineBytes)
-    guard text.starts(with: Self.heading) else { throw Failure(description: "it is no list of files of version 1") }
+    guard text.starts(with: Self.heading) else { throw Failure(description: "it is not a list of files of version 1") }
     let signature = Data(base64Encoded: Data(data.suffix(Self.signatureLineBytes).dropLast())) ?? Data()
     guard key.isValidSignature(Array(signature), for: Array(text)) else {
       throw Failure(description: "it is not signed with the key of \(node)")
     }
     let json = Data(text.dropFirst(Self.heading.count))
     guard let list = try? JSON.value(FileList.self, in: json), list.node == "\(node)" else {
-      throw Failure(description: "it is no list of the files of \(node)")
+      throw Failure(description: "it is not a list of the files of \(node)")
     }
     self = list
   }

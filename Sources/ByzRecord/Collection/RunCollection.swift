@@ -26,8 +26,8 @@ public final class RunCollection {
   ///   - hosts: the run directories of the hosts.
   ///   - directory: the merged run directory.
   ///   - display: shows what is skipped.
-  /// - Throws: `Failure` if one of `hosts` is missing. Without keys, also if it is no run directory, or if two contain
-  ///   the same node.
+  /// - Throws: `Failure` if one of `hosts` is missing. Without keys, also if it is not a run directory, or if two
+  ///   contain the same node.
   public init(_ topology: Topology, from hosts: [String], into directory: RunDirectory, display: Display)
     throws(Failure)
   {
@@ -39,7 +39,7 @@ public final class RunCollection {
       do {
         nodes = try UntrustedDirectory(path: "\(host)/nodes")
       } catch {
-        let problem = "\(host) is no run directory: its directory nodes cannot be read: \(error)"
+        let problem = "\(host) is not a run directory: its directory nodes cannot be read: \(error)"
         // A partner may have sent an empty archive. A path that does not exist is the user's own mistake.
         guard hasKeys, isDirectory(host) else { throw Failure(description: "\(problem); unpack any archive first") }
         display.show("\(problem); skipped")

@@ -48,7 +48,7 @@ public struct EvidenceFile: Codable, Sendable {
     }
     guard let file = try? JSON.value(EvidenceFile.self, in: data) else {
       throw Failure(
-        description: "\(path) is no proof; nodes write proofs as evidence-NODE.json, and models end in .safetensors")
+        description: "\(path) is not a proof; nodes write proofs as evidence-NODE.json, and models end in .safetensors")
     }
     return file
   }

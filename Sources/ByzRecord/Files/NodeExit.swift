@@ -37,7 +37,7 @@ extension NodeExit: CustomStringConvertible {
   }
 }
 
-/// The text of the file `ending` in a node's directory, such as `exit 0`, `signal 9` or `stopped`.
+/// The text of the file `exit-status` in a node's directory, such as `exit 0`, `signal 9` or `stopped`.
 extension NodeExit {
   package static let maxBytes = 32
 

@@ -80,7 +80,7 @@ package struct NodeFile: Sendable {
   /// The terms that a site's node runs. A certificate needs them.
   package static let terms = NodeFile(name: "terms.txt", audience: .partners) { _ in 16 << 20 }
   /// A `NodeExit`, written by the process that watches the node.
-  package static let exitStatus = NodeFile(name: "ending", audience: .owner) { _ in NodeExit.maxBytes }
+  package static let exitStatus = NodeFile(name: "exit-status", audience: .owner) { _ in NodeExit.maxBytes }
   package static let evidence = NodeFile(name: "evidence-*.json", audience: .partners) { _ in EvidenceFile.maxBytes }
   /// The servers' signatures of their final models in the last generations, each as a line of hexadecimal digits.
   package static let signatures = NodeFile(name: "model-signatures.txt", audience: .partners) {

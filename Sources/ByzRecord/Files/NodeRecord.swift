@@ -107,8 +107,8 @@ package final class NodeRecord {
     write(isContinued ? .continued(at: startedAt) : .started(at: startedAt))
   }
 
-  /// The processor time of the thread that measures vectors, in seconds.
-  package var threadSeconds: Double { queue.processorSeconds }
+  /// The CPU time of the thread that measures vectors, in seconds.
+  package var threadSeconds: Double { queue.cpuSeconds }
 
   package func noteReadiness() { write(.ready) }
 
@@ -179,10 +179,10 @@ package final class NodeRecord {
   /// Records a report of the node's state machine.
   ///
   /// - Parameters:
-  ///   - processor: returns the process's processor time; nil for simulated nodes.
+  ///   - processor: returns the process's CPU time; nil for simulated nodes.
   ///   - traffic: returns what the node has sent.
   package func note(
-    _ report: Report, processor: (() -> ProcessorTime)? = nil, traffic: () -> TrafficCounters? = { nil }
+    _ report: Report, cpu: (() -> CPUTime)? = nil, traffic: () -> TrafficCounters? = { nil }
   ) {
     let isLast = if case .updated(topology.training.steps, _, _, _, _) = report { true } else { false }
     let isLastGradient = if case .estimated(topology.training.steps - 1, _, _, _, _) = report { true } else { false }
@@ -244,7 +244,7 @@ package final class NodeRecord {
     }
     known.lastStepAt = now
     if Thinning.keeps(step) { writeCounts() }
-    if let processor { measure(processor) }
+    if let cpu { measure(cpu) }
     write(report, isKept: isLast || isLastGradient ? true : nil)
     if step > 0, topology.training.evaluates(after: step), let traffic = traffic() {
       write(.sent(traffic.sent), isKept: topology.training.keepsEvaluation(of: step))
@@ -323,10 +323,10 @@ package final class NodeRecord {
     }
   }
 
-  private func measure(_ processor: () -> ProcessorTime) {
+  private func measure(_ cpu: () -> CPUTime) {
     guard let milestone = milestones.last(where: { $0 <= step }) else { return }
     milestones = milestones.drop { $0 <= step }
-    known.usage.append(ResourceUsage(at: milestone, processor: processor))
+    known.usage.append(ResourceUsage(at: milestone, cpu: cpu))
   }
 
   package func finish(

@@ -21,7 +21,7 @@ extension RunDirectory {
     return (records ?? []).filter { 0...topology.training.steps ~= $0.step }
   }
 
-  /// Records `change`, and moves the directories of its newcomers to `former-members`: their files belong to other
+  /// Records `change`, and moves the directories of its newcomers to `previous-members`: their files belong to other
   /// organisations.
   ///
   /// - Parameters:
@@ -31,7 +31,7 @@ extension RunDirectory {
     let record = MemberRecord(step: RunHistory(of: previous, in: self).updated().step, changes: change.changes)
     // An earlier attempt to resume may have failed.
     try JSON.write(memberRecords(in: previous).filter { $0 != record } + [record], to: members)
-    let archive = "\(path)/former-members"
+    let archive = "\(path)/previous-members"
     try refuseLink(at: archive)
     for node in change.newcomers where !names(of: node).isEmpty {
       mkdir(archive, 0o777)

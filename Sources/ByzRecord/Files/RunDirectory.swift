@@ -220,8 +220,8 @@ extension RunDirectory {
     } catch {
       throw RunDirectoryFailure(
         description: error.isMissing
-          ? "\(path) is no run directory: there is no topology.yaml in it. Name the directory that the run was written "
-            + "to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY DIRECTORY, or for the "
+          ? "\(path) is not a run directory: there is no topology.yaml in it. Name the directory that the run was "
+            + "written to. If its nodes were started by hand, first run byzsgd collect TOPOLOGY DIRECTORY, or for the "
             + "nodes of one site byzsgd verdict TOPOLOGY --site SITE --run-directory DIRECTORY"
           : "cannot read \(topology): \(error)")
     }

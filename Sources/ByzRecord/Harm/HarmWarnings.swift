@@ -15,7 +15,7 @@ struct HarmWarnings {
   let lost: Set<NodeID>
 
   /// In fewer steps, the start of a process decides how often it is in time.
-  private static let fewestSteps = 20
+  private static let minSteps = 20
 
   var sentences: [String] { [decline, lateAttackers, suppression].compactMap(\.self) }
 
@@ -53,7 +53,7 @@ struct HarmWarnings {
     let late = zip(run.topology.quorums.workerIDs, run.momentumShares).compactMap {
       worker, share -> (NodeID, Double)? in
       guard let fault = run.topology.faults[worker], fault.needsArrival, !lost.contains(worker), let share,
-        share.steps >= Self.fewestSteps, share.arrived < fault.addressedShare / 2
+        share.steps >= Self.minSteps, share.arrived < fault.addressedShare / 2
       else { return nil }
       return (worker, share.arrived)
     }

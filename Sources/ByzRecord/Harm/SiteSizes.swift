@@ -24,7 +24,7 @@ struct SiteSizes {
     self.topology = topology
     sites = workers.compactMap { worker -> Site? in
       guard let id = NodeID(worker.id), topology.faults[id]?.usesAllExamples != true,
-        let examples = worker.trainingExamples, 1...NumberBounds.largest ~= examples
+        let examples = worker.trainingExamples, 1...NumberBounds.maxValue ~= examples
       else { return nil }
       return (worker.id, examples)
     }.sorted { $0.examples < $1.examples }
@@ -40,8 +40,8 @@ struct SiteSizes {
 
   /// Whether the sites of an app train on different numbers of examples in a round, and a setting would change that.
   private var isWorkUnequal: Bool {
-    let leastWork = max(smallest.examples, topology.training.examplesPerRound ?? 0)
-    return topology.isFlowerApp && isFarLarger(largest.examples, than: leastWork)
+    let minWork = max(smallest.examples, topology.training.examplesPerRound ?? 0)
+    return topology.isFlowerApp && isFarLarger(largest.examples, than: minWork)
   }
 
   /// The largest site's share of all examples; nil unless that is most of them. It needs the sizes of all workers.
@@ -88,7 +88,7 @@ extension SiteSizes {
     return "the sites report from \(smallest.examples) to \(largest.examples) (\(largest.worker)) examples, so if "
       + "they train for whole epochs, the model may learn at the pace of the small ones; if these sizes are true, "
       + "write 'examples_per_round: \(largest.examples)' into the section training, and see "
-      + "\(Topology.unequalDataGuide) for its costs"
+      + "\(Topology.nonIIDDataGuide) for its costs"
   }
 
   private var dominance: String? {
@@ -99,6 +99,6 @@ extension SiteSizes {
     return "\(largest.worker) reports \(percent(share)) of all examples, but counts as one of \(sites.count) workers"
       + "\(repetition ?? ""). The others can check neither that claim nor its updates. If the model is good enough, "
       + "do without more weight for it. Otherwise they must trust it with most of the workers, with which it could "
-      + "ruin the model; see \(Topology.unequalDataGuide)"
+      + "ruin the model; see \(Topology.nonIIDDataGuide)"
   }
 }

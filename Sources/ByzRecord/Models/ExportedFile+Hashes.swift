@@ -10,7 +10,7 @@ extension ExportedFile {
   package static let certificateHint =
     "the file has signatures; byzsgd verify FILE TOPOLOGY, with the topology of its run, says whether they certify it"
 
-  /// The hash of the common model in hexadecimal.
+  /// The hash of the global model in hexadecimal.
   package func modelHash() throws -> String { try commonHash().bytes.hexadecimal }
 
   func commonHash() throws -> Statement.Hash { try hash(of: metadata.common) }

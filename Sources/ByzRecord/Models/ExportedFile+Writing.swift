@@ -19,7 +19,7 @@ extension ExportedFile {
     let data = try additions.map { try Data(contentsOf: URL(filePath: $0), options: .alwaysMapped) } ?? Data()
     let header = try additions.map { try Safetensors.File(data, path: $0).header }
     let added = header?.tensors.values.sorted { $0.name < $1.name } ?? []
-    try withCommonModel(parameters, of: topology) { common, metadata in
+    try withGlobalModel(parameters, of: topology) { common, metadata in
       var metadata = metadata
       metadata[ExportMetadata.addedKey] = StrictJSON.texts(added.map(\.name.text)).written
       metadata[ExportMetadata.certificateKey] = certificate?.text
@@ -31,7 +31,7 @@ extension ExportedFile {
   }
 
   /// Calls `body` with the tensors and the metadata that all sites with these `parameters` export.
-  fileprivate static func withCommonModel<Result>(
+  fileprivate static func withGlobalModel<Result>(
     _ parameters: Vector, of topology: Topology,
     _ body: ([Safetensors.Tensor<UnsafeRawBufferPointer>], [ExactText: String]) throws -> Result
   ) rethrows -> Result {
@@ -58,7 +58,7 @@ extension Topology {
 
   /// The same hash, as servers sign it.
   package func exportedHash(of parameters: Vector) -> Statement.Hash {
-    ExportedFile.withCommonModel(parameters.decoded, of: self) { tensors, metadata in
+    ExportedFile.withGlobalModel(parameters.decoded, of: self) { tensors, metadata in
       ExportedFile.hash(of: tensors, metadata: metadata) { $1.append($0) }
     }
   }

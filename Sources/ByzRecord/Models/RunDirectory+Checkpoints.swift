@@ -87,10 +87,11 @@ extension RunDirectory {
     let directory = nodeDirectory(of: node)
     // Checkpoints of any step, since the new run may be shorter.
     let checkpoints = names(of: node).filter(Self.isModelFile)
-    guard !checkpoints.isEmpty, let number = (1...1000).first(where: { mkdir("\(directory)/former-\($0)", 0o777) == 0 })
+    guard !checkpoints.isEmpty,
+      let number = (1...1000).first(where: { mkdir("\(directory)/previous-\($0)", 0o777) == 0 })
     else { return nil }
-    for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/former-\(number)/\(name)") }
-    return "\(directory)/former-\(number)"
+    for name in checkpoints { rename("\(directory)/\(name)", "\(directory)/previous-\(number)/\(name)") }
+    return "\(directory)/previous-\(number)"
   }
 
   private func readCheckpoint(of node: NodeID, step: Int, in topology: Topology) throws -> Checkpoint {

@@ -8,7 +8,7 @@ extension NodeSummary {
   /// - Throws: if `node` cannot have written `data` as its summary in a run of `topology`.
   init(_ data: Data, of node: NodeID, in topology: Topology) throws(Failure) {
     guard let summary = try? JSON.value(NodeSummary.self, in: data) else {
-      throw Failure(description: "it is no node's summary")
+      throw Failure(description: "it is not a node's summary")
     }
     if let objection = summary.objection(of: node, in: topology) {
       throw Failure(description: "it is invalid: \(objection)")
@@ -36,7 +36,7 @@ extension NodeSummary {
         "it left or stopped in a run without scripts",
         topology.simulatedLoop.mayEndEarly || ![.left, .stopped].contains(outcome)
       ),
-      ("it left, but is no worker", outcome != .left || node.role == .worker),
+      ("it left, but is not a worker", outcome != .left || node.role == .worker),
       ("its times", [startedAt, firstStepAt ?? 0, lastStepAt ?? 0].allSatisfy(Bounds.isTime)),
       ("its last step before its first", lastStepAt.map { $0 >= firstStepAt ?? $0 } ?? true),
       ("its accuracy", accuracy.map((0...1).contains) ?? true),
@@ -78,7 +78,7 @@ extension NodeSummary {
     topology.quorums.serverIDs.contains { "\($0)" == server } && Bounds.areNames(reasons.keys)
       && reasons.values.allSatisfy { rejections in
         (0...topology.training.steps).contains(rejections.models)
-          && [rejections.meanExcess, rejections.largestExcess].allSatisfy { $0.map { $0 >= 0 && $0 < 1e300 } ?? true }
+          && [rejections.meanExcess, rejections.maxExcess].allSatisfy { $0.map { $0 >= 0 && $0 < 1e300 } ?? true }
       }
   }
 
@@ -103,7 +103,7 @@ extension NodeSummary {
       && usage.allSatisfy { usage in
         steps.contains(usage.step) && Bounds.isCount(usage.residentBytes)
           && Bounds.isCount(usage.proportionalBytes)
-          && ProcessorTime.parts.allSatisfy { abs(usage.processor[keyPath: $0.path]) < 1e12 }
+          && CPUTime.parts.allSatisfy { abs(usage.cpu[keyPath: $0.path]) < 1e12 }
       }
   }
 }

@@ -35,14 +35,14 @@ public struct NodeSummary: Codable, Sendable {
     /// The mean and the highest value that a filter measured, divided by the filter's bound; nil if no filter rejected
     /// a model.
     public var meanExcess: Double?
-    public var largestExcess: Double?
+    public var maxExcess: Double?
     /// The number of models in `meanExcess`.
     private var measured = 0
 
-    private enum CodingKeys: CodingKey { case models, meanExcess, largestExcess }
+    private enum CodingKeys: CodingKey { case models, meanExcess, maxExcess }
 
     public static func == (left: Self, right: Self) -> Bool {
-      (left.models, left.meanExcess, left.largestExcess) == (right.models, right.meanExcess, right.largestExcess)
+      (left.models, left.meanExcess, left.maxExcess) == (right.models, right.meanExcess, right.maxExcess)
     }
 
     mutating func add(_ rejection: ModelRejection) {
@@ -50,7 +50,7 @@ public struct NodeSummary: Codable, Sendable {
       guard let excess = rejection.excess, excess.isFinite else { return }
       measured += 1
       meanExcess = (meanExcess ?? 0) + (excess - (meanExcess ?? 0)) / Double(measured)
-      largestExcess = max(largestExcess ?? 0, excess)
+      maxExcess = max(maxExcess ?? 0, excess)
     }
   }
 
@@ -134,12 +134,12 @@ public struct NodeSummary: Codable, Sendable {
 extension NodeSummary {
   var seconds: Double? { firstStepAt.flatMap { first in lastStepAt.map { $0 - first } } }
 
-  /// Processor time per step, from the first to the last completed step; nil with fewer than two steps.
-  var processorPerStep: ProcessorTime? {
+  /// CPU time per step, from the first to the last completed step; nil with fewer than two steps.
+  var cpuPerStep: CPUTime? {
     guard let first = usage.first, let last = usage.last, last.step > first.step else { return nil }
-    var time = last.processor
-    for (part, _) in ProcessorTime.parts {
-      time[keyPath: part] = (time[keyPath: part] - first.processor[keyPath: part]) / Double(last.step - first.step)
+    var time = last.cpu
+    for (part, _) in CPUTime.parts {
+      time[keyPath: part] = (time[keyPath: part] - first.cpu[keyPath: part]) / Double(last.step - first.step)
     }
     // A difference of two clocks, which can be negative in a short run.
     time.network = max(0, time.network)

@@ -35,8 +35,8 @@ package struct PrometheusText {
         reasons.sorted { $0.key < $1.key }.map { ([("peer", peer), ("reason", $0.key)], Double($0.value)) }
       })
     add(
-      "processor_seconds_total", "Processor time, by part of the program.", by: "part",
-      Dictionary(uniqueKeysWithValues: ProcessorTime.parts.map { ($0.name, usage.processor[keyPath: $0.path]) }))
+      "cpu_seconds_total", "CPU time, by part of the program.", by: "part",
+      Dictionary(uniqueKeysWithValues: CPUTime.parts.map { ($0.name, usage.cpu[keyPath: $0.path]) }))
     add("resident_memory_bytes", "Resident memory.", Double(usage.residentBytes))
     add("start_time_seconds", "Start of the node's process, since 1970.", summary.startedAt)
   }

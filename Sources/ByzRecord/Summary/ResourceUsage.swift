@@ -10,7 +10,7 @@ public struct ResourceUsage: Codable, Sendable, Equatable {
   /// Memory with each shared page divided among its processes (PSS).
   public var proportionalBytes: Int
   /// Since the process started.
-  public var processor: ProcessorTime
+  public var cpu: CPUTime
 }
 
 extension ResourceUsage {
@@ -18,10 +18,10 @@ extension ResourceUsage {
   ///
   /// - Parameters:
   ///   - root: the parent process.
-  ///   - processor: returns the processor time of all of them.
-  package init(of root: pid_t = getpid(), at step: Int, processor: () -> ProcessorTime) {
+  ///   - processor: returns the CPU time of all of them.
+  package init(of root: pid_t = getpid(), at step: Int, cpu: () -> CPUTime) {
     // Measuring memory takes milliseconds, which must not count as a part of the steps.
-    let before = processor()
+    let before = cpu()
     let processes = [root] + Descendants.identifiers(of: root)
     func bytes(_ field: String, _ file: String) -> Int {
       processes.reduce(0) { $0 + 1024 * Self.kilobytes(of: field, in: "/proc/\($1)/\(file)") }
@@ -29,7 +29,7 @@ extension ResourceUsage {
     let resident = bytes("VmRSS:", "status")
     let proportional = bytes("Pss:", "smaps_rollup")
     self.init(
-      step: step, residentBytes: resident, proportionalBytes: proportional, processor: step == 1 ? processor() : before)
+      step: step, residentBytes: resident, proportionalBytes: proportional, cpu: step == 1 ? cpu() : before)
   }
 
   static func milestones(of steps: Int) -> [Int] { Set([1, steps / 2, steps]).filter { $0 > 0 }.sorted() }

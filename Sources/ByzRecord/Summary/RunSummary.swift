@@ -37,7 +37,7 @@ public struct RunSummary: Codable, Sendable {
     public var rejected: [String: [String: NodeSummary.Rejections]]?
     /// The mean fraction of a step's full work that it did; nil if it never reduced its work.
     public var work: Double?
-    /// Its last evaluation of the common model on its own data.
+    /// Its last evaluation of the global model on its own data.
     public var validation: Validation?
     /// The worker's long-term weight in the aggregation rule, from 0 to 1; nil if the rule has no such weights. Each
     /// server averages it over every eighth step, and this is the median over the honest servers.
@@ -132,8 +132,8 @@ public struct RunSummary: Codable, Sendable {
   public var memory: [String: Memory]
   /// Memory of all nodes together, at the first, the middle and the last step.
   public var memoryOverTime: [MemoryAtStep]
-  /// Processor time per step: of the costliest honest `server` and `worker`, and of all nodes (`all`).
-  public var processorSecondsPerStep: [String: ProcessorTime]
+  /// CPU time per step: of the costliest honest `server` and `worker`, and of all nodes (`all`).
+  public var cpuSecondsPerStep: [String: CPUTime]
   public var seed: UInt64
   public var topologyDigest: String
   public var version: String
@@ -196,7 +196,7 @@ extension RunDirectory {
       throw error
     }
     guard let summary = try? JSON.value(RunSummary.self, in: data), summary.hasCounts else {
-      throw ReadFailure("it is no run's summary")
+      throw ReadFailure("it is not a run's summary")
     }
     return summary
   }
@@ -280,9 +280,9 @@ struct SummaryBuilder {
     // An untrusted summary may contain any times, and JSON has no infinity.
     let stepsPerSecond = seconds.map { Double((typical?.step ?? 1) - (typical?.firstStep ?? 1)) / $0 }
     let roles = Dictionary(grouping: honest, by: \.key.role.rawValue).mapValues { $0.map(\.value) }
-    var processor = roles.compactMapValues { $0.compactMap(\.processorPerStep).max { $0.total < $1.total } }
-    let all = summaries.values.compactMap(\.processorPerStep).reduce(ProcessorTime(), +)
-    if all.total > 0 { processor["all"] = all }
+    var cpu = roles.compactMapValues { $0.compactMap(\.cpuPerStep).max { $0.total < $1.total } }
+    let all = summaries.values.compactMap(\.cpuPerStep).reduce(CPUTime(), +)
+    if all.total > 0 { cpu["all"] = all }
     let serverNodes = topology.quorums.serverIDs.map { id in
       node(id, summaries[id], history, arrived: mean(of: workers.compactMap { $0.arrived?["\(id)"] }))
     }
@@ -329,8 +329,8 @@ struct SummaryBuilder {
       messagesSent: sent.mapValues(\.messages),
       bytesSent: sent.mapValues(\.bytes), modelsPerStep: modelsPerStep(summaries, steps),
       pulled: pulled(workers), messagesDropped: dropped(honest.values),
-      memory: roles.compactMapValues(largestMemory), memoryOverTime: memoryOverTime(summaries.values),
-      processorSecondsPerStep: processor, seed: topology.seed, topologyDigest: topology.digestText,
+      memory: roles.compactMapValues(maxMemory), memoryOverTime: memoryOverTime(summaries.values),
+      cpuSecondsPerStep: cpu, seed: topology.seed, topologyDigest: topology.digestText,
       version: Version.current)
   }
 
@@ -431,7 +431,7 @@ struct SummaryBuilder {
     }
   }
 
-  private func largestMemory(of nodes: [NodeSummary]) -> RunSummary.Memory? {
+  private func maxMemory(of nodes: [NodeSummary]) -> RunSummary.Memory? {
     let usage = nodes.compactMap(\.usage.last)
     guard let resident = usage.map(\.residentBytes).max(), let proportional = usage.map(\.proportionalBytes).max()
     else { return nil }

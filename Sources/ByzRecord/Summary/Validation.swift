@@ -5,7 +5,7 @@ import ByzTopology
 import ByzWorkload
 import Foundation
 
-/// How good the common model is on a worker's own validation data, as that worker reports it.
+/// How good the global model is on a worker's own validation data, as that worker reports it.
 public struct Validation: Codable, Sendable {
   /// The worker's organisation or host; nil if the topology names neither.
   public var site: String?

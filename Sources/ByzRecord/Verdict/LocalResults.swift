@@ -9,7 +9,7 @@ import Foundation
 /// The numbers have no noise. So no command copies their file to another host, and they are in no summary.
 package struct LocalResults: Codable {
   /// The final model on `namedData`, or if the worker has not validated it, as in a private run.
-  package var joint: Validation?
+  package var global: Validation?
   /// The same training without other sites.
   package var alone: Validation?
   /// The absolute path of the data, if the user has named them in place of those of the run.
@@ -17,8 +17,8 @@ package struct LocalResults: Codable {
   /// Of the final model. A directory can get the files of a repeated run, with the same steps and another model.
   fileprivate var modelHash: String?
 
-  package init(joint: Validation? = nil, alone: Validation? = nil, namedData: String? = nil) {
-    self.joint = joint
+  package init(global: Validation? = nil, alone: Validation? = nil, namedData: String? = nil) {
+    self.global = global
     self.alone = alone
     self.namedData = namedData
   }
@@ -47,7 +47,7 @@ extension RunDirectory {
     func current(_ result: Validation?) -> Validation? {
       result.flatMap { $0.isPossible && $0.step == topology.training.steps ? $0 : nil }
     }
-    return LocalResults(joint: current(found.joint), alone: current(found.alone), namedData: found.namedData)
+    return LocalResults(global: current(found.global), alone: current(found.alone), namedData: found.namedData)
   }
 
   /// All that is known of the final model on the data of `worker`, whether it was measured in the run or after it.
@@ -56,7 +56,7 @@ extension RunDirectory {
     if results.namedData != nil { return results }
     // An earlier model says nothing about the final one: attackers can wait for the last steps.
     if let last = lastValidation(of: worker, in: topology)?.ofOwnData, last.step == topology.training.steps {
-      results.joint = last
+      results.global = last
     }
     return results
   }
@@ -65,7 +65,7 @@ extension RunDirectory {
   package func poorVerdicts(of nodes: [NodeID], in topology: Topology) -> [String] {
     nodes.filter { $0.role == .worker }.compactMap { worker in
       let results = finalResults(of: worker, in: topology)
-      let checks = results.joint.map { ModelChecks(joint: $0, alone: results.alone, names: ClassNames(in: topology)) }
+      let checks = results.global.map { ModelChecks(global: $0, alone: results.alone, names: ClassNames(in: topology)) }
       return checks?.findings.first.map { "the final model is POOR on the validation data of \(worker): it \($0)" }
     }
   }

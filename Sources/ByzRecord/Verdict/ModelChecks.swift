@@ -9,7 +9,7 @@ import Foundation
 /// Documentation/guides/verdict.md has all thresholds in one table. Attackers can cause each finding, so none may
 /// advise a weaker defence.
 package struct ModelChecks {
-  private let joint: Validation
+  private let global: Validation
   private let alone: Validation?
   private let names: ClassNames
   private let requirements: [Requirement]
@@ -25,12 +25,12 @@ package struct ModelChecks {
 
   /// - Parameters:
   ///   - alone: the result of the same training without other sites; nil if there is none.
-  ///   - lacksLocalLayers: whether `joint` was measured with untrained local layers, which can explain any failure.
+  ///   - lacksLocalLayers: whether `global` was measured with untrained local layers, which can explain any failure.
   package init(
-    joint: Validation, alone: Validation? = nil, names: ClassNames = ClassNames(), requirements: [Requirement] = [],
+    global: Validation, alone: Validation? = nil, names: ClassNames = ClassNames(), requirements: [Requirement] = [],
     lacksLocalLayers: Bool = false
   ) {
-    self.joint = joint
+    self.global = global
     self.alone = alone
     self.names = names
     self.requirements = requirements
@@ -46,7 +46,8 @@ package struct ModelChecks {
   }
 
   private var judgements: [Judgement] {
-    let all = requirements.isEmpty ? findings.map { Judgement(.poor, $0) } : requirements.map { $0.judge(joint, names) }
+    let all =
+      requirements.isEmpty ? findings.map { Judgement(.poor, $0) } : requirements.map { $0.judge(global, names) }
     if lacksLocalLayers, all.contains(where: { $0.outcome == .poor }) { return [Self.withoutLocalLayers] }
     let advice = "has no requirement to meet. State what you need to byzsgd verdict, as in --require \(example)"
     return all.isEmpty ? [Judgement(.notJudged, advice)] : all
@@ -58,15 +59,15 @@ package struct ModelChecks {
       + "has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
 
   private var example: String {
-    if joint.sample?.labels != nil || !joint.recalls.isEmpty { return "'recall[*]>=0.8'" }
-    if joint.accuracy == nil { return "'loss<=0.5'" }
+    if global.sample?.labels != nil || !global.recalls.isEmpty { return "'recall[*]>=0.8'" }
+    if global.accuracy == nil { return "'loss<=0.5'" }
     return "'accuracy>=0.9'. An accuracy can hide a rare class that the model never recognises; for recalls, the "
       + "program must report predictions and targets"
   }
 
   /// Why the model is useless, the strongest reason first. Each is a sentence without its subject, the model.
   package var findings: [String] {
-    guard let sample = joint.sample else { return [] }
+    guard let sample = global.sample else { return [] }
     let overflows = sample.overflows?.ifPositive.map {
       "has an infinite or undefined loss on \($0) of \(sample.examples) examples"
     }
@@ -78,27 +79,29 @@ package struct ModelChecks {
   /// The comparison with training alone on all examples.
   private var comparison: String? {
     // A classifier's loss also rises when it merely becomes more confident.
-    if let own = joint.accuracyEstimate {
+    if let own = global.accuracyEstimate {
       guard let other = alone?.accuracyEstimate, own.isClearlyBelow(other, margin: Self.shareMargin),
         choices.allSatisfy(\.hasLowerMeanThanAlone)
       else { return nil }
       return "is worse than training alone: its accuracy is \(own.valueText) instead of \(other.valueText)"
     }
-    guard let own = joint.lossEstimate, let other = alone?.lossEstimate,
+    guard let own = global.lossEstimate, let other = alone?.lossEstimate,
       other.isClearlyBelow(own, margin: Self.relativeLossMargin * abs(other.value))
     else { return nil }
     return "is worse than training alone: its loss is \(own.valueText) instead of \(other.valueText)"
   }
 
   private var guessedMajority: String? {
-    guard let majority = joint.sample?.majority, let accuracy = joint.accuracy, accuracy <= majority else { return nil }
+    guard let majority = global.sample?.majority, let accuracy = global.accuracy, accuracy <= majority else {
+      return nil
+    }
     return String(
       format: "is no better than guessing: its accuracy is %.3f, and the most frequent class has %.3f", accuracy,
       majority)
   }
 
   private var guessedNumbers: String? {
-    guard let loss = joint.loss, let baseline = joint.sample?.baseline, baseline > 0, loss >= baseline else {
+    guard let loss = global.loss, let baseline = global.sample?.baseline, baseline > 0, loss >= baseline else {
       return nil
     }
     let values = "its loss is \(readable(loss)), and always predicting the mean gives \(readable(baseline))"
@@ -106,35 +109,35 @@ package struct ModelChecks {
   }
 
   private var choices: [Choice] {
-    guard let labels = joint.sample?.labels else {
-      return joint.recalls.isEmpty ? [] : [Choice(joint: joint.recalls, alone: alone?.recalls ?? []) { names[$0] }]
+    guard let labels = global.sample?.labels else {
+      return global.recalls.isEmpty ? [] : [Choice(global: global.recalls, alone: alone?.recalls ?? []) { names[$0] }]
     }
     return labels.indices.map { index in
       let name = names.label(index, of: labels.count)
       return Choice(
-        joint: joint.recalls(ofLabel: index), alone: alone?.recalls(ofLabel: index) ?? [], scope: " for \(name)",
+        global: global.recalls(ofLabel: index), alone: alone?.recalls(ofLabel: index) ?? [], scope: " for \(name)",
         name: { $0 == 0 ? "the absence of \(name)" : name })
     }
   }
 
   /// The recalls of one choice that a model makes: among its classes, or whether an example has one of its labels.
   private struct Choice {
-    let joint: [Validation.Recall]
+    let global: [Validation.Recall]
     /// Empty without training alone.
     let alone: [Validation.Recall]
     /// Names the choice in a sentence if the model makes several, as in ` for label 'edema'`.
     var scope = ""
     let name: (Int) -> String
 
-    private var frequent: [Validation.Recall] { joint.filter { $0.examples >= minClassExamples } }
+    private var frequent: [Validation.Recall] { global.filter { $0.examples >= minClassExamples } }
 
     /// A model that always predicts ill has the best recall of the ill, and may have the best accuracy. So training
     /// alone only counts as better with a higher mean recall.
-    var hasLowerMeanThanAlone: Bool { Self.meanRecall(of: joint) < Self.meanRecall(of: alone) }
+    var hasLowerMeanThanAlone: Bool { Self.meanRecall(of: global) < Self.meanRecall(of: alone) }
 
     /// Only the lowest recalls are compared, since each class would be a chance for a false alarm.
     var comparison: String? {
-      guard let own = Self.lowest(of: joint), let other = Self.lowest(of: alone),
+      guard let own = Self.lowest(of: global), let other = Self.lowest(of: alone),
         own.estimate.isClearlyBelow(other.estimate, margin: shareMargin), hasLowerMeanThanAlone
       else { return nil }
       return "is worse than training alone: its lowest recall is \(own.estimate.valueText), for \(name(own.label)), "
@@ -152,13 +155,14 @@ package struct ModelChecks {
 
     /// Guessing among k classes has a mean recall of 1 / k, however unequal their frequencies are.
     var guessing: String? {
-      let counts = joint.map { Double($0.examples) }
+      let counts = global.map { Double($0.examples) }
       let total = counts.reduce(0, +)
       guard total >= Double(minExamples), total - (counts.max() ?? 0) >= Double(minClassExamples) else { return nil }
       // The error of a rare class can hide that a model is useful.
-      if Self.beatGuessing(joint) || Self.beatGuessing(frequent) { return nil }
+      if Self.beatGuessing(global) || Self.beatGuessing(frequent) { return nil }
       let values = String(
-        format: "its mean recall is %.3f, and guessing gives %.3f", Self.meanRecall(of: joint), 1 / Double(joint.count))
+        format: "its mean recall is %.3f, and guessing gives %.3f", Self.meanRecall(of: global),
+        1 / Double(global.count))
       return "is not measurably better than guessing\(scope): \(values)"
     }
 

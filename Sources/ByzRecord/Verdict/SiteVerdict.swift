@@ -2,12 +2,12 @@ import ByzNumerics
 import ByzProtocol
 import ByzTopology
 
-/// Whether the joint model is good for one site, judged only by the files of that site's own nodes.
+/// Whether the global model is good for one site, judged only by the files of that site's own nodes.
 package struct SiteVerdict {
   package struct Worker {
     package let id: NodeID
     /// The final model on its validation data; nil if that was not measured.
-    package let joint: Validation?
+    package let global: Validation?
     /// The model of the same training without other sites; nil unless that was requested.
     package let alone: Validation?
     /// The step of the last model that it has validated while it ran.
@@ -20,7 +20,7 @@ package struct SiteVerdict {
     let requirements: [Requirement]
 
     package var checks: ModelChecks? {
-      joint.map { ModelChecks(joint: $0, alone: alone, names: classNames, requirements: requirements) }
+      global.map { ModelChecks(global: $0, alone: alone, names: classNames, requirements: requirements) }
     }
   }
 
@@ -46,7 +46,7 @@ package struct SiteVerdict {
       let results = directory.finalResults(of: id, in: topology)
       let momentums = directory.readSummary(of: id, in: topology)?.momentums
       return Worker(
-        id: id, joint: results.joint, alone: results.alone,
+        id: id, global: results.global, alone: results.alone,
         lastValidatedStep: directory.lastValidation(of: id, in: topology)?.ofOwnData?.step,
         momentums: momentums.flatMap { $0.steps > 0 && $0.isPossible(in: topology.training.steps) ? $0 : nil },
         relativeWeight: median(of: servers.compactMap { $0.relativeWeight(of: id) }),
@@ -56,7 +56,7 @@ package struct SiteVerdict {
 
   /// The worst outcome among the workers that have validation data.
   package var outcome: VerdictOutcome {
-    let validating = workers.filter { $0.joint != nil || $0.lastValidatedStep != nil }
+    let validating = workers.filter { $0.global != nil || $0.lastValidatedStep != nil }
     return .worst(of: validating.map { $0.checks?.outcome ?? .notJudged })
   }
 }

@@ -2,12 +2,12 @@
 package struct VerdictJSON: Encodable {
   package struct Measurement: Encodable {
     let worker: String?
-    let joint: Validation?
+    let global: Validation?
     let alone: Validation?
 
-    package init(worker: String?, joint: Validation?, alone: Validation?) {
+    package init(worker: String?, global: Validation?, alone: Validation?) {
       self.worker = worker
-      self.joint = joint
+      self.global = global
       self.alone = alone
     }
   }

@@ -191,7 +191,7 @@ struct Figures {
       if !ends.isEmpty {
         bound =
           " Below the bound, it is proven that no attack can turn a step against that mean. Healthy runs are usually "
-          + "above it, so that is no sign of an attack."
+          + "above it, so that is not a sign of an attack."
       }
     }
     return figure(

@@ -157,7 +157,7 @@ public struct ReportPage {
     }
     if rows.isEmpty { return "" }
     let table = htmlTable(["worker", "site", "step", "result"], rows)
-    return "<h2>The common model on each site's own data</h2><p>Sites report these results themselves.</p>\(table)"
+    return "<h2>The global model on each site's own data</h2><p>Sites report these results themselves.</p>\(table)"
   }
 
   private func nodeTable(_ summary: RunSummary) -> Markup {

@@ -157,7 +157,7 @@ extension RunSummary {
       + [epsilon].compactMap(\.self)
   }
 
-  /// The workers that have shared how good the common model is on their own data.
+  /// The workers that have shared how good the global model is on their own data.
   package var validations: [(worker: String, result: Validation)] {
     workers.compactMap { worker in worker.validation?.ofOwnData.map { (worker.id, $0) } }
   }
@@ -165,9 +165,9 @@ extension RunSummary {
   private func validationLines(in topology: Topology?) -> [String] {
     var shown = validations
     if shown.isEmpty { return [] }
-    var heading = "the common model on each site's own data:"
+    var heading = "the global model on each site's own data:"
     if shown.count > 2 * Self.maxEntries {
-      heading = "the common model on each site's own data, the worst \(Self.maxEntries) of \(shown.count):"
+      heading = "the global model on each site's own data, the worst \(Self.maxEntries) of \(shown.count):"
       shown = Array(shown.sorted { $0.result.quality < $1.result.quality }.prefix(Self.maxEntries))
     }
     let rows = shown.map { worker, result in
@@ -177,7 +177,7 @@ extension RunSummary {
     let judged = validations.filter { site == nil && $0.result.isPossible && $0.result.step == steps }
     let names = ClassNames(in: topology)
     let findings = judged.compactMap { worker, result in
-      ModelChecks(joint: result, names: names).findings.first.map { "the model is poor for \(worker): it \($0)" }
+      ModelChecks(global: result, names: names).findings.first.map { "the model is poor for \(worker): it \($0)" }
     }
     return [heading] + TextTable(rows).lines + findings.groupingSimilar.limited(to: Self.maxEntries).map { "  \($0)" }
   }
@@ -187,8 +187,8 @@ extension RunSummary {
     let foreign = (incidents ?? []).map(\.node).filter { !own.contains("\($0)") }
     let shown = (incidents ?? []).map { original in
       var incident = original
-      // The summary begins with the errors that have ended the run.
-      if incident.state == .down, incident.exit != nil, let error = incident.error,
+      // The summary begins with the errors that have ended the run. An incident's copy may be cut off.
+      if incident.state == .down, incident.exit != nil, let error = incident.error?.replacing(/\.+$/, with: ""),
         reasons.contains(where: { $0.contains(error) })
       {
         incident.error = nil

@@ -73,7 +73,7 @@ public struct TopologyReport {
     guard let privacy = topology.training.privacy else {
       return """
         privacy: none
-          In each step, every server gets a summary of a few examples of each site, from which it can recover them.
+          In each step, every server gets each site's update, from which it can recover training examples.
           The model can reveal examples, too; training.privacy limits both.
         """
     }
@@ -82,7 +82,7 @@ public struct TopologyReport {
     return """
       privacy: \(bound ?? "noise \(privacy.noise ?? 0)"), delta \(privacy.delta), for one example at a site
         Whatever all other nodes do, what a site without an injected fault sends in this run
-          is differentially private with \(bound ?? "an epsilon that its size decides"):
+          is differentially private with \(bound ?? "an epsilon that depends on its number of examples"):
           one example more or less makes no outcome more than \(factor) times as likely, except with probability delta.
         That holds for a site that has declared its size: byzsgd ledger NAME --limit EPSILON --examples COUNT.
           The noise of any other site reveals its exact number of examples, and only their contents are protected.
@@ -154,7 +154,7 @@ public struct TopologyReport {
     let spare = topology.quorums.spareWorkers
     return """
       scripts that end early:
-        \(spare) of \(workers.count) workers may leave, less those that are silent; if more do, the run stalls
+        \(spare) of \(workers.count) workers may leave or be silent; if more are missing, the run stalls
         servers stop when \(workers.departuresToStop) have left
       """
   }
@@ -167,7 +167,7 @@ public struct TopologyReport {
     let otherwise = topology.usesFilters ? "the filters decide" : "the median of all counts"
     let model =
       pull.isCertified
-      ? "a model that f_ps + 1 = \(servers.byzantine + 1) servers have; if so many do not agree, \(otherwise)"
+      ? "a model that f_ps + 1 = \(servers.byzantine + 1) servers have; if fewer agree, \(otherwise)"
       : "one server's model that passes both filters; after a gather, the median of all"
     let bound =
       delay.isMeasured
@@ -236,7 +236,7 @@ public struct TopologyReport {
         "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
           + "\(settings.graceMilliseconds) ms",
         "workers that use up this time, Byzantine or not, can cost \(short(100 * share / (1 + share))) % of the "
-          + "steps a second, and more by beginning steps late" + (topology.agreesOnInputs ? " or by disputes" : ""),
+          + "steps per second, and more by beginning steps late" + (topology.agreesOnInputs ? " or by disputes" : ""),
         topology.protocolConfiguration.adaptsWork
           ? "up to \(workers.count - workers.quorum) slower workers compute less until they arrive in time, if steps "
             + "take at least \(settings.adaptAboveMilliseconds) ms"
@@ -321,7 +321,7 @@ public struct TopologyReport {
     let total = modelBytes + momentumBytes + gatherBytes
     let gathers =
       topology.agreesOnInputs
-      ? "none while they are equal, since hashes stand for them"
+      ? "only hashes, while the models are equal"
       : "\(short(modelsAmongServers)) messages on average, \(byteSize(gatherBytes))"
     return """
       a step with d = \(topology.model.dimension), a vector of \(byteSize(vector)):
@@ -344,7 +344,7 @@ public struct TopologyReport {
       ("a server", [server], topology.neighbours(of: server)),
       ("a worker", [worker], topology.neighbours(of: worker)), ("all nodes on one host", all, all),
     ]
-    var sizes = ["needs on a host like this one, beside data and activations:"]
+    var sizes = ["estimated needs on this host, excluding data and activations:"]
     var writes = ["writes to the disk, beside logs and metrics:"]
     for (name, nodes, neighbours) in groups {
       let needs = placement.needs(of: nodes, among: neighbours)
@@ -450,7 +450,7 @@ extension TopologyReport {
     let steps = Double(topology.training.steps)
     var lines = [
       "costs of all nodes together:", "  traffic: \(byteSize(bytes)) in a step, \(byteSize(bytes * steps)) in the run",
-      "  memory on a host like this one: \(byteSize(needs.memory)), beside data and activations",
+      "  estimated memory on this host: \(byteSize(needs.memory)), excluding data and activations",
     ]
     if needs.writesPerStep > 0 {
       lines.append(

@@ -33,13 +33,13 @@ extension SiteVerdict.Worker {
   }
 
   fileprivate var figure: Figure? {
-    guard let joint, joint.accuracy != nil || joint.loss != nil else { return nil }
-    let classifies = joint.accuracy != nil
+    guard let global, global.accuracy != nil || global.loss != nil else { return nil }
+    let classifies = global.accuracy != nil
     let results = models.map(\.result)
     let all = IntervalChart.Row(
-      name: "all" + (joint.sample.map { " (\($0.examples))" } ?? ""),
+      name: "all" + (global.sample.map { " (\($0.examples))" } ?? ""),
       estimates: results.map { classifies ? $0.accuracyEstimate : $0.lossEstimate })
-    let lowest = joint.recalls.sorted { $0.estimate.value < $1.estimate.value }.prefix(Self.maxChartedClasses)
+    let lowest = global.recalls.sorted { $0.estimate.value < $1.estimate.value }.prefix(Self.maxChartedClasses)
     let classes = lowest.sorted { $0.label < $1.label }.map { recall in
       IntervalChart.Row(
         name: "\(classNames[recall.label]) (\(recall.examples))",
@@ -53,7 +53,7 @@ extension SiteVerdict.Worker {
     return Figure(
       id: "verdict-\(id)", title: "The final model on the validation data of \(id)",
       caption: "A dot is the measured value, and its line is the interval of 95 %. Numbers in brackets count examples."
-        + (lowest.count < joint.recalls.count ? " Only the classes with the lowest recalls are shown." : ""),
+        + (lowest.count < global.recalls.count ? " Only the classes with the lowest recalls are shown." : ""),
       drawing: IntervalChart(axis: axis, series: models.map(\.name), rows: [all] + (classifies ? classes : [])).drawing)
   }
 }

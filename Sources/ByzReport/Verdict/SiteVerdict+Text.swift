@@ -25,11 +25,11 @@ extension SiteVerdict {
   }
 
   package func json(modelHash: String) -> VerdictJSON {
-    let measurements = workers.map { VerdictJSON.Measurement(worker: "\($0.id)", joint: $0.joint, alone: $0.alone) }
+    let measurements = workers.map { VerdictJSON.Measurement(worker: "\($0.id)", global: $0.global, alone: $0.alone) }
     return VerdictJSON(outcome: outcome, reasons: reasons, measurements: measurements, modelHash: modelHash)
   }
 
-  var headline: String { "Verdict for \(site): \(outcome.statement(about: "the joint model")) for this site." }
+  var headline: String { "Verdict for \(site): \(outcome.statement(about: "the global model")) for this site." }
 
   /// What has led to the outcome, in sentences.
   var reasons: [String] {
@@ -45,9 +45,9 @@ extension SiteVerdict {
   /// How to read the verdict, in sentences.
   var notes: [String] {
     var notes: [String] = []
-    let measured = workers.filter { $0.joint != nil }
-    if measured.contains(where: { $0.joint?.sample != nil }) {
-      notes.append("The ranges in brackets are the sampling error, as intervals of 95 %.")
+    let measured = workers.filter { $0.global != nil }
+    if measured.contains(where: { $0.global?.sample != nil }) {
+      notes.append("The ranges in brackets are 95 % confidence intervals.")
     }
     if measured.contains(where: { $0.alone == nil }) {
       notes.append("To compare with training alone, pass --compare-alone to byzsgd launch or byzsgd verdict.")
@@ -60,32 +60,34 @@ extension SiteVerdict {
 }
 
 extension SiteVerdict.Worker {
-  /// The joint model, and that of training alone if there is one. Empty without a joint model.
+  /// The global model, and that of training alone if there is one. Empty without a global model.
   var models: [(name: String, result: Validation)] {
-    guard let joint else { return [] }
-    return [("joint model", joint)] + (alone.map { [("training alone", $0)] } ?? [])
+    guard let global else { return [] }
+    return [("global model", global)] + (alone.map { [("training alone", $0)] } ?? [])
   }
 
   /// The headings, and a row for each metric with a cell for each of `models`.
   var table: [[String]] {
-    guard let joint else { return [] }
+    guard let global else { return [] }
     func row(_ name: String, _ cell: (Validation) -> String?) -> [String]? {
-      cell(joint) == nil ? nil : [name] + models.map { cell($0.result) ?? "" }
+      cell(global) == nil ? nil : [name] + models.map { cell($0.result) ?? "" }
     }
     let usual = [
       row("accuracy") { $0.accuracyEstimate?.text },
       row("lowest recall") { $0.lowestRecall.map { "\($0.estimate.text), \(classNames[$0.label])" } },
       row("loss") { $0.lossEstimate?.text },
     ]
-    let labelCount = joint.sample?.labels?.count ?? 0
+    let labelCount = global.sample?.labels?.count ?? 0
     let labels = (0..<labelCount).map { index in
       row("recall of \(classNames.label(index, of: labelCount))") { $0.recall(ofLabel: index)?.text }
     }
-    let others = joint.metrics.keys.filter { !ClassRecall.isName($0) }.sorted().map { name in
+    let others = global.metrics.keys.filter { !ClassRecall.isName($0) }.sorted().map { name in
       row(name) { $0.metrics[name].map { readable($0) } }
     }
-    let data = joint.sample.map { "\($0.examples) examples of \(id)" } ?? "data of \(id)"
-    return [[data] + models.map(\.name)] + (usual + labels + others).compactMap(\.self)
+    let data = global.sample.map { "\($0.examples) examples of \(id)" } ?? "data of \(id)"
+    let headings = [data] + models.map(\.name)
+    let rows = usual + labels + others
+    return [headings] + rows.compactMap(\.self)
   }
 
   /// How much of its work the rule has used.
@@ -99,7 +101,7 @@ extension SiteVerdict.Worker {
 
   /// Why the final model was not measured; nil if it was.
   fileprivate var gap: String? {
-    if joint != nil { return nil }
+    if global != nil { return nil }
     if let lastValidatedStep { return "\(id) has last validated step \(lastValidatedStep), and not the final model." }
     return "\(id) has validated nothing. Give it data with validate= in a program, or with data.validation."
   }

@@ -212,8 +212,8 @@ extension Checker {
         let f = quorums.servers.byzantine
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
         let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.delay.milliseconds))
-        let fewest = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
-        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : fewest, .model, step, by: number)
+        let minCount = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
+        checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number)
         if n > 3 * f {
           check(parameters, within: models[step], "adopts a model of step \(step)", by: number)
         } else if holdsDelta {

@@ -14,12 +14,12 @@ package enum Descendants {
   }
 
   /// User and system time of all descendants in seconds, including those that have ended.
-  package static var processorSeconds: Double {
+  package static var cpuSeconds: Double {
     var ended = rusage()
     getrusage(__rusage_who_t(RUSAGE_CHILDREN.rawValue), &ended)
     func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) * 1e-6 }
     return seconds(ended.ru_utime) + seconds(ended.ru_stime)
-      + identifiers(of: getpid()).map(processorSeconds).reduce(0, +)
+      + identifiers(of: getpid()).map(cpuSeconds).reduce(0, +)
   }
 
   private static func children(of process: pid_t) -> [pid_t] {
@@ -31,7 +31,7 @@ package enum Descendants {
   }
 
   /// User and system time of `process` and its ended children in seconds; 0 if it no longer exists.
-  private static func processorSeconds(of process: pid_t) -> Double {
+  private static func cpuSeconds(of process: pid_t) -> Double {
     guard let text = try? String(contentsOfFile: "/proc/\(process)/stat", encoding: .utf8),
       // The program's name may contain anything, and ends at the last parenthesis. Fields 14 to 17 are times in
       // ticks.

@@ -49,7 +49,7 @@ struct ScheduleValues {
           isOrderly: outage["orderly"].bool(), joining: Set(joining)))
     }
     schedule.leaves = byNode(section["leaves"], "steps", onlyWorkers: "can leave") {
-      $0.integer(in: 0...NumberBounds.largest, defaultValue: 0)
+      $0.integer(in: 0...NumberBounds.maxValue, defaultValue: 0)
     }
     schedule.adversary = section["adversary"].adversary()
   }
@@ -146,7 +146,7 @@ extension Field {
     if gap.value != nil && catchUps.value != nil {
       catchUps.report("give either silent_at_gap or silent_after_catch_ups")
     }
-    let number = (gap.value == nil ? catchUps : gap).integer(in: 1...NumberBounds.largest, defaultValue: 1)
+    let number = (gap.value == nil ? catchUps : gap).integer(in: 1...NumberBounds.maxValue, defaultValue: 1)
     let silence: Schedule.NetworkAdversary.Silence? =
       gap.value != nil ? .gap(number) : catchUps.value != nil ? .catchUps(number) : nil
     return Schedule.NetworkAdversary(

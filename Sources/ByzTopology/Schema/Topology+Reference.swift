@@ -111,7 +111,7 @@ extension Topology {
   private static func values(ofType type: JSONValue?, in schema: JSONValue) -> [String] {
     switch type {
     case .text("integer"):
-      guard case .integer(let high)? = schema["maximum"], high < NumberBounds.largest else {
+      guard case .integer(let high)? = schema["maximum"], high < NumberBounds.maxValue else {
         return ["an integer from \(plain(schema["minimum"]))"]
       }
       return ["an integer from \(plain(schema["minimum"])) to \(high)"]

@@ -237,12 +237,12 @@ extension Schedule {
           + "later. Unless the stop is `orderly`, some lose their latest state. The nodes in `joining` return as new "
           + "members."
       ),
-      "leaves": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.largest)).described(
+      "leaves": JSONValue.mapping(from: "^worker-[0-9]+$", to: .integer(in: 0...NumberBounds.maxValue)).described(
         "The steps at which workers leave, like scripts that end early, as in `{worker-2: 100}`."),
       "adversary": JSONValue.mapping([
         "delays": .choice(of: NetworkAdversary.DelayedNodes.allCases.map(\.rawValue)), "hold_ms": time,
-        "silent_at_gap": .integer(in: 1...NumberBounds.largest),
-        "silent_after_catch_ups": .integer(in: 1...NumberBounds.largest),
+        "silent_at_gap": .integer(in: 1...NumberBounds.maxValue),
+        "silent_after_catch_ups": .integer(in: 1...NumberBounds.maxValue),
       ]).described(
         "An attacker that controls the network. It `delays` the messages of honest nodes that are `behind` or "
           + "`ahead` by up to `hold_ms`. It can also silence all faulty nodes once honest servers are `silent_at_gap` "

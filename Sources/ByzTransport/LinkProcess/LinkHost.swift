@@ -51,7 +51,7 @@ public final class LinkHost {
     let messages = 4 * (codec.maxBurst + 2) * (codec.configuration.quorums.nodeIDs.count - 1)
     let vectorBytes = VectorStore.takes(4 * codec.dimension) ? Pieces.maxWholeBytes : 4 * codec.dimension
     let pieces = codec.usesPieces ? 4 * Pieces.window * codec.configuration.quorums.nodeIDs.count : 0
-    return (256 << 20) + messages * max(codec.largestFrame, vectorBytes) + pieces * Pieces.length
+    return (256 << 20) + messages * max(codec.maxFrameBytes, vectorBytes) + pieces * Pieces.length
   }
 
   /// Serves a node until it ends the session or exits.
@@ -135,7 +135,7 @@ public final class LinkHost {
 
   private func report(silentFor time: Duration) -> LinkReport {
     var report = transport.report(silentFor: time)
-    report.processorSeconds = Double(clock()) / Double(CLOCKS_PER_SEC)
+    report.cpuSeconds = Double(clock()) / Double(CLOCKS_PER_SEC)
     return report
   }
 

@@ -31,7 +31,7 @@ public final class RemoteLinks: Links {
   private var latestReport = LinkReport()
   /// The traffic of earlier processes, and the messages that the node itself dropped.
   private var previousCounters = TrafficCounters()
-  private var previousProcessorSeconds = 0.0
+  private var previousCPUSeconds = 0.0
 
   /// How many channel messages `poll` handles before the node handles its timers.
   private static let recordsPerTurn = 64
@@ -112,7 +112,7 @@ extension RemoteLinks {
       unconnectedPeers: latestReport.unconnectedPeers)
   }
 
-  public var linkProcessorSeconds: Double { previousProcessorSeconds + latestReport.processorSeconds }
+  public var linkCPUSeconds: Double { previousCPUSeconds + latestReport.cpuSeconds }
 }
 
 // MARK: - Records
@@ -223,7 +223,7 @@ extension RemoteLinks {
     lossReason = "\(reason); \(process.end())"
     consumed = 0
     previousCounters = previousCounters + latestReport.counters
-    previousProcessorSeconds += latestReport.processorSeconds
+    previousCPUSeconds += latestReport.cpuSeconds
     latestReport = LinkReport()
   }
 

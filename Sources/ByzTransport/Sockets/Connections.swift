@@ -80,7 +80,7 @@ struct Connections {
   ///   - peerCount: how many peers may connect.
   init(under limits: SocketLimits, from peerCount: Int) {
     unknownLimit = max(Self.maxUnknown, 2 * peerCount)
-    let message = UInt64(limits.largestFrame) + 1024
+    let message = UInt64(limits.maxFrameBytes) + 1024
     maxUnfinishedBytes = message + 65_536
     // Twice what an honest peer has in flight: libzmq's thread receives bytes that this one has not counted yet.
     maxHeldBytes = 2 * UInt64(limits.queuedMessages + 2) * message + 65_536

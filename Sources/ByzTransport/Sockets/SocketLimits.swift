@@ -3,7 +3,7 @@ import CZeroMQ
 /// Bounds on the messages that libzmq holds for one peer.
 struct SocketLimits {
   /// In bytes. libzmq disconnects a peer that announces a larger frame, before it allocates memory.
-  let largestFrame: Int
+  let maxFrameBytes: Int
   /// The most messages in each direction. Others wait in the sender's `Outbox`, where newer ones replace older ones.
   let queuedMessages: Int
   let isProtected: Bool
@@ -21,10 +21,10 @@ struct SocketLimits {
   static let unacknowledgedMilliseconds: Int32 = 5_000
   /// libzmq's limit includes CURVE's overhead and handshake.
   private static let boxOverhead = 64
-  private static let largestCommand = 2048
+  private static let maxCommandBytes = 2048
 
   func apply(to socket: ZeroMQSocket) throws {
-    let largest = isProtected ? max(largestFrame + Self.boxOverhead, Self.largestCommand) : largestFrame
+    let largest = isProtected ? max(maxFrameBytes + Self.boxOverhead, Self.maxCommandBytes) : maxFrameBytes
     try socket.set(ZMQ_MAXMSGSIZE, to: Int64(largest))
     try socket.set(ZMQ_SNDHWM, to: Int32(queuedMessages))
     try socket.set(ZMQ_RCVHWM, to: Int32(hasUnboundedReceiveQueue ? 0 : queuedMessages))

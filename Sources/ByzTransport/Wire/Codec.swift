@@ -19,9 +19,9 @@ public struct Codec: Sendable {
   }
 
   /// The largest frame of an honest peer, in bytes.
-  public var largestFrame: Int {
+  public var maxFrameBytes: Int {
     max(
-      WireFormat.largestFrame(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
+      WireFormat.maxFrameBytes(dimension: configuration.dimension), areVectorsSigned ? maxStatementsBytes : 0,
       configuration.maxAgreementMessageBytes)
   }
 

@@ -94,7 +94,7 @@ public enum WireFormat {
 
   /// The largest frame of an honest node with `dimension` parameters, in bytes, without statements and agreement
   /// messages.
-  public static func largestFrame(dimension: Int) -> Int {
+  public static func maxFrameBytes(dimension: Int) -> Int {
     max(headerLength, digestLength, ResumeVote.maxBytes, Pieces.areUsed(for: dimension) ? Pieces.length : 4 * dimension)
   }
 }

@@ -14,7 +14,7 @@ extension AnalyticProblem: WorkloadKind {
       "A synthetic problem for quick experiments. `quadratic` minimises half the squared distance to a random "
         + "point, and has no accuracy. `logistic` separates two classes, with 5 % wrong labels."
         + DigestScope.sentence),
-    "dimension": .integer(in: 1...NumberBounds.largest).described(
+    "dimension": .integer(in: 1...NumberBounds.maxValue).described(
       "The number of parameters of an analytic problem." + DigestScope.sentence,
       defaultValue: .integer(defaultValue.dimension)),
     "noise": .number(in: .notNegative).described(
@@ -28,7 +28,7 @@ extension AnalyticProblem: WorkloadKind {
   ]
 
   package static func read(_ model: Section<String>, data: Field, directory: String) -> AnalyticProblem? {
-    let dimension = model["dimension"].integer(in: 1...NumberBounds.largest, defaultValue: defaultValue.dimension)
+    let dimension = model["dimension"].integer(in: 1...NumberBounds.maxValue, defaultValue: defaultValue.dimension)
     switch model["analytic"].choice(of: ["quadratic", "logistic"].map { ($0, $0) }) {
     case "quadratic"?:
       if model["examples"].value != nil {

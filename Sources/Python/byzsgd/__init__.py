@@ -119,7 +119,7 @@ def train(
         collate: A function that makes a batch from a list of examples, as in a DataLoader. Examples of unequal length
             need it.
         validate: A function like `data` that returns the site's own validation set, or None. The worker measures the
-            common model on it every `training.evaluate_every` steps, and writes the results to `validation.jsonl` in
+            global model on it every `training.evaluate_every` steps, and writes the results to `validation.jsonl` in
             its directory. The site's verdict needs them. A private worker does not validate during the run; see
             Documentation/guides/verdict.md.
         backdoor: Your own trigger for experiments with the fault `backdoor`. `backdoor(inputs, targets, target)` gets
@@ -135,7 +135,7 @@ def train(
             set becomes the position of its name in this list.
         public: A function that gets the path of the file that the topology names in `training.public_examples`, and
             returns its examples in the form of `data`. Every worker adds them to its own; see
-            Documentation/guides/unequal-data.md.
+            Documentation/guides/non-iid-data.md.
 
     Raises:
         ProgramError: An argument, the module or the data cannot be used. The node reports the message.
@@ -188,7 +188,7 @@ def join(
     predict its batches. Simulations use the run's seed instead.
 
     Args:
-        model: The PyTorch module that you train, or several in a list or a dictionary. The call loads the common model
+        model: The PyTorch module that you train, or several in a list or a dictionary. The call loads the global model
             into it.
         test: A function without parameters, which servers call to evaluate the module. It returns the loss,
             `(loss, accuracy)` with an accuracy from 0 to 1, or a dictionary of numbers.
@@ -198,7 +198,7 @@ def join(
             `nn.BatchNorm2d`, a module, a tensor, or a list of these. In Keras, names are paths, such as `"*/head"`.
             Servers evaluate with the initial values of these layers, and do not export them.
         trained_later: Layers that are frozen now and trained later, in the forms of `local`.
-        validate: A function like `test` that the worker calls every `training.evaluate_every` steps, with the common
+        validate: A function like `test` that the worker calls every `training.evaluate_every` steps, with the global
             model and its local layers. The results go to `validation.jsonl` in its directory. If it uses no loss of
             PyTorch, add `predictions`, `targets` or `losses` to its dictionary, as for `byzsgd.GradientTask.validated`.
             A script that uses Opacus itself should pass None, since its epsilon does not cover validations.

@@ -57,7 +57,7 @@ struct SiteMeasurement {
       if results(of: worker).namedData != nil {
         try directory.updateLocalResults(of: worker, in: topology) { $0 = LocalResults() }
       }
-      if results(of: worker).joint != nil { return }
+      if results(of: worker).global != nil { return }
     }
     // A worker that has missed the end gets the model of another node of its site.
     let model = try directory.lastModel(of: [worker] + nodes, in: topology)
@@ -73,17 +73,17 @@ struct SiteMeasurement {
       return try require(namedData == nil, "--data: the worker has no validation data there")
     }
     try directory.updateLocalResults(of: worker, in: topology) {
-      $0 = LocalResults(joint: Validation(result, step: model.step), namedData: namedData)
+      $0 = LocalResults(global: Validation(result, step: model.step), namedData: namedData)
     }
   }
 
   private func trainAlone() throws {
-    let validating = workers.filter { results(of: $0).joint != nil }
+    let validating = workers.filter { results(of: $0).global != nil }
     if validating.isEmpty { throw Failure(description: "no worker of this site has validation data") }
     if validating.allSatisfy({ results(of: $0).alone != nil }) { return }
     let steps = topology.training.steps
     try requireSimulable(steps, of: "training.steps")
-    display.show("the joint run has completed; now training alone for the comparison, which Ctrl-C skips")
+    display.show("the federated run has completed; now training alone for the comparison, which Ctrl-C skips")
     let interruption = Interruption()
     defer { interruption.cancel() }
     defer { display.finish() }

@@ -99,7 +99,7 @@ struct ModelExport {
 extension ModelChoice.Model {
   /// The run's Python model with the program that the user has named, as `node` runs it.
   ///
-  /// - Throws: `UsageFailure` if there is none, or it has other frozen tensors than this model was trained with.
+  /// - Throws: `UsageFailure` if there is none, or this model was trained with different frozen tensors.
   func program(
     at path: String?, of node: NodeID? = nil, in topology: Topology, reading data: [String], _ admission: Admission
   ) throws -> PythonModel {

@@ -84,7 +84,7 @@ import Testing
     }
     try write(Array("{}".utf8), to: "summary.json")
     try writeModel(7, to: "checkpoint-5.safetensors")
-    try write(Array("exit 0\n".utf8), to: "ending")
+    try write(Array("exit 0\n".utf8), to: "exit-status")
     // This file is not sent.
     try write([1], to: ".checkpoint-5.safetensors.part")
     try pass(&stream, to: &files)
@@ -148,7 +148,7 @@ import Testing
   }
 
   @Test func exitsAreSentLast() throws {
-    for file in ["ending", "summary.json", "log.txt", "checkpoint-3.safetensors", "metrics.jsonl"] {
+    for file in ["exit-status", "summary.json", "log.txt", "checkpoint-3.safetensors", "metrics.jsonl"] {
       try write(Array("signal 9\n".utf8), to: file)
     }
     var told: [String] = []
@@ -156,7 +156,7 @@ import Testing
     let isAll = stream.sendChanges { event, _ in
       if case .piece(_, let file, _) = event { told.append(file) }
     }
-    #expect(isAll && told == ["metrics.jsonl", "log.txt", "checkpoint-3.safetensors", "summary.json", "ending"])
+    #expect(isAll && told == ["metrics.jsonl", "log.txt", "checkpoint-3.safetensors", "summary.json", "exit-status"])
   }
 
   /// Over a slow connection a checkpoint takes minutes. Nodes whose exit is delayed for so long would count as lost.
@@ -169,7 +169,7 @@ import Testing
         workers: {count: 4, byzantine: 1}
         """, file: "test.yaml")
     for node in nodes {
-      for file in ["summary.json", "ending"] { try write(Array("exit 0\n".utf8), to: file, of: node) }
+      for file in ["summary.json", "exit-status"] { try write(Array("exit 0\n".utf8), to: file, of: node) }
     }
     // Four pieces.
     try writeModel(7, to: "checkpoint-5.safetensors", in: topology)
@@ -185,7 +185,7 @@ import Testing
   /// The node ends while its files are read. Without its summary it would count as lost.
   @Test func theSummaryPrecedesTheExitStatus() throws {
     try write(Array("x".utf8), to: "log.txt")
-    try write(Array("again\n".utf8), to: "ending")
+    try write(Array("again\n".utf8), to: "exit-status")
     var told: [String] = []
     var stream = DirectoryStream(of: nodes, in: remote, topology)
     for _ in 1...2 {
@@ -197,7 +197,7 @@ import Testing
         try Data("exit 0\n".utf8).write(to: URL(filePath: remote.exitFile(of: .server(0))), options: .atomic)
       }
     }
-    #expect(told == ["log.txt: x", "ending: again\n", "summary.json: {}", "ending: exit 0\n"])
+    #expect(told == ["log.txt: x", "exit-status: again\n", "summary.json: {}", "exit-status: exit 0\n"])
   }
 
   @Test(arguments: [
@@ -207,7 +207,7 @@ import Testing
     ("server-0", "checkpoint-6.safetensors", 0), ("server-0", "checkpoint--1.safetensors", 0),
     ("server-0", "checkpoint-05.safetensors", 0), ("server-0", "checkpoint-/../x.safetensors", 0),
     ("server-0", "log.txt", 1), ("server-0", "log.txt", -1), ("server-0", "log.txt", Int.max),
-    ("server-0", "log.txt", Int.min), ("server-0", "ending", 0), ("server-0", "log.txt\u{0}", 0),
+    ("server-0", "log.txt", Int.min), ("server-0", "exit-status", 0), ("server-0", "log.txt\u{0}", 0),
     ("worker-3", "checkpoint-5.safetensors", 0), ("server-0", "checkpoint-5.safetensors.part.part", 0),
     ("server-0", "checkpoint-5.safetensors", 1), ("server-0", "checkpoint-5.safetensors.sending", 0),
   ]) func violationsAreRejected(node: String, file: String, offset: Int) throws {
@@ -219,7 +219,8 @@ import Testing
   }
 
   @Test func filesAreBounded() throws {
-    for name in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "ending", "checkpoint-0.safetensors"] {
+    for name in ["metrics.jsonl", "recent.jsonl", "log.txt", "summary.json", "exit-status", "checkpoint-0.safetensors"]
+    {
       let kind = try #require(NodeFile.called(name, in: topology)).file
       let file = name + (kind.isLarge ? FileTransfer.partSuffix : "")
       let limit = kind.limit(in: topology)
@@ -227,7 +228,7 @@ import Testing
       #expect(throws: Failure.self) {
         try files.write([UInt8](repeating: 1, count: limit + 1), node: "server-0", file: file, offset: 0)
       }
-      guard file != "ending" else { continue }
+      guard file != "exit-status" else { continue }
       try files.write([UInt8](repeating: 1, count: limit), node: "server-0", file: file, offset: 0)
       #expect(throws: Failure.self) { try files.write([1], node: "server-0", file: file, offset: limit) }
     }
@@ -239,7 +240,7 @@ import Testing
     var files = HostFiles(of: nodes, in: directory, topology)
     let part = "checkpoint-5.safetensors.part"
     try files.write([1, 2], node: "server-0", file: part, offset: 0)
-    try files.write(Array("exit 0\n".utf8), node: "server-0", file: "ending", offset: 0)
+    try files.write(Array("exit 0\n".utf8), node: "server-0", file: "exit-status", offset: 0)
     #expect(throws: Failure.self) { try files.write([3], node: "server-0", file: part, offset: 2) }
     #expect(files.areComplete && files.lengths["server-0/\(part)"] == nil)
   }
@@ -330,7 +331,7 @@ import Testing
     var stream = DirectoryStream(of: nodes, in: remote, topology)
     for (nodeExit, summary) in [("signal 9\n", "{}"), ("again\n", "{\"step\": 1}"), ("exit 0\n", "{}")] {
       // As nodes do: the whole file is replaced.
-      for (file, text) in [("summary.json", summary), ("ending", nodeExit)] {
+      for (file, text) in [("summary.json", summary), ("exit-status", nodeExit)] {
         try Data(text.utf8).write(
           to: URL(filePath: "\(remote.nodeDirectory(of: .server(0)))/\(file)"), options: .atomic)
       }

@@ -26,7 +26,7 @@ private enum Chosen {
   }
 }
 
-/// Aborts the process if an input takes one to two seconds of processor time. libFuzzer's own limit is for elapsed
+/// Aborts the process if an input takes one to two seconds of CPU time. libFuzzer's own limit is for elapsed
 /// time, which also grows while the host is busy or the process is stopped.
 private enum Watchdog {
   nonisolated(unsafe) static var inputs = 0
@@ -37,7 +37,7 @@ private enum Watchdog {
   static func start() {
     signal(SIGPROF) { _ in
       if Watchdog.isReading && Watchdog.inputs == Watchdog.seen {
-        let message: StaticString = "The input takes more than a second of processor time.\n"
+        let message: StaticString = "The input takes more than a second of CPU time.\n"
         _ = Glibc.write(STDERR_FILENO, message.utf8Start, message.utf8CodeUnitCount)
         abort()
       }

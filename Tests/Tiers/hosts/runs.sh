@@ -9,7 +9,7 @@ reference=$1
 steps=200
 tolerance=0.01
 
-# For tests that do not depend on the size of vectors. Encrypting those of the main job takes most of a run's processor
+# For tests that do not depend on the size of vectors. Encrypting those of the main job takes most of a run's CPU
 # time, and this model has a tenth of its parameters.
 small_model=(--set model.architecture=logistic)
 

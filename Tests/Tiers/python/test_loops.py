@@ -26,7 +26,7 @@ def test_repeated_epochs_get_one_warning(follows_advice):
 
 
 @pytest.mark.parametrize("last_step, cause", [(1, "has stopped"), (40, "has ended before this worker's last epoch")])
-def test_loops_that_end_early_end_with_the_last_common_model(last_step, cause):
+def test_loops_that_end_early_end_with_the_last_global_model(last_step, cause):
     def body(run, step, model):
         for count in 20, 20, 0:
             model.reset_parameters()
@@ -57,12 +57,12 @@ def test_a_loop_that_ends_between_two_exchanges_loses_no_step():
         assert said(node, "after") == [(0,)]
 
 
-def test_the_common_model_is_that_of_the_last_exchange():
+def test_the_global_model_is_that_of_the_last_exchange():
     def body(run, step, model):
         nn.init.ones_(model.bias)
         for _ in run.epochs(4):
             step()
-            common = run.common_model()
+            common = run.global_model()
             say("common", common["weight"][0, 0].item(), common["bias"].item())
 
     with Node(counting(body, local="bias"), steps=4, local_steps=2) as node:
@@ -72,9 +72,9 @@ def test_the_common_model_is_that_of_the_last_exchange():
         assert said(node, "common") == [(10, 1), (20, 1), (20, 1), (30, 1)]
 
 
-def test_outside_of_a_run_the_common_model_is_the_own_one():
+def test_outside_of_a_run_the_global_model_is_the_own_one():
     model = nn.Linear(1, 1)
-    assert byzsgd.join([model]).common_model()["0.bias"].item() == model.bias.item()
+    assert byzsgd.join([model]).global_model()["0.bias"].item() == model.bias.item()
 
 
 def resuming(numbers, **options):

@@ -97,7 +97,7 @@ def split_after_sharing(worker):
     [
         ({"public": None}, "pass public="),
         ({"facts": {"public_count": 3}, "data": split_after_sharing}, "hold out validation data before"),
-        ({"facts": {"public_path": "/nowhere"}}, "/nowhere is no file"),
+        ({"facts": {"public_path": "/nowhere"}}, "/nowhere is not a file"),
         ({"facts": {"public_count": 2}}, "does not call worker.share"),
         ({"facts": {"public_count": 4}, "data": lambda worker: worker.share(OWN)}, "training examples, 3"),
         ({"public": lambda path: (PUBLIC[0] / 0, PUBLIC[1])}, "example 0 cannot be read, or is infinite"),

@@ -48,7 +48,7 @@ class Counting(nn.Module):
 
 
 class Sites(unittest.TestCase):
-    def test_validation_measures_the_common_model_and_changes_no_gradient(self):
+    def test_validation_measures_the_global_model_and_changes_no_gradient(self):
         def held_out(_):
             return tuple(part[:9] for part in rows())
 

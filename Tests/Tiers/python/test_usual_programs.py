@@ -95,11 +95,11 @@ def averaging(test):
     return Node(script)
 
 
-def test_a_server_gives_a_moving_average_the_common_model():
+def test_a_server_gives_a_moving_average_the_global_model():
     with averaging(lambda model, average: average) as node:
         node.evaluate(node.start())
         assert [node.evaluate(np.array([1, each]))["loss"] for each in (2, 5)] == [3, 6]
-        assert "servers test the common model" in node.printed()
+        assert "servers test the global model" in node.printed()
 
 
 def test_a_copy_of_the_current_model_needs_no_warning():

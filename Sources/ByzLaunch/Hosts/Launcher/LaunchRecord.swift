@@ -37,10 +37,7 @@ package struct LaunchRecord: Codable {
   private(set) var previousLaunch: Double?
 
   private enum CodingKeys: String, CodingKey {
-    case shell = "means"
-    case directory = "folder"
-    case previousHosts = "formerHosts"
-    case parent, launchedAt, hosts, goal, isReached, fetchedHosts
+    case shell, directory, previousHosts, parent, launchedAt, hosts, goal, isReached, fetchedHosts
   }
 
   /// - Parameter previous: the record of the last launch if the run is resumed.

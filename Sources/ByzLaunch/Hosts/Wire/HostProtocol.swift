@@ -13,11 +13,6 @@ struct HostOrder: Codable {
   let environment: [String: String]
   /// Nil if the nodes run no Python files.
   let python: PythonSearch?
-
-  private enum CodingKeys: String, CodingKey {
-    case launchedAt, nodeNames, policy, isDetached, workingDirectory, environment, python
-    case previousLaunch = "formerLaunch"
-  }
 }
 
 /// Requests to a host. The coding keys and the labels are part of the wire format.

@@ -38,13 +38,13 @@ class SendChange(Action):
 
 
 @dataclass(frozen=True)
-class LoadCommonModel(Action):
+class LoadGlobalModel(Action):
     """Give the module the model of the current request again, which discards the script's changes."""
 
 
 @dataclass(frozen=True)
 class SetChangeAside(Action):
-    """As `LoadCommonModel`, but keep the script's changes, which it has not sent yet, for `TakeChangeBack`."""
+    """As `LoadGlobalModel`, but keep the script's changes, which it has not sent yet, for `TakeChangeBack`."""
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,7 @@ class DropSavedState(Action):
 
 @dataclass(frozen=True)
 class Finish(Action):
-    """Confirm the final model, and keep a copy for `LoadCommonModel`."""
+    """Confirm the final model, and keep a copy for `LoadGlobalModel`."""
 
 
 @dataclass(frozen=True)

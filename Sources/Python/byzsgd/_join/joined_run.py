@@ -89,7 +89,7 @@ class JoinedRun:
 
         The epochs divide the run's steps equally. An epoch has one step, or one loop over the result of `loader`. A
         restarted worker continues where it was. Unless the script leaves the loop or the run, the loop ends with the
-        last common model. After the script's last loop, that is the final one.
+        last global model. After the script's last loop, that is the final one.
 
         Args:
             count: The number of epochs, or their numbers, such as `range(1, 11)`.
@@ -121,7 +121,7 @@ class JoinedRun:
     def step(self, loss: torch.Tensor | float | None = None) -> bool:
         """Counts a step. Call it after each step of the optimizer.
 
-        Every `training.local_steps` calls, it sends the change of the parameters, and loads the common model.
+        Every `training.local_steps` calls, it sends the change of the parameters, and loads the global model.
 
         Args:
             loss: The loss of the step, a number or a tensor of one element, if you want to see it in the run's
@@ -137,8 +137,8 @@ class JoinedRun:
             self.loop.step(loss)
         return not self.ended
 
-    def common_model(self) -> dict[str, torch.Tensor]:
-        """Returns the common model of the last exchange, from which the worker's current local steps have begun.
+    def global_model(self) -> dict[str, torch.Tensor]:
+        """Returns the global model of the last exchange, from which the worker's current local steps have begun.
 
         Any call of `step` can bring a new one, so call this in each step. The tensors are copied once for each
         exchange. Do not change them.
@@ -152,11 +152,11 @@ class JoinedRun:
             The penalty of FedProx:
 
             ```python
-            common = run.common_model()
+            common = run.global_model()
             distance = sum((tensor - common[name]).square().sum() for name, tensor in model.named_parameters())
             ```
         """
-        return self.loop.common_model.state_dict() if self.loop else self._module.state_dict()
+        return self.loop.global_model.state_dict() if self.loop else self._module.state_dict()
 
     def keep(self, *parts: Any) -> None:
         """Saves the state of `parts` with the run's checkpoints, and loads it after a restart.

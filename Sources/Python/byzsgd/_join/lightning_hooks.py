@@ -15,7 +15,7 @@ from .._errors import ProgramError
 from .adapters import Fit, StepCount, replaced
 from .joined_run import JoinedRun
 
-# The callbacks that a measurement does without: these would replace the common model, stop, or write files.
+# The callbacks that a measurement does without: these would replace the global model, stop, or write files.
 NOT_WHILE_MEASURING = {"Checkpoint", "EarlyStopping", "ProgressBar", "StochasticWeightAveraging", "WeightAveraging"}
 
 

@@ -22,7 +22,7 @@ from .._worker.runtime import Runtime
 from . import actions, testing
 from .budget import check_budget
 from .clock import Clock
-from .common_model import CommonModel
+from .global_model import GlobalModel
 from .machine import OWN_RESUMING, LoopMachine, RunStep
 
 
@@ -40,7 +40,7 @@ class Loop:
 
     Attributes:
         loaders: The results of `run.loader` whose positions are saved.
-        common_model: The model of the last exchange.
+        global_model: The model of the last exchange.
         steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
         stays_at_site: Whether the site trains alone for its verdict.
     """
@@ -170,12 +170,12 @@ class Loop:
             elif isinstance(action, actions.SendChange):
                 self._send_change()
                 self._receive()
-            elif isinstance(action, actions.LoadCommonModel):
-                self.common_model.load()
+            elif isinstance(action, actions.LoadGlobalModel):
+                self.global_model.load()
             elif isinstance(action, actions.SetChangeAside):
-                self.common_model.set_change_aside()
+                self.global_model.set_change_aside()
             elif isinstance(action, actions.TakeChangeBack):
-                self.common_model.take_change_back()
+                self.global_model.take_change_back()
             elif isinstance(action, actions.SaveState):
                 self._save(action)
             elif isinstance(action, actions.SeekSavedEpoch):
@@ -212,7 +212,7 @@ class Loop:
         if request.poison:
             raise ProgramError(f"the fault {request.poison.kind} needs the examples, which only the script knows")
         self.runtime.begin(request)
-        self.common_model: CommonModel = CommonModel(self.runtime.network, request.parameters)
+        self.global_model: GlobalModel = GlobalModel(self.runtime.network, request.parameters)
         if request.validates and self._validate:
             return PendingAnswer(request, testing.validate(self.runtime.network, self._validate, request.worker.seed))
         return PendingAnswer(request)
@@ -242,16 +242,16 @@ class Loop:
 
     def _finish(self) -> None:
         pending = self._pending
-        self.common_model = self.common_model.copy()
+        self.global_model = self.global_model.copy()
         self._bridge.answer_with_warnings({"validation": pending.validation} if pending.validation else {})
         if self.stays_at_site:
-            # The rest of the script would save this model in place of the joint one.
+            # The rest of the script would save this model in place of the global one.
             os._exit(0)
 
     def _leave(self) -> None:
         machine = self.machine
         log(f"the script leaves the run after {machine.position} of {machine.clock.steps} steps of the optimizer")
-        self.common_model = self.common_model.copy()
+        self.global_model = self.global_model.copy()
         self._bridge.answer_with_warnings({"left": True})
 
     # The saved state

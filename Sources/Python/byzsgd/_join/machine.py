@@ -33,7 +33,7 @@ from .actions import (
     DropSavedState,
     Finish,
     Leave,
-    LoadCommonModel,
+    LoadGlobalModel,
     Moment,
     Progress,
     RestoreSavedState,
@@ -225,7 +225,7 @@ class LoopMachine:
         """
         self.phase = Phase(epochs, self.clock.start(epochs.start), upcoming=epochs.start, has_steps=True)
         # After the run, the loop is empty. The script may have changed the model for it, as with a new head.
-        actions: list[Action] = [LoadCommonModel()] if self.has_ended else []
+        actions: list[Action] = [LoadGlobalModel()] if self.has_ended else []
         if self._has_change_aside:
             actions.append(TakeChangeBack())
             self._has_change_aside = False
@@ -253,7 +253,7 @@ class LoopMachine:
         return [Warn(warning), *self._enter_body(self.epoch)]
 
     def complete_phase(self) -> list[Action]:
-        """A loop over `run.epochs` has come to its end, and leaves the module with the last common model.
+        """A loop over `run.epochs` has come to its end, and leaves the module with the last global model.
 
         Framework adapters do not call this, since a trainer may end with its best model.
         """
@@ -261,7 +261,7 @@ class LoopMachine:
             return []
         # The next loop may complete the run's current step.
         self._has_change_aside = self.stage is Stage.TRAINING
-        return [SetChangeAside() if self._has_change_aside else LoadCommonModel()]
+        return [SetChangeAside() if self._has_change_aside else LoadGlobalModel()]
 
     def end_phase(self) -> None:
         """The script has left its loop, perhaps early."""
@@ -276,7 +276,7 @@ class LoopMachine:
         """The script's optimizer has taken a step."""
         if self.stage is Stage.STOPPED and self.position < self.clock.steps:
             self.position += 1
-            return [LoadCommonModel()]
+            return [LoadGlobalModel()]
         self._check_step()
         actions: list[Action] = [DropSavedState()] if self.stage is Stage.RESTARTING else []
         self._catch_up()
@@ -285,7 +285,7 @@ class LoopMachine:
         if self.epoch:
             self.epoch.steps += 1
         if self.stage is Stage.CATCHING_UP:
-            return [*actions, LoadCommonModel(), *self._end_step()]
+            return [*actions, LoadGlobalModel(), *self._end_step()]
         self._run_step.missing -= 1
         if self._run_step.missing > 0:
             return [*actions, CountLoss(), *self._end_step()]
@@ -316,7 +316,7 @@ class LoopMachine:
             cause = "the run has ended before this worker's last epoch"
         else:
             return []
-        return [Warn(f"{cause}, so the script's loops end early, with the last common model")]
+        return [Warn(f"{cause}, so the script's loops end early, with the last global model")]
 
     def _skip_saved_epochs(self, is_rescheduled: bool) -> list[Action]:
         saved = self._saved
@@ -415,7 +415,7 @@ class LoopMachine:
 
     def _undo_setup(self, moment: Moment) -> list[Action]:
         """Undoes setup that a restarted script has repeated, such as loading a model or lowering the learning rate."""
-        actions: list[Action] = [LoadCommonModel()] if self._run_step.start > self.phase.start else []
+        actions: list[Action] = [LoadGlobalModel()] if self._run_step.start > self.phase.start else []
         if self._saved is None or self._saved.moment != moment:
             return actions
         self._catch_up()

@@ -53,7 +53,7 @@ class ServerTest:
     """A script's `test` at a server.
 
     A server does not run the script's loop. So a copy of the model that the loop updates, such as a moving average,
-    keeps its initial weights there. If `test` uses only such a copy, the copy gets the common model.
+    keeps its initial weights there. If `test` uses only such a copy, the copy gets the global model.
     """
 
     def __init__(self, network: Network, test: Callable[[], Any] | None, seed: int) -> None:
@@ -113,7 +113,7 @@ class ServerTest:
                 f"test= uses weights that only the script's loop updates, which servers do not run: test the model "
                 f"that has joined. {remedy}"
             )
-        warn(f"test= uses a copy of the model that only workers update, so servers test the common model. {remedy}")
+        warn(f"test= uses a copy of the model that only workers update, so servers test the global model. {remedy}")
         return self.measure(has_sample)
 
 

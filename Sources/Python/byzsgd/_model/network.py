@@ -123,7 +123,9 @@ class Network:
         """Warns if the servers' frozen tensors differ from `initial_model`. An error would let them kill a worker."""
         own = self.layout.fingerprints if self.initial_model else {}
         if other := [name for name in own if not are_close(own[name].samples, vector.tensors[FROZEN_PREFIX + name])]:
-            warn(f"the run has other frozen tensors {some(other)} than this worker: compare the files of initial_model")
+            warn(
+                f"this worker's frozen tensors {some(other)} differ from the run's: compare the files of initial_model"
+            )
 
     def start(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """The initial parameters, and the initial statistics together with the entries that nodes only compare."""

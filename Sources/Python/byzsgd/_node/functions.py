@@ -26,7 +26,7 @@ def serve(bridge: Bridge) -> NoReturn:
     memory = None
     while True:
         request = bridge.receive()
-        with local_imports(request["place"]):
+        with local_imports(request["location"]):
             memory = perform(request, bridge, memory)
         bridge.answer({})
 
@@ -35,8 +35,8 @@ def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -
     """Performs a request. Returns the mapped memory, for the next request."""
     count = request["count"]
     length = request["length"]
-    label = f"{request['place']}:{request['name']}"
-    function = find(request["place"], request["name"])
+    label = f"{request['location']}:{request['name']}"
+    function = find(request["location"], request["name"])
     if count == 0:
         # Only checks that the function exists and accepts the parameters.
         matching(function, {}, request["parameters"], label, 0 if inspect.isclass(function) else 1)

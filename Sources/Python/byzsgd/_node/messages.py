@@ -116,7 +116,7 @@ class GradientRequest:
     # For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
     examples_per_round: int | None = None
     max_train_calls: int = 1
-    # Whether the work serves only the site's verdict, after the joint run.
+    # Whether the work serves only the site's verdict, after the federated run.
     stays_at_site: bool = False
     # Whether the node only wants `steps_alone` of the answer, and sends the result nowhere.
     measures_length: bool = False

@@ -1,7 +1,7 @@
 """Runs a worker's script in several processes, its *ranks*, under torchrun.
 
 The process that the node has started relays between the node and the ranks. All ranks get each request, and read the
-common model from the node's memory. Only rank 0 writes the result and saves a state. The node gets the answer of rank 0
+global model from the node's memory. Only rank 0 writes the result and saves a state. The node gets the answer of rank 0
 when all have answered, or the first error. Of the package, this module imports only `channel` and `sharing`.
 """
 

@@ -99,11 +99,11 @@ class ClippedSum:
         is_vectorized = planned > 1 and not examples.collate and checks.can_vectorize(self.loss, examples)
         self.size = planned if is_vectorized else 1
         # `example_loss` has already done a dry run with single examples.
-        while self.size > 1 and not checks.mostly_works(self._rehearse, examples):
+        while self.size > 1 and not checks.mostly_works(self._dry_run, examples):
             self.size = math.ceil(self.size / 2)
         self.obstacle = checks.obstacle_to_chunks(network, examples) if self.size == 1 < planned else None
 
-    def _rehearse(self, rows: Rows) -> None:
+    def _dry_run(self, rows: Rows) -> None:
         """Computes a full chunk of these examples as in the run, and discards it."""
         found, count = self._gradients(np.resize(rows, self.size), ModuleState(self.loss.network))
         self._add_clipped(found, count, self._zeros())

@@ -57,18 +57,18 @@ def load_public(program: Program, request: GradientRequest, names: Names | None,
 def check_values(public: Examples, own: Examples) -> None:
     """Each public example is drawn often and by all workers, so no rule limits the harm of a bad one."""
     sample = np.linspace(0, len(own) - 1, min(len(own), SAMPLE_SIZE), dtype=int)
-    usual = max(largest_magnitude(own.at([row], replaces=False)[0]) for row in sample)
+    usual = max(max_magnitude(own.at([row], replaces=False)[0]) for row in sample)
     largest = 0.0
     for row in range(len(public)):
         batch, _ = public.at([row], replaces=False)
         if batch is None or nonfinite_rows(batch, 1):
             raise ProgramError(f"{public.origin}: example {row} cannot be read, or is infinite or NaN: repair it")
-        largest = max(largest, largest_magnitude(batch))
+        largest = max(largest, max_magnitude(batch))
     if largest > MAX_SCALE * usual:
         warn(f"{public.origin} has values up to {largest:.3g}, far beyond the site's own, which can ruin the model")
 
 
-def largest_magnitude(batch: Any) -> float:
+def max_magnitude(batch: Any) -> float:
     """That of the finite floating-point numbers in a batch; 0 if it has none."""
     dense = [each for each in tensors_in(batch) if each.is_floating_point() and each.numel() and not each.is_sparse]
     return max((float(each.nan_to_num(0, 0, 0).abs().max()) for each in dense), default=0.0)
@@ -81,7 +81,7 @@ def read_file(program: Program, path: str, seed: int) -> Any:
             "returns its examples"
         )
     if not os.path.isfile(path):
-        raise ProgramError(f"training.public_examples: {path} is no file; its name is relative to the program")
+        raise ProgramError(f"training.public_examples: {path} is not a file; its name is relative to the program")
     return seeded(seed, program.public, path)
 
 

@@ -20,7 +20,7 @@ MAX_RESETS = 20
 
 
 class Runtime:
-    """What a worker has beside the common model: its random numbers, and all that it keeps for a restart.
+    """What a worker has beside the global model: its random numbers, and all that it keeps for a restart.
 
     Attributes:
         generators: The worker's random numbers.

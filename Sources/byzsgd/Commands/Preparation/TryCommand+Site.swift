@@ -10,7 +10,7 @@ import ByzWorkload
 extension TryCommand {
   private static let stepsAtSite = 3
 
-  /// Lets each node of `site` compute once as in the joint run, and then trains its workers alone.
+  /// Lets each node of `site` compute once as in the federated run, and then trains its workers alone.
   func tryProposal(at site: String) throws -> Int32 {
     try require(
       data == nil && testData == nil && destination.runDirectory == nil && !terminal.json,

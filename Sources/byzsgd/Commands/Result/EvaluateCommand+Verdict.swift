@@ -34,14 +34,14 @@ extension EvaluateCommand {
   ) throws
     -> Int32
   {
-    let joint = Validation(measured.result, step: step ?? 0)
+    let global = Validation(measured.result, step: step ?? 0)
     let checks = ModelChecks(
-      joint: joint, alone: measured.alone, names: ClassNames(in: topology), requirements: needs.requirements,
+      global: global, alone: measured.alone, names: ClassNames(in: topology), requirements: needs.requirements,
       lacksLocalLayers: measured.lacksLocalLayers)
     let reasons = checks.reasons.map { "It \($0)." }
     if json {
       let measurement = VerdictJSON.Measurement(
-        worker: measured.worker?.description, joint: joint, alone: measured.alone)
+        worker: measured.worker?.description, global: global, alone: measured.alone)
       var verdict = VerdictJSON(outcome: checks.outcome, reasons: reasons, measurements: [measurement], modelHash: hash)
       verdict.hashOfAllTensors = hashOfAllTensors
       note(details)

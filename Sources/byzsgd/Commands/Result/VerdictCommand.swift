@@ -158,7 +158,9 @@ struct VerdictCommand: Command {
   {
     let workers = nodes.filter { $0.role == .worker }
     let results = workers.map { directory.finalResults(of: $0, in: topology) }
-    let isComplete = results.allSatisfy { $0.namedData == nil && $0.joint != nil && (!compareAlone || $0.alone != nil) }
+    let isComplete = results.allSatisfy {
+      $0.namedData == nil && $0.global != nil && (!compareAlone || $0.alone != nil)
+    }
     if isComplete && data == nil { return true }
     let consent = try code.consent(beside: self.topology, assignments: assignments)
     let here = try admit(topology, site: site, in: directory, consent)

@@ -83,7 +83,7 @@ struct InjectCommand: Command {
   /// Nodes that were started by hand have no topology in their run directory.
   private func findNode(in directory: RunDirectory) throws -> NodeID {
     let present = directory.presentNodes
-    try require(!present.isEmpty, "\(run.run) is no run directory: it has no nodes")
+    try require(!present.isEmpty, "\(run.run) is not a run directory: it has no nodes")
     if let id = NodeID(node), present.contains(id) { return id }
     throw UsageFailure(description: "there is no node '\(node.shown())' in \(run.run); it has \(nodeRanges(present))")
   }

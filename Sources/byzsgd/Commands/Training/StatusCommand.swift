@@ -28,7 +28,7 @@ struct StatusCommand: Command {
 
   func perform() throws -> Int32 {
     let directory = RunDirectory(path: RunDirectory.absolute(run.run))
-    try require(!directory.presentNodes.isEmpty, "\(run.run) is no run directory: it has no nodes")
+    try require(!directory.presentNodes.isEmpty, "\(run.run) is not a run directory: it has no nodes")
     try require(
       topology != nil || FileManager.default.fileExists(atPath: directory.topology),
       "\(run.run) has no topology.yaml; name the topology of its nodes with --topology")

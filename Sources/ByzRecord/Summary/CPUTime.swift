@@ -1,5 +1,5 @@
-/// Processor time of a node, user and system, in seconds.
-public struct ProcessorTime: Codable, Sendable, Equatable {
+/// CPU time of a node, user and system, in seconds.
+public struct CPUTime: Codable, Sendable, Equatable {
   /// The protocol: checks of messages, medians, aggregation, updates, momentum.
   public var machine = 0.0
   /// The node's own thread: waiting for, receiving and sending messages, and timers.
@@ -15,7 +15,7 @@ public struct ProcessorTime: Codable, Sendable, Equatable {
   public init() {}
 
   /// All parts with their names.
-  public static var parts: [(path: WritableKeyPath<ProcessorTime, Double>, name: String)] {
+  public static var parts: [(path: WritableKeyPath<CPUTime, Double>, name: String)] {
     [
       (\.machine, "machine"), (\.links, "links"), (\.network, "network"), (\.work, "work"), (\.records, "records"),
     ]

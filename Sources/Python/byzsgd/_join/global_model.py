@@ -1,4 +1,4 @@
-"""The common model beside a script's module, which moves away from it between two exchanges."""
+"""The global model beside a script's module, which moves away from it between two exchanges."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .._model.tensors import real
 from .._node.arrays import Vector
 
 
-class CommonModel:
+class GlobalModel:
     """The model of one exchange, which is in `vector`."""
 
     def __init__(self, network: Network, vector: Vector) -> None:
@@ -25,12 +25,12 @@ class CommonModel:
         """Gives the module this model."""
         self._network.load(self._vector)
 
-    def copy(self) -> CommonModel:
+    def copy(self) -> GlobalModel:
         """The same model in this process's own memory. That of the node is valid only until the answer."""
-        return CommonModel(self._network, self._vector.copy())
+        return GlobalModel(self._network, self._vector.copy())
 
     def state_dict(self) -> dict[str, Any]:
-        """As `JoinedRun.common_model`."""
+        """As `JoinedRun.global_model`."""
         common = {id(tensor): value.to(tensor) for tensor, value in zip(self._sent_tensors(), self._values)}
         state = self._network.module.state_dict(keep_vars=True)
         for name, value in state.items():

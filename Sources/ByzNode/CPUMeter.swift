@@ -3,9 +3,9 @@ import ByzRecord
 import ByzSystem
 import Glibc
 
-/// Divides the processor time of a node's main thread among its tasks.
-struct ProcessorMeter {
-  private var charged = ProcessorTime()
+/// Divides the CPU time of a node's main thread among its tasks.
+struct CPUMeter {
+  private var charged = CPUTime()
   private var last = Self.seconds(of: CLOCK_THREAD_CPUTIME_ID)
   private var chargedAt = Self.seconds(of: CLOCK_MONOTONIC)
 
@@ -15,7 +15,7 @@ struct ProcessorMeter {
   /// Adds to `part` what the calling thread has used since the last charge.
   ///
   /// This runs twice for each message, and the thread's clock needs a system call. So a short time counts as CPU time.
-  mutating func charge(_ part: WritableKeyPath<ProcessorTime, Double>) {
+  mutating func charge(_ part: WritableKeyPath<CPUTime, Double>) {
     let elapsed = Self.seconds(of: CLOCK_MONOTONIC) - chargedAt
     chargedAt += elapsed
     let now = elapsed < Self.shortSeconds ? last + elapsed : max(last, Self.seconds(of: CLOCK_THREAD_CPUTIME_ID))
@@ -23,16 +23,16 @@ struct ProcessorMeter {
     last = now
   }
 
-  /// The processor time of this process and its children so far. `work` is the time of the thread for gradients or
+  /// The CPU time of this process and its children so far. `work` is the time of the thread for gradients or
   /// evaluations, `records` that of the thread that measures vectors, and `links` that of the process for links. The
   /// children's other time belongs to the user's program.
-  func total(work: Double, records: Double, links: Double) -> ProcessorTime {
+  func total(work: Double, records: Double, links: Double) -> CPUTime {
     var total = charged
     total.work = work
     total.records += records
-    total.machine += HelperThreads.processorSeconds
+    total.machine += HelperThreads.cpuSeconds
     total.network = max(0, Self.seconds(of: CLOCK_PROCESS_CPUTIME_ID) - total.total) + links
-    total.work += max(0, Descendants.processorSeconds - links)
+    total.work += max(0, Descendants.cpuSeconds - links)
     return total
   }
 
