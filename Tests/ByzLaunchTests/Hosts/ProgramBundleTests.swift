@@ -28,6 +28,21 @@ import Testing
     #expect(said == "\(ProgramBundle.request):/opt/cuda\n")
   }
 
+  @Test(arguments: [true, false]) func aHostOfAnotherArchitectureNeedsItsOwnProgram(isInstalled: Bool) throws {
+    try temporary.write("#!/bin/sh\necho riscv64\n", to: "scripts/uname")
+    if isInstalled { try temporary.write("#!/bin/sh\necho installed \"$@\"\n", to: "scripts/byzsgd") }
+    try run(["sh", "-c", "cd && mkdir bin && install scripts/* bin && ln -s /bin/sh bin"], in: temporary.path)
+    let command = ProgramBundle(name: "x", archive: Data()).command(serving: "run")
+    let withStatus = ["PATH=\(temporary["bin"])", "sh", "-c", "\"$@\" 2>&1; echo status $?", "sh"]
+    let output = try run(withStatus + command, in: temporary.path)
+    if isInstalled {
+      #expect(output == "installed host run\nstatus 0\n")
+    } else {
+      #expect(output.hasPrefix("this host is riscv64, and cannot run the launcher's byzsgd"))
+      #expect(output.hasSuffix("a Debian package on any riscv64 host\nstatus 126\n"))
+    }
+  }
+
   @Test func versionsThatNothingUsesAreRemoved() throws {
     let manager = FileManager.default
     let cache = URL(filePath: temporary.path).resolvingSymlinksInPath()
