@@ -1,10 +1,7 @@
-import ByzAggregation
-import ByzProtocol
 import ByzRecord
 import ByzTopology
-import ByzWorkload
 
-/// Measures how a step's cost grows with the numbers of workers, servers and parameters, on a problem with almost free
+/// Measures how a step's cost grows with the numbers of workers, servers and parameters, on a problem with cheap
 /// gradients.
 enum ScalingBenchmark {
   /// The size of a run.
@@ -19,20 +16,20 @@ enum ScalingBenchmark {
   struct Row: Codable, Sendable {
     let size: Size
     let step: Double
-    /// Processor time of the costliest server.
+    /// CPU time of the busiest server.
     let server: Double
     /// The part of `server` for checks and aggregation.
     let serverMachine: Double
     /// `server` divided by n_w d.
     let serverPerElement: Double
-    /// Processor time of the costliest worker.
+    /// CPU time of the busiest worker.
     let worker: Double
     /// `worker` divided by n_ps d.
     let workerPerElement: Double
 
     init(_ size: Size, _ summary: RunSummary) {
       self.size = size
-      let times = summary.processorSecondsPerStep
+      let times = summary.cpuSecondsPerStep
       step = (summary.seconds ?? 0) / Double(summary.steps - 1)
       server = times["server"]?.total ?? 0
       serverMachine = times["server"]?.machine ?? 0
@@ -58,15 +55,15 @@ enum ScalingBenchmark {
       let head = [
         "n_ps", "n_w", "d", "step, ms", "server, ms", "of it MDA etc.", "ns / (n_w d)", "worker, ms", "ns / (n_ps d)",
       ]
-      return "processor time per step of the costliest server and worker\n" + table([head] + rows)
+      return "CPU time per step of the busiest server and worker\n" + table([head] + rows)
     }
   }
 
-  /// Increasing numbers of workers, then servers, then parameters.
+  /// Increasing numbers of workers, then servers, then parameters. More than ten servers would not agree on inputs.
   static let sizes =
-    [7, 10, 20, 40].map { Size(servers: 5, workers: $0, dimension: 100_000) }
-    + [8, 11, 20].map { Size(servers: $0, workers: 7, dimension: 100_000) }
-    + [10_000, 1_000_000, 10_000_000].map { Size(servers: 5, workers: 7, dimension: $0) }
+    [7, 20, 50, 100, 200].map { Size(servers: 5, workers: $0, dimension: 100_000) }
+    + [Size(servers: 8, workers: 7, dimension: 100_000)]
+    + [300_000, 1_000_000, 3_000_000, 10_000_000].map { Size(servers: 5, workers: 7, dimension: $0) }
 
   /// Measures all sizes.
   ///
@@ -82,17 +79,19 @@ enum ScalingBenchmark {
     return Results(rows: try progress.rows(sizes, name: name) { Row($0, try measure(topology($0), executable)) })
   }
 
-  /// A run with the highest possible bounds. Long timeouts prevent retries and missing nodes even on a slow host.
-  private static func topology(_ size: Size) -> Topology {
+  /// A run of the default protocol that tolerates as many Byzantine nodes as the default rule permits.
+  ///
+  /// Without noise, all momentums would be equal, and the rule would have nothing to search. Long timeouts prevent
+  /// retries and missing nodes even on a slow host.
+  private static func topology(_ size: Size) throws -> Topology {
     let elements = 2 * size.servers * size.workers * size.dimension
-    return Topology(
-      name: "scaling", seed: 1, model: AnalyticProblem.quadratic(dimension: size.dimension, noise: 0),
-      training: TrainingParameters(
-        steps: min(max(3_000_000_000 / elements, 20), 500), gatherEvery: 10, learningRate: LearningRate(initial: 0.1),
-        momentum: Momentum(coefficient: 0.9, form: .dampened), batch: 1, evaluateEvery: 1_000_000),
-      quorums: Quorums(
-        servers: (size.servers, (size.servers - 2) / 3), workers: (size.workers, (size.workers - 1) / 3)),
-      settings: ProtocolSettings(graceMilliseconds: 60_000, startGraceMilliseconds: 60_000, retryMilliseconds: 60_000),
-      rule: MinimumDiameterAveraging())
+    let text = """
+      model: {analytic: quadratic, dimension: \(size.dimension), noise: 1}
+      training: {steps: \(min(max(1_500_000_000 / elements, 20), 500)), batch: 1, evaluate_every: 1000000}
+      servers: {count: \(size.servers), byzantine: \((size.servers - 2) / 3)}
+      workers: {count: \(size.workers), byzantine: \(min((size.workers - 1) / 3, 64))}
+      quorum: {grace_share: 10, start_grace_ms: 60000, retry_ms: 60000, delta_ms: 60000}
+      """
+    return try Topology(yaml: text, file: "scaling.yaml")
   }
 }
