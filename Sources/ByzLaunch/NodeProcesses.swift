@@ -142,12 +142,11 @@ final class NodeProcesses {
   }
 
   private func start(_ node: NodeID, _ options: [String]) throws {
-    let arguments =
-      [
-        executable, "node", "\(node)", directory.topology, "--run-directory", directory.path, "--quiet",
-        "--launched-by", "\(getpid())",
-      ] + (keys.map { ["--keys", $0] } ?? []) + (policy.metrics(of: node).map { ["--metrics", "\($0)"] } ?? [])
-      + code.flatMap { ["--code", $0] } + options
+    var arguments = [executable, "node", "\(node)", directory.topology, "--run-directory", directory.path]
+    arguments += ["--quiet", "--launched-by", "\(getpid())"]
+    if let keys { arguments += ["--keys", keys] }
+    if let metrics = policy.metrics(of: node) { arguments += ["--metrics", "\(metrics)"] }
+    arguments += code.flatMap { ["--code", $0] } + options
     earlierBytes[node] = directory.metricsBytes(of: node)
     events[node] = events[node] ?? directory.eventReader(of: node)
     events[node]?.read { _ in }

@@ -74,7 +74,7 @@ struct CheckedRun {
   }
 
   mutating func settles(_ node: NodeID, atMicroseconds time: Int) {
-    checker.settle(number(node), at: VirtualTime(microseconds: time))
+    checker.checkProgress(number(node), at: VirtualTime(microseconds: time))
   }
 
   mutating func restarts(_ node: NodeID) { checker.restart(number(node)) }

@@ -51,8 +51,8 @@ struct SweepFigure {
         notes: curves.compactMap { note(on: $0, seedCount: seedCount, axis: y) })
     }
     let hasTime = quantity.time != nil
-    let rows: [[String]] =
-      [axisNames + SweepCurve.columns(hasTime: hasTime)] + curves.flatMap { $0.rows(hasTime: hasTime) }
+    let headings = axisNames + SweepCurve.columns(hasTime: hasTime)
+    let rows = [headings] + curves.flatMap { $0.rows(hasTime: hasTime) }
     let name = quantity.name.prefix(1).uppercased() + quantity.name.dropFirst()
     return Figure(
       id: quantity.id, title: "\(name) by \(hasTime ? "time" : "step")",

@@ -22,7 +22,7 @@ struct Checker {
   private var gatherModels: [Int: CoordinateRange] = [:]
   /// In synchronous runs: digests of the honest servers' models as workers receive them, keyed by step.
   private var fingerprints: [Int: Set<UInt64>] = [:]
-  private var front = 0
+  private var maxStep = 0
   /// The number of steps for which ranges and digests are kept. It is lower for large models, to save memory.
   private let window: Int
   /// The steps whose gradients each worker has computed, across restarts.
@@ -77,7 +77,7 @@ struct Checker {
     models = [:]
     gatherModels = [:]
     fingerprints = [:]
-    front = 0
+    maxStep = 0
     for number in roster.all { restart(number, isResuming: true) }
   }
 
@@ -143,7 +143,7 @@ struct Checker {
   }
 
   /// Checks that node `number` does not keep waiting when it has a quorum. Called after all actions of an event.
-  mutating func settle(_ number: Int, at time: VirtualTime) {
+  mutating func checkProgress(_ number: Int, at time: VirtualTime) {
     guard isHonest[number], !nodes[number].isComputing else { return }
     // With agreement on inputs, a server also waits for the other servers.
     if configuration.agreesOnInputs, roster.isServer(number) { return }
@@ -370,7 +370,7 @@ extension Checker {
       guard isRangeGuaranteed else { return }
       check(vector, within: models[step], "sends a model of step \(step)", by: number)
     case .gatherModel:
-      Self.include(vector, in: &gatherModels, at: step, after: front - window)
+      Self.include(vector, in: &gatherModels, at: step, after: maxStep - window)
       // A server that has sent its model for a Gather round waits for other models, not for momentums.
       for index in nodes[number].waits.indices where nodes[number].waits[index].kind == .gatherModel {
         nodes[number].waits[index].isActive = nodes[number].waits[index].step == step
@@ -392,11 +392,11 @@ extension Checker {
       fingerprints[step, default: []].insert(TraceDigest.of(configuration.encoding.rounded(parameters)))
     }
     setWaits(of: number, step: step)
-    if step > front {
-      front = step
-      models[front - window] = nil
-      gatherModels[front - window] = nil
-      fingerprints[front - window] = nil
+    if step > maxStep {
+      maxStep = step
+      models[maxStep - window] = nil
+      gatherModels[maxStep - window] = nil
+      fingerprints[maxStep - window] = nil
     }
   }
 
@@ -411,7 +411,7 @@ extension Checker {
 
   /// Extends the honest servers' range by `model` and by its rounded form, which workers receive.
   private mutating func includeModel(_ model: Vector, at step: Int) {
-    let forgotten = front - window
+    let forgotten = maxStep - window
     Self.include(model, in: &models, at: step, after: forgotten)
     if configuration.training.precision != .float32 {
       Self.include(configuration.encoding.rounded(model), in: &models, at: step, after: forgotten)

@@ -351,7 +351,7 @@ public final class Simulation {
       checker.report(.state, node, flaw)
     }
     // The checker cannot see the progress of a node that is not yet allowed to sign.
-    if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.settle(node, at: now) }
+    if !configuration.areVectorsSigned || nodes[node].hasSentVector { checker.checkProgress(node, at: now) }
   }
 
   private func perform(_ action: Action, of node: Int) throws {

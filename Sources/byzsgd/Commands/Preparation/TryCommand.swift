@@ -99,11 +99,10 @@ struct TryCommand: Command {
     // With the program, the file also gets the frozen layers.
     let export = ([RunDirectory.shown(directory.path), "model.safetensors"] + (topology.isFlowerApp ? [] : [program]))
       .map(\.shellQuoted)
-    let lines =
-      ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
-      + RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
-      + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
-      + summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
+    var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
+    lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
+    lines += warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
+    lines += summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
 
