@@ -62,7 +62,7 @@ enum ScalingBenchmark {
   /// Increasing numbers of workers, then servers, then parameters. More than ten servers would not agree on inputs.
   static let sizes =
     [7, 20, 50, 100, 200].map { Size(servers: 5, workers: $0, dimension: 100_000) }
-    + [Size(servers: 8, workers: 7, dimension: 100_000)]
+    + [Size(servers: 9, workers: 7, dimension: 100_000)]
     + [300_000, 1_000_000, 3_000_000, 10_000_000].map { Size(servers: 5, workers: 7, dimension: $0) }
 
   /// Measures all sizes.
