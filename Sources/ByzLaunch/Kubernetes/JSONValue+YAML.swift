@@ -12,8 +12,8 @@ extension JSONValue {
     case .null, .bool, .integer, .number:
       return Yams.Node(description)
     case .text(let text):
-      // kubectl reads more words as booleans and numbers than Yams does, such as `y` and `1e3`.
-      let isWord = text.count > 1 && text.first?.isNumber == false && Yams.Node(text).tag == Tag(.str)
+      // kubectl reads more words as booleans and numbers than Yams does, such as `y`, `1e3` and `-_1`.
+      let isWord = text.count > 1 && text.starts(with: /[A-Za-z\/]|--[a-z]/) && Yams.Node(text).tag == Tag(.str)
       return Yams.Node(text, Tag(.str), text.contains("\n") ? .literal : isWord ? .any : .doubleQuoted)
     case .list(let items):
       let nodes = items.map(\.yamlNode)

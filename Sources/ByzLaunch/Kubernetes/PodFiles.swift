@@ -129,7 +129,7 @@ struct PodFiles {
     return sha256(of: all).hexadecimal
   }
 
-  /// The fields `data` and `binaryData`. Plain text stays readable for those who apply it.
+  /// The fields `data` and `binaryData`. Plain text stays readable, but Yams quotes a file that has trailing spaces.
   var configMapData: KeyValuePairs<String, JSONValue?> {
     var texts: [String: JSONValue] = [:]
     var others: [String: JSONValue] = [:]
