@@ -60,20 +60,6 @@ package struct LaunchRecord: Codable {
       .filter { host in !hosts.contains { ($0.name, $0.label) == (host.name, host.label) } }
   }
 
-  /// Accepts the record of a version without a desired state.
-  package init(from decoder: any Decoder) throws {
-    let fields = try decoder.container(keyedBy: CodingKeys.self)
-    shell = try fields.decode(RemoteShell.Kind.self, forKey: .shell)
-    directory = try fields.decode(String.self, forKey: .directory)
-    parent = try fields.decodeIfPresent(String.self, forKey: .parent)
-    launchedAt = try fields.decode(Double.self, forKey: .launchedAt)
-    hosts = try fields.decode([RemoteHost].self, forKey: .hosts)
-    previousHosts = try fields.decodeIfPresent([PreviousHost].self, forKey: .previousHosts) ?? []
-    goal = try fields.decodeIfPresent(LaunchGoal.self, forKey: .goal) ?? .running
-    isReached = try fields.decodeIfPresent(Bool.self, forKey: .isReached) ?? false
-    fetchedHosts = try fields.decodeIfPresent([String].self, forKey: .fetchedHosts) ?? []
-  }
-
   /// The run's directory on the hosts: absolute, or relative to the home directory.
   var path: String { parent.map { "\($0)/\(directory)" } ?? directory }
 
@@ -176,7 +162,7 @@ extension RunDirectory {
       throw RunDirectoryFailure(
         description:
           "\(Self.shown(path)) is not the directory of a run on other hosts: it has no valid hosts.json; "
-          + "pass the run directory of byzsgd launch --over ssh")
+          + "pass the run directory of byzsgd launch --over ssh, and use the version of byzsgd that launched it")
     }
     return record
   }

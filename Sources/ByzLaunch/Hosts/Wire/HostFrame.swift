@@ -8,8 +8,9 @@ import Foundation
 ///
 /// Lengths are little-endian. Without the line feed, srun may hold back a frame.
 enum HostFrame {
-  /// Raise it with each change of `HostRequest` or `HostEvent`: a host may have its own installation.
-  static let version = 2
+  /// Raise it with each change of `HostRequest`, `HostEvent`, `HostOrder` or the names of a node's files: a host may
+  /// have its own installation.
+  static let version = 3
   /// Precedes the first frame. Login shells may print text before it.
   static let greeting = "\(greetingPrefix)\(version)\n"
   fileprivate static let greetingPrefix = "\nbyzsgd host "
