@@ -42,14 +42,16 @@ package final class OwnedDescriptor: Sendable {
     return try (OwnedDescriptor(result: ends[0]), OwnedDescriptor(result: ends[1]))
   }
 
-  /// Writes a file that must not exist yet, and waits until it is on the disk. Removes it if `write` fails.
-  package static func create(_ path: String, permissions: mode_t = 0o666, _ write: (OwnedDescriptor) throws -> Void)
-    throws
-  {
+  /// Writes a file that must not exist yet. Removes it if `write` fails.
+  ///
+  /// - Parameter isDurable: whether to wait until the file is on the disk.
+  package static func create(
+    _ path: String, permissions: mode_t = 0o666, isDurable: Bool = true, _ write: (OwnedDescriptor) throws -> Void
+  ) throws {
     let file = try OwnedDescriptor(path, .writeOnly, options: [.create, .exclusiveCreate], permissions: permissions)
     do {
       try write(file)
-      try Errno.check(fsync(file.rawValue))
+      if isDurable { try Errno.check(fsync(file.rawValue)) }
     } catch {
       unlink(path)
       throw error

@@ -179,7 +179,7 @@ package final class NodeRecord {
   /// Records a report of the node's state machine.
   ///
   /// - Parameters:
-  ///   - processor: returns the process's CPU time; nil for simulated nodes.
+  ///   - cpu: returns the process's CPU time; nil for simulated nodes.
   ///   - traffic: returns what the node has sent.
   package func note(
     _ report: Report, cpu: (() -> CPUTime)? = nil, traffic: () -> TrafficCounters? = { nil }

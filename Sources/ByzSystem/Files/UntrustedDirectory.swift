@@ -157,7 +157,7 @@ package final class UntrustedFile {
   /// Copies at most `limit` bytes into a new file.
   package func copy(first limit: Int, to path: String) throws(ReadFailure) {
     do {
-      try OwnedDescriptor.create(path, permissions: 0o644) { copy in
+      try OwnedDescriptor.create(path, permissions: 0o644, isDurable: false) { copy in
         var offset = 0
         while case let part = try self.part(from: offset, atMost: min(1 << 18, limit - offset)), !part.isEmpty {
           try copy.write(contentsOf: part)
