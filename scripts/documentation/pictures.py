@@ -138,6 +138,25 @@ def draw_crash() -> None:
     save(axes, "lesson-kill")
 
 
+def draw_scaling(varied: str, fixed: str) -> None:
+    """Draws the rows of the table in performance.md that differ from its first row only in the column `varied`."""
+    columns = "servers", "workers", "parameters", "server", "worker"
+    page = (PAGES / "measurements/performance.md").read_text().replace(",", "")
+    matches = re.findall(r"^\|" + r" ([\d.]+) \|" * len(columns), page, re.M)
+    table = [dict(zip(columns, map(float, cells))) for cells in matches]
+    rows = [row for row in table if all(row[column] == table[0][column] for column in ("servers", fixed))]
+    sizes = [row[varied] for row in rows]
+    axes = chart(f"{varied}, with {rows[0][fixed]:,.0f} {fixed}", "CPU time per step in ms")
+    for role, style, colour in ("server", "-o", BLUE), ("worker", "--s", GREEN):
+        axes.loglog(sizes, [row[role] for row in rows], style, color=colour, linewidth=2, label=f"busiest {role}")
+    axes.set_xticks(sizes, [f"{size:,.0f}" for size in sizes], size=11)
+    axes.set_ylim(1, 1500)
+    axes.yaxis.set_major_formatter("{x:,.0f}")
+    axes.minorticks_off()
+    add_legend(axes)
+    save(axes, f"scaling-{varied}")
+
+
 def canvas(height: float) -> Axes:
     """A drawing that is 14 units wide."""
     axes = Figure(figsize=(5.4, 0.4 * height)).add_axes((0, 0, 1, 1), xlim=(-7, 7), ylim=(0, height))
@@ -231,6 +250,8 @@ def draw_all() -> None:
     for name, curves in CHARTS.items():
         draw_accuracies(name, curves)
     draw_crash()
+    draw_scaling("workers", fixed="parameters")
+    draw_scaling("parameters", fixed="workers")
     draw_nodes()
     draw_protocol()
     photograph(Path("runs/first.html").read_text(), "report", height=935)
