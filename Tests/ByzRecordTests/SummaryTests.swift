@@ -277,6 +277,18 @@ import Testing
     #expect(run.text(directory: directory).hasPrefix("failed: 0 steps\n  lost server-0, server-1,"))
   }
 
+  @Test(arguments: ["exited with status 1", nil]) func anErrorThatEndsTheRunIsPrintedOnce(exit: String?) throws {
+    var incident = Period(of: .worker(0), .down, from: 101)
+    incident.exit = exit
+    incident.error = "wrong shapes"
+    var run = build(try topology(), in: directory, launchedAt: 100, lost: [.worker(0)])
+    run.reasons = ["worker-0: wrong shapes"]
+    run.incidents = [incident]
+    let text = run.text(directory: directory)
+    #expect(text.ranges(of: "wrong shapes").count == 1)
+    #expect(text.contains("its process \(exit ?? "failed")"))
+  }
+
   /// Two workers have diverged at step 2, and all others were stopped then. Server-0 was just starting again.
   @Test func stepsOfADivergedRun() throws {
     let topology = try shortRun()

@@ -188,10 +188,12 @@ extension RunSummary {
     let shown = (incidents ?? []).map { original in
       var incident = original
       // The summary begins with the errors that have ended the run. An incident's copy may be cut off.
-      if incident.state == .down, incident.exit != nil, let error = incident.error?.replacing(/\.+$/, with: ""),
+      if incident.state == .down, let error = incident.error?.replacing(/\.+$/, with: ""),
         reasons.contains(where: { $0.contains(error) })
       {
         incident.error = nil
+        // The run may have ended before the process did.
+        incident.exit = incident.exit ?? "failed"
       }
       return incident
     }
