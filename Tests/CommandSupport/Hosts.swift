@@ -63,9 +63,12 @@ struct Hosts {
 
   static func host(of node: String) -> String { names[(Int(node.split(separator: "-")[1]) ?? 0) % names.count] }
 
+  /// A host's first line, which has the version of its protocol.
+  static let greeting = "byzsgd host 3"
+
   /// A shell command that prints the greeting, and a frame with this `header` of less than 256 bytes.
   static func saying(_ header: String) -> String {
-    #"printf '\nbyzsgd host 2\n\\#(String(header.utf8.count, radix: 8))\0\0\0\0\0\0\0%s\n' '\#(header)'"#
+    #"printf '\n\#(greeting)\n\\#(String(header.utf8.count, radix: 8))\0\0\0\0\0\0\0%s\n' '\#(header)'"#
   }
 
   /// The script, quoted for a shell.

@@ -90,7 +90,7 @@ import Testing
       ("\"worker-3\"", "\"worker-99\"", "its hosts are not those of topology.yaml"),
       ("\"worker-3\"", "\"../worker-3\"", "its hosts are not those of topology.yaml"),
       (
-        "\"means\" : \"ssh\"", "\"means\" : {\"ssh\" : {\"command\" : \"touch \(hosts.directory.path)/executed;\"}}",
+        "\"shell\" : \"ssh\"", "\"shell\" : {\"ssh\" : {\"command\" : \"touch \(hosts.directory.path)/executed;\"}}",
         "it has no valid hosts.json"
       ),
     ] {

@@ -104,12 +104,12 @@ import Testing
 
   /// The other hosts continue.
   @Test(arguments: [
-    (#"exec cat /dev/urandom"#, "it sent too much text before 'byzsgd host 2'"),
-    (#"exec yes chatter"#, "it sent too much text before 'byzsgd host 2'"),
-    (#"printf '\nbyzsgd host 2\n'; exec yes"#, "it sent a frame that is too long"),
+    (#"exec cat /dev/urandom"#, "it sent too much text before '\(Hosts.greeting)'"),
+    (#"exec yes chatter"#, "it sent too much text before '\(Hosts.greeting)'"),
+    (#"printf '\n\#(Hosts.greeting)\n'; exec yes"#, "it sent a frame that is too long"),
     (
       #"""
-      printf '\nbyzsgd host 2\n\107\0\0\0\3\0\0\0'; printf '%s' '{"piece":{"node":"server-0","file":"log.txt",\#
+      printf '\n\#(Hosts.greeting)\n\107\0\0\0\3\0\0\0'; printf '%s' '{"piece":{"node":"server-0","file":"log.txt",\#
       "offset":0}}'
       printf '              abc\n'; exec cat
       """#, "it sent a file of node 'server-0', which does not run there"
@@ -127,7 +127,7 @@ import Testing
   @Test func aHostThatRefusesPreventsTheLaunch() throws {
     let hosts = try Hosts(
       hostile: #"""
-        printf '\nbyzsgd host 2\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
+        printf '\n\#(Hosts.greeting)\n\107\0\0\0\0\0\0\0'; printf '%s' '{"refused":{"_0":"\u001b[31mred\u0007"}}'
         printf '                               \n'; exec cat
         """#)
     let result = try hosts.launch("--set", short).wait()

@@ -116,7 +116,8 @@ import Testing
     let topology = try directory.write(trap, to: "post/topology.yaml")
     let grid = try directory.write("topology: topology.yaml\naxes: {seed: [1, 2]}\n", to: "post/grid.yaml")
     let proof = try directory.write("{}", to: "post/proof.json")
-    let ssh = try directory.write("#!/bin/sh\nprintf '\\nbyzsgd host 2\\n'\nexec cat >\(home)/sent\n", to: "home/ssh")
+    let recorder = "#!/bin/sh\nprintf '\\n\(Hosts.greeting)\\n'\nexec cat >\(home)/sent\n"
+    let ssh = try directory.write(recorder, to: "home/ssh")
     chmod(ssh, 0o755)
     #expect(try run("keys", topology).status == 0)
     let check = try run("check", topology)

@@ -11,7 +11,7 @@ import Testing
 /// Connections to hosts.
 @Suite struct HostConnectionTests {
   private let temporary = TemporaryDirectory()
-  private let greeting = #"printf '\nbyzsgd host 2\n'"#
+  private let greeting = "printf '\(HostFrame.greeting)'"
 
   private func connection(
     _ script: String, sending requests: [UInt8] = [], archive: Data? = nil

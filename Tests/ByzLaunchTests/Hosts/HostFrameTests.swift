@@ -21,7 +21,7 @@ import Testing
   }
 
   private func conversation() throws -> (bytes: [UInt8], texts: [String]) {
-    let contents: [[UInt8]] = [[], Array("\nbyzsgd host 2\n".utf8), Array(0...255), [10]]
+    let contents: [[UInt8]] = [[], Array(HostFrame.greeting.utf8), Array(0...255), [10]]
     var bytes = Array("Welcome!\nLast login: never".utf8) + Array(HostFrame.greeting.utf8)
     var texts: [String] = []
     for (index, content) in contents.enumerated() {
