@@ -1,4 +1,4 @@
-# Does nearest-neighbour mixing before the rule help? Two of eight workers attack, with equal and with unequal data.
+# Does nearest-neighbour mixing before the rule help? Two of eight workers attack, with IID and with non-IID data.
 name: mixing
 topology: ../mnist.yaml
 set: {training.steps: 300, training.evaluate_every: 300, workers.count: 8, faults: {}}

@@ -1,5 +1,5 @@
 # What does differential privacy cost beside attackers, and which rule suits it? The attacks are the two worst of
-# byzsgd attack --quick at epsilon 3. Documentation/measurements/privacy.md has the table, and gives the grid a ledger.
+# byzsgd attack --quick at epsilon 3. Documentation/measurements/privacy.md says how to give the grid a ledger.
 name: privacy
 topology: ../private.yaml
 set: {training.steps: 150, training.batch: 128, training.evaluate_every: 150}
