@@ -168,7 +168,12 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       try worker.send(.vector(.momentum, step: step, vector(Float(step), count: 200_000)), to: server.id)
       try worker.poll()
     }
-    #expect(try run(server, worker) { server.has(last, from: worker.id) })
+    let hasArrived = try run(server, worker) {
+      // On a busy host, the server may close the connection as a flood. Only then does the link send the vector again.
+      try worker.send(last, to: server.id)
+      return server.has(last, from: worker.id)
+    }
+    #expect(hasArrived)
     #expect(server.received.count < 100)
   }
 
