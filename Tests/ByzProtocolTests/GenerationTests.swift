@@ -111,6 +111,18 @@ import Testing
     #expect(end == seconds)
   }
 
+  /// A step needs three of the four workers, which linger for three seconds.
+  @Test(arguments: [(1, 60, false, true), (2, 1, false, true), (2, 2, false, false), (2, 2, true, true)])
+  func aFinishedServerBeginsNoGenerationWithoutWorkers(done: Int, secondsAgo: Int, oneRestarts: Bool, begins: Bool) {
+    var machine = server()
+    let claim = Message.generation(GenerationVote(GenerationRecord(), isRestarted: true))
+    for number in 0..<10 { _ = step(number, of: &machine, [1, 1, 1, 1]) }
+    _ = machine.handle(.received(claim, from: .worker(3)), at: .seconds(100))
+    for index in 0..<done { _ = machine.handle(.received(.done, from: .worker(index)), at: .seconds(600 - secondsAgo)) }
+    let actions = machine.handle(.received(claim, from: .worker(oneRestarts ? 0 : 3)), at: .seconds(600))
+    #expect(actions.map(Transcript.describe).contains { $0.hasPrefix("enter 1") } == begins)
+  }
+
   @Test func aServerThatCannotResumeAsksForAnotherGeneration() {
     var machine = server(.unknown, saved: [5], among: (5, 1))
     for index in 1...3 {

@@ -26,6 +26,8 @@ struct Completion {
   private var outageWaits = 0
   /// When each peer last sent anything to this process.
   private var lastHeard: [NodeID: Duration] = [:]
+  /// When each worker first said in this generation that it is done, unless it has begun again since.
+  private var doneAt: [NodeID: Duration] = [:]
 
   private static let maxIdleWaits = 100
   /// A node that has just crashed delays the end of a run by this time.
@@ -41,10 +43,29 @@ struct Completion {
   /// Follows a new machine.
   mutating func begin(with state: CrossGenerationState) -> [Action] {
     stage = .training
+    doneAt = [:]
     return state.result == nil ? [] : [timer]
   }
 
-  mutating func hear(_ peer: NodeID, at time: Duration) { lastHeard[peer] = time }
+  mutating func hear(_ message: Message, from peer: NodeID, at time: Duration) {
+    lastHeard[peer] = time
+    if case .done = message, peer.role == .worker, doneAt[peer] == nil { doneAt[peer] = time }
+    if case .generation(let vote) = message, vote.isRestarted, !vote.isLingering { doneAt[peer] = nil }
+  }
+
+  /// Whether enough workers would still be running to enter a new generation. f_w liars cannot make this false.
+  ///
+  /// Once q_ps servers are done, a worker that is done may end after `linger_ms`. It counts for half of that time,
+  /// which leaves the other half for the vote.
+  func hasWorkersForGeneration(_ state: CrossGenerationState, at time: Duration) -> Bool {
+    if lacksServers(state) { return true }
+    let ending = doneAt.values.count { time - $0 > .milliseconds(configuration.settings.lingerMilliseconds) / 2 }
+    return configuration.quorums.workers.count - ending >= configuration.quorums.workersForGeneration
+  }
+
+  private func lacksServers(_ state: CrossGenerationState) -> Bool {
+    state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
+  }
 
   mutating func noteProgress() { idleWaits = 0 }
 
@@ -82,8 +103,7 @@ struct Completion {
   mutating func endWait(_ state: CrossGenerationState, knowsOfRestart: Bool, isStalled: Bool, at time: Duration)
     -> [Action]?
   {
-    let lacksServers = state.finished.count { $0.role == .server } < configuration.quorums.servers.quorum
-    if lacksServers || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
+    if lacksServers(state) || mayLackFinalModels(state, knowsOfRestart: knowsOfRestart) {
       if stage == .lingering || isStalled { idleWaits += 1 }
       if idleWaits < Self.maxIdleWaits { return [timer] }
     } else if id.role == .server, waitsOutOutage(state, at: time) {

@@ -127,7 +127,9 @@ public struct GenerationMachine: Machine {
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {
     now = time
-    if case .received(_, let sender, _) = event, peers.contains(sender) { completion.hear(sender, at: time) }
+    if case .received(let message, let sender, _) = event, peers.contains(sender) {
+      completion.hear(message, from: sender, at: time)
+    }
     switch event {
     case .start:
       stallTimeout.restart(at: time)
@@ -286,6 +288,8 @@ extension GenerationMachine {
   private var wantsToLeave: Bool {
     guard id.role == .server else { return false }
     if completion.stage == .lingering {
+      // Without workers, a new generation has no final model, while late nodes can still get that of this one.
+      guard completion.hasWorkersForGeneration(state, at: now) else { return false }
       // A server that takes no further step leaves only for the sake of an honest node. If it has just completed the
       // run, its final model may be all that was missing. A new generation would lack the workers that end with it.
       // It does not follow other lingering servers, or they would keep each other's complaints alive.
