@@ -158,7 +158,8 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
 
   /// A busy node gets the newest messages, and a bounded number of them.
   @Test func aBusyNodeGetsTheNewestMessages() throws {
-    let network = try TestNetwork(.tcp, dimension: 200_000)
+    // A busy host would close a TCP connection with so many undelivered bytes, which loses and reorders messages.
+    let network = try TestNetwork(.ipc, dimension: 200_000)
     let server = try remoteServer(in: network)
     let worker = try network.node(.worker(0))
     try worker.send(.done, to: server.id)
@@ -168,12 +169,7 @@ private final class Hosts: @unchecked Sendable {  // Safe: used by the thread of
       try worker.send(.vector(.momentum, step: step, vector(Float(step), count: 200_000)), to: server.id)
       try worker.poll()
     }
-    let hasArrived = try run(server, worker) {
-      // On a busy host, the server may close the connection as a flood. Only then does the link send the vector again.
-      try worker.send(last, to: server.id)
-      return server.has(last, from: worker.id)
-    }
-    #expect(hasArrived)
+    #expect(try run(server, worker) { server.has(last, from: worker.id) })
     #expect(server.received.count < 100)
   }
 
