@@ -123,6 +123,16 @@ import Testing
     #expect(actions.map(Transcript.describe).contains { $0.hasPrefix("enter 1") } == begins)
   }
 
+  /// Workers that are done stay up until four of the five servers are done, too.
+  @Test(arguments: [(3, true), (4, false)])
+  func finishedWorkersCountWhileTheyWaitForServers(finishedServers: Int, hasWorkers: Bool) {
+    var completion = Completion(of: .server(0), in: configuration(servers: (5, 1)))
+    for index in 0..<4 { completion.hear(.done, from: .worker(index), at: .zero) }
+    var state = GenerationMachine.Start.first.state
+    for index in 0..<finishedServers { state.finished.insert(.server(index)) }
+    #expect(completion.hasWorkersForGeneration(state, at: .seconds(60)) == hasWorkers)
+  }
+
   @Test func aServerThatCannotResumeAsksForAnotherGeneration() {
     var machine = server(.unknown, saved: [5], among: (5, 1))
     for index in 1...3 {
