@@ -17,6 +17,7 @@ import Testing
 
     struct Result: Decodable {
       let attack: String?
+      let delays: Bool
       let runs: [Run]
     }
 
@@ -95,6 +96,12 @@ import Testing
     #expect(try String(contentsOfFile: "\(directory)/report.html", encoding: .utf8).contains("server-reversed"))
   }
 
+  @Test func mildAttacksAreTriedWithDelaysToo() throws {
+    let names = ["fall-of-empires", "fang", "min-max", "reversed"]
+    let cases = try decode(Cases.self, attack(["--attacks", names.joined(separator: ","), "--seeds", "1", "--json"]))
+    #expect(cases.rules[0].attacks.filter(\.delays).compactMap(\.attack).sorted() == names)
+  }
+
   @Test func settingsAreComparedUnderAnAttackOfWorkersAndAServer() throws {
     let options = ["--settings", "training.cooldown_steps=0,20", "--attacks", "split-view", "--seeds", "1", "--json"]
     let runs = try decode(Cases.self, attack(options)).rules.map(\.worst.runs[0])
@@ -123,7 +130,7 @@ import Testing
 
   @Test func aQuickSearchReplacesAttacksThatDoNotApply() throws {
     let cases = try decode(Cases.self, attack(["--quick", "--json"]))
-    #expect(cases.rules[0].attacks.count == 5 + 2)
+    #expect(cases.rules[0].attacks.count == 5 + 5)
   }
 
   @Test func whatTheTopologyDoesNotPermitIsListed() throws {

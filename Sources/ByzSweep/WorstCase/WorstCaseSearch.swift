@@ -9,16 +9,15 @@ import Foundation
 /// Searches for the worst attack on each defence, by a sweep that chooses its next runs from its results.
 ///
 /// 1. Runs without attack show how long a run takes.
-/// 2. Every attack is screened with one seed, while all honest momentums arrive.
-/// 3. The worst of them are screened again, while honest workers are delayed.
-/// 4. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
+/// 2. Every attack is screened with one seed, both while all honest momentums arrive and while honest workers are
+///    delayed. An attack that is mild in the first case can be the worst in the second.
+/// 3. The worst two of each defence and case are repeated with the other seeds, and then any that is now the worst.
 ///
 /// Simulated runs are deterministic, so a search that is started again makes the same choices and reuses all results.
 public final class WorstCaseSearch {
   private typealias Experiment = AttackPlan.Experiment
 
   private let plan: AttackPlan
-  private let delayedCount: Int
   private let jobs: Int
   private let directory: SweepDirectory
   private let display: Display
@@ -30,14 +29,13 @@ public final class WorstCaseSearch {
   /// - Parameters:
   ///   - plan: the possible runs.
   ///   - metric: by which attacks are compared; nil for the accuracy, or the loss if there is none.
-  ///   - isQuick: whether to try two attacks with delays, and not three.
   ///   - jobs: the number of parallel runs.
   ///   - directory: the sweep's directory. Results in it are reused.
   ///   - executable: the program `byzsgd`.
   ///   - display: shows progress and errors.
   /// - Throws: if `executable` cannot be read.
   public init(
-    _ plan: AttackPlan, by metric: WorstCases.Metric?, isQuick: Bool, jobs: Int, directory: SweepDirectory,
+    _ plan: AttackPlan, by metric: WorstCases.Metric?, jobs: Int, directory: SweepDirectory,
     executable: String, display: Display
   ) throws {
     self.plan = plan
@@ -45,7 +43,6 @@ public final class WorstCaseSearch {
     self.directory = directory
     self.display = display
     wantedMetric = metric
-    delayedCount = isQuick ? 2 : 3
     sweep = try Sweep(
       [], besides: plan.combinations, of: plan.grid(showing: metric == .loss ? .loss : nil), as: .simulated, jobs: jobs,
       keepsNodes: false, format: .markdown, directory: directory, executable: executable, display: display)
@@ -79,13 +76,8 @@ public final class WorstCaseSearch {
     guard try run("without attack, to estimate the time", Array(honest.prefix(timed))) else { return false }
     try checkHonestRuns()
     showEstimate()
-    let attacks = plan.experiments.filter { $0.attack != nil && !$0.isDelayed }
+    let attacks = plan.experiments.filter { $0.attack != nil }
     guard try run("all attacks", labels(of: attacks, seeds: first) + honest.dropFirst(timed)) else { return false }
-    let delayed = plan.defences.flatMap { defence in
-      screened(defence, isDelayed: false).map { Experiment(defence: defence, attack: $0.attack, isDelayed: true) }
-        .filter(plan.experiments.contains).prefix(delayedCount)
-    }
-    guard try run("the worst attacks with delays", labels(of: delayed, seeds: first)) else { return false }
     var worst = plan.defences.flatMap { defence in
       [false, true].flatMap { screened(defence, isDelayed: $0).prefix(Self.repeatedCount) }
     }
@@ -116,7 +108,7 @@ public final class WorstCaseSearch {
   private func showEstimate() {
     let total = plan.defences.reduce(0) { total, defence in
       let attacks = plan.experiments.filter { $0.defence == defence && $0.attack != nil }
-      let screened = [attacks.count { !$0.isDelayed }, min(delayedCount, attacks.count(where: \.isDelayed))]
+      let screened = [attacks.count { !$0.isDelayed }, attacks.count(where: \.isDelayed)]
       return screened.reduce(total + plan.seeds.count) {
         $0 + $1 + min($1, Self.repeatedCount) * (plan.seeds.count - 1)
       }

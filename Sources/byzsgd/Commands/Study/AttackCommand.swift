@@ -56,7 +56,7 @@ struct AttackCommand: Command {
   @Option(help: "The number of seeds for the worst attacks. Default: 3; 1 with --quick.")
   var seeds: Int?
 
-  @Flag(help: "Try only the five strongest attacks that apply, and two of them with delays.")
+  @Flag(help: "Try only five strong attacks. They may miss the worst one.")
   var quick = false
 
   @Flag(help: "Omit the case in which attackers delay honest workers.")
@@ -81,7 +81,7 @@ struct AttackCommand: Command {
     let (plan, honest) = try checkingUsage { try read() }
     let path = RunDirectory.absolute(directory ?? "runs/\(honest.name)-attack")
     let search = try WorstCaseSearch(
-      plan, by: minAccuracy != nil ? .accuracy : maxLoss != nil ? .loss : nil, isQuick: quick,
+      plan, by: minAccuracy != nil ? .accuracy : maxLoss != nil ? .loss : nil,
       jobs: jobs ?? HostLimits.current.processors,
       directory: checkingUsage { try SweepDirectory(path: path) }, executable: runningProgram(),
       display: terminal.display(for: honest))
