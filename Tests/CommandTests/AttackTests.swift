@@ -97,9 +97,13 @@ import Testing
   }
 
   @Test func mildAttacksAreTriedWithDelaysToo() throws {
-    let names = ["fall-of-empires", "fang", "min-max", "reversed"]
+    let names = ["fall-of-empires", "false-votes", "min-max", "reversed"]
     let cases = try decode(Cases.self, attack(["--attacks", names.joined(separator: ","), "--seeds", "1", "--json"]))
-    #expect(cases.rules[0].attacks.filter(\.delays).compactMap(\.attack).sorted() == names)
+    let delayed = cases.rules[0].attacks.filter(\.delays)
+    #expect(delayed.compactMap(\.attack).sorted() == names)
+    // Otherwise, the forging half of this attack would wait for the delayed workers, and so would the servers.
+    let combined = try #require(delayed.first { $0.attack == "false-votes" })
+    #expect(combined.runs[0].command.contains("lock-out:absent=2 + false-votes"))
   }
 
   @Test func settingsAreComparedUnderAnAttackOfWorkersAndAServer() throws {

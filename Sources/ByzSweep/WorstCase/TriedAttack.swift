@@ -71,17 +71,17 @@ public struct TriedAttack: Hashable, Sendable {
     return roles.map { role in
       let nodes = quorums.group(of: role)
       let first = NodeID(role, nodes.index(at: nodes.count - nodes.byzantine))
-      let whole = [forgery(of: role, in: quorums), told].compactMap(\.self).joined(separator: " + ")
+      let whole = [forgery(of: role, in: quorums, absent: absent), told].compactMap(\.self).joined(separator: " + ")
       return nodes.byzantine > 1 ? "\(first)-\(nodes.indexLimit - 1)=\(whole)" : "\(first)=\(whole)"
     }
   }
 
   /// The fault that forges the vectors, if this attack only changes who gets them and when.
-  private func forgery(of role: Role, in quorums: Quorums) -> String? {
+  private func forgery(of role: Role, in quorums: Quorums, absent: Int) -> String? {
     let workers = quorums.workers
     return switch (faultName, role) {
     case ("false-votes", .server): "split-growth"
-    case ("false-votes", .worker): "lock-out"
+    case ("false-votes", .worker): absent > 0 ? "lock-out:absent=\(absent)" : "lock-out"
     case ("shut-out", .worker): "lock-out:known=\(workers.count - 2 * workers.byzantine),absent=\(workers.byzantine)"
     default: nil
     }

@@ -15,8 +15,8 @@ struct AttackCommand: Command {
     commandName: "attack", abstract: "Find the known attack that harms your run most.",
     discussion: """
       Simulates the topology without an attack, and then under each strong known attack, with as many attackers as it \
-      tolerates. Faults in the topology are ignored. The worst attacks are repeated with more seeds, and with \
-      attackers that also delay honest workers. You can also compare defences:
+      tolerates. Faults in the topology are ignored. Attacks of workers are also tried while honest workers are \
+      delayed. The worst attacks are repeated with more seeds. You can also compare defences:
 
         byzsgd attack topologies/mnist.yaml --quick --rules guarded-mda,median
 
