@@ -11,7 +11,6 @@ package struct MemberChange {
   private let rekeyed: [NodeID]
   /// The nodes that another organisation takes over.
   private let transferred: [NodeID]
-  private let renumberings: [Renumbering]
 
   /// Nil if nodes, keys, hosts, sites and bounds are the same.
   ///
@@ -30,24 +29,18 @@ package struct MemberChange {
     rekeyed = staying.filter { next.security == .curve && previous.nodes[$0]?.publicKey != next.nodes[$0]?.publicKey }
     let site: KeyPath<NodePlacement, String?> = usesHosts || isOfOneSite ? \.resolvedSite : \.site
     transferred = staying.filter { previous.nodes[$0]?[keyPath: site] != next.nodes[$0]?[keyPath: site] }
-    renumberings = Renumbering.all(from: previous, to: next, site: site)
     let changed = moving + rekeyed + transferred
-    if previous.quorums == next.quorums && changed.isEmpty && renumberings.isEmpty { return nil }
+    if previous.quorums == next.quorums && changed.isEmpty { return nil }
   }
 
   /// The nodes whose directories may have files of another organisation.
   package var newcomers: [NodeID] { joining + transferred }
 
-  /// Why a member would lose its state, or get that of another, and what to do instead; nil if none would.
+  /// Why a site would get the state of another, and what to do instead; nil if none would.
   ///
-  /// - Parameter areFilesRemote: whether nodes keep their files where the launcher cannot move them away.
-  package func identityProblem(areFilesRemote: Bool) -> String? {
-    if !renumberings.isEmpty {
-      return renumberings.map(\.description).joined(separator: "; ")
-        + ". Checkpoints, local layers and optimizers belong to an id, so keep the previous ids. Ids may have gaps: "
-        + "if a member leaves, remove its entries, and change no others"
-    }
-    guard areFilesRemote, let node = transferred.first(where: { !moving.contains($0) }) else { return nil }
+  /// This applies only to nodes on other hosts, where the launcher cannot move their files away.
+  package var remoteFilesProblem: String? {
+    guard let node = transferred.first(where: { !moving.contains($0) }) else { return nil }
     let unused = max(previous.quorums.group(of: node.role).indexLimit, next.quorums.group(of: node.role).indexLimit)
     return
       "\(node) has another site, which would continue with the files of the previous one on its host. Keep the site, "

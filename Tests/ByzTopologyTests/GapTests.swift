@@ -18,9 +18,9 @@ import Testing
 
   private func read(_ workers: String...) throws -> Topology { try Examples.read(text(workers)) }
 
-  private func problem(from previous: [String], to next: [String], overSSH: Bool = false) throws -> String? {
-    try MemberChange(from: Examples.read(text(previous)), to: Examples.read(text(next)), usesHosts: overSSH)?
-      .identityProblem(areFilesRemote: overSSH)
+  private func problem(from previous: [String], to next: [String]) throws -> String? {
+    try MemberChange(from: Examples.read(text(previous)), to: Examples.read(text(next)), usesHosts: true)?
+      .remoteFilesProblem
   }
 
   @Test func onlyListedNodesHaveAPosition() throws {
@@ -54,24 +54,6 @@ import Testing
     #expect(problems.joined().contains("there is no worker-3; there are worker-1 to worker-2, worker-5"))
   }
 
-  @Test(arguments: [
-    ("site: %", "of the site south"), ("host: %", "of the site south"), ("data: /%", "with its data"),
-    ("site: all, arguments: [%]", "with its arguments"),
-  ])
-  func aMemberLeavesWithoutRenumbering(field: String, reason: String) throws {
-    func entry(_ index: Int, _ name: String) -> String { "\(index), \(field.replacing("%", with: name))" }
-    let before = [entry(0, "north"), entry(1, "west"), entry(2, "south")]
-    #expect(try problem(from: before, to: [before[0], before[2]], overSSH: true) == nil)
-    let refusal = try #require(try problem(from: before, to: [before[0], entry(1, "south")], overSSH: true))
-    #expect(refusal.hasPrefix("worker-2 \(reason) would become worker-1. "))
-    #expect(refusal.contains("Ids may have gaps"))
-  }
-
-  @Test func workersMayExchangeArgumentsButNotData() throws {
-    #expect(try problem(from: ["0, arguments: [a]", "1"], to: ["0", "1, arguments: [a]"]) == nil)
-    #expect(try problem(from: ["0, data: /a", "1, data: /b"], to: ["0, data: /b", "1, data: /a"]) != nil)
-  }
-
   @Test func aSiteMayGrowWhileAnotherShrinks() throws {
     let before = ["0, site: a", "1, site: b", "2, site: b"]
     #expect(try problem(from: before, to: ["0, site: a", "2, site: b", "3, site: a"]) == nil)
@@ -79,8 +61,8 @@ import Testing
 
   @Test func noSiteGetsTheFilesThatAnotherHasLeftOnAHost() throws {
     let before = ["0, site: a, host: one"]
-    #expect(try problem(from: before, to: ["0, site: b, host: two"], overSSH: true) == nil)
-    let refusal = try problem(from: before, to: ["0, site: b, host: one"], overSSH: true)
+    #expect(try problem(from: before, to: ["0, site: b, host: two"]) == nil)
+    let refusal = try problem(from: before, to: ["0, site: b, host: one"])
     #expect(refusal?.contains("never had, such as worker-1") == true)
   }
 }

@@ -66,11 +66,6 @@ import Testing
     let first = try write(servers: [0, 1, 2], workers: [0: "north", 1: "west", 2: "south"], steps: 20)
     try succeed("launch", first, "--run-directory", files.path)
 
-    let renumbered = try write(servers: [1, 2], workers: [0: "north", 1: "south"], steps: 40)
-    let refused = try Program.run("resume", files.path, "--topology", renumbered)
-    #expect(refused.status == 64)
-    #expect(refused.errors.contains("worker-2 of the site south would become worker-1"), "\(refused)")
-
     let gaps = try write(servers: [1, 2], workers: [0: "north", 2: "south"], steps: 40)
     try succeed("resume", files.path, "--topology", gaps)
     #expect(try files.summary().steps == 40)

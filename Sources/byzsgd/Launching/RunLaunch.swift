@@ -111,7 +111,7 @@ struct RunLaunch {
       note("training.gather_every changes from \(previous.topology.training.gatherEvery) to \(interval)")
     }
     guard let change = memberChange(from: previous, to: topology) else { return }
-    if let problem = change.identityProblem(areFilesRemote: shell != nil) {
+    if shell != nil, let problem = change.remoteFilesProblem {
       throw UsageFailure(description: "\(topologyPath): \(problem)")
     }
     if let problem = change.problem {
