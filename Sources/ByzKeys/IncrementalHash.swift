@@ -7,8 +7,6 @@ package final class IncrementalHash {
 
   /// libsodium requires this alignment, which Swift gives to no variable.
   private let state = UnsafeMutableRawPointer.allocate(byteCount: stateBytes, alignment: 64)
-  /// The number of bytes so far.
-  package private(set) var count = 0
 
   package init() {
     // libsodium uses the processor's vector instructions only once it is initialized.
@@ -21,7 +19,6 @@ package final class IncrementalHash {
   package func append(_ bytes: UnsafeRawBufferPointer) {
     let start = bytes.baseAddress?.assumingMemoryBound(to: UInt8.self)
     crypto_generichash_update(OpaquePointer(state), start, UInt64(bytes.count))
-    count += bytes.count
   }
 
   /// The hash of the bytes so far. More can be appended afterwards.

@@ -262,7 +262,7 @@ final class NodeProcesses {
     ChildProcess.end(
       Array(children.values), signal: immediately ? SIGKILL : SIGTERM, timeout: 5_000, wake: wake,
       isSaving: { child in
-        // After its summary, a node only signs the list of its files.
+        // The summary is the last file that a node writes.
         nodes[child.pid].map { access(directory.summary(of: $0), F_OK) != 0 } ?? false
       })
     let deadline = MonotonicTime.now.milliseconds + 5_000

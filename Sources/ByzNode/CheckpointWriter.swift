@@ -7,15 +7,11 @@ import Logging
 import Synchronization
 
 /// Writes a node's checkpoints on a thread of its own.
-///
-/// The same thread signs the node's files after each save. On another thread, the list could lag until all of its
-/// checkpoints are deleted.
 final class CheckpointWriter: Sendable {
   private let thread: WorkThread<Void>
   private let topology: Topology
   private let node: NodeID
   private let directory: RunDirectory
-  private let fileList: FileListWriter?
   private let logger: Logger
   private let saved: @Sendable (Checkpoint) -> Void
   private let pendingCount = Atomic(0)
@@ -24,14 +20,13 @@ final class CheckpointWriter: Sendable {
 
   /// - Parameter saved: gets each checkpoint once it is on the disk, on the writer's thread.
   init(
-    of node: NodeID, in topology: Topology, directory: RunDirectory, fileList: FileListWriter?, logger: Logger,
+    of node: NodeID, in topology: Topology, directory: RunDirectory, logger: Logger,
     saved: @escaping @Sendable (Checkpoint) -> Void
   ) {
     self.saved = saved
     self.topology = topology
     self.node = node
     self.directory = directory
-    self.fileList = fileList
     self.logger = logger
     thread = WorkThread(name: "checkpoints", prepare: {}, failed: { _ in })
   }
@@ -42,14 +37,12 @@ final class CheckpointWriter: Sendable {
     let number = checkpoint.step / max(1, topology.settings.checkpointEvery)
     guard number % (1 << min(32, pendingCount.load(ordering: .relaxed))) == 0 else { return }
     enqueue(checkpoint)
-    signFiles(at: checkpoint.step)
   }
 
   /// Queues all of `checkpoints`, unless more are waiting for the disk than a node keeps.
   func saveAll(_ checkpoints: [Checkpoint]) {
     guard pendingCount.load(ordering: .relaxed) <= Checkpoint.maxCount else { return }
     checkpoints.forEach(enqueue)
-    if let last = checkpoints.last { signFiles(at: last.step) }
   }
 
   /// Writes `checkpoints` after those in the queue, and returns when all are written or have failed.
@@ -58,13 +51,6 @@ final class CheckpointWriter: Sendable {
     let isWritten = DispatchSemaphore(value: 0)
     thread.perform { _ in isWritten.signal() }
     isWritten.wait()
-    if let last = checkpoints.last { signFiles(at: last.step) }
-  }
-
-  /// Signs the node's files once the checkpoints in the queue are written.
-  func signFiles(at step: Int) {
-    guard let fileList else { return }
-    thread.perform { _ in fileList.write(step: step) }
   }
 
   private func enqueue(_ checkpoint: Checkpoint) {

@@ -96,7 +96,6 @@ extension Node {
     watchdog.isFinishing = false
     gradients?.validated = nil
     links.enter(generation: generation)
-    fileList?.enter(generation: generation)
     timers.cancelAllButFaults()
     checkpoints.saveAndWait(retained)
     try pass(.restored(Self.checkpoints(of: id, in: topology, directory, logger: logger).updated(with: retained)))
@@ -117,7 +116,6 @@ extension Node {
   private func keep(finalSignature signed: SignedStatement) {
     do {
       try directory.add(signed, toSignaturesOf: id, in: topology)
-      checkpoints.signFiles(at: record.step)
     } catch {
       logger.warning("\(error); a model that is exported here may lack the signature of \(signed.statement.author)")
     }
@@ -135,7 +133,6 @@ extension Node {
     }
     do {
       try directory.write(evidence, of: id, in: topology)
-      checkpoints.signFiles(at: record.step)
       logger.warning(
         "\(author) has signed two different vectors for one step; proof: \(directory.evidence(against: author, of: id))"
       )

@@ -56,8 +56,6 @@ public final class Node {
   let directory: RunDirectory
   let record: NodeRecord
   let checkpoints: CheckpointWriter
-  /// Nil if the node has no key.
-  let fileList: FileListWriter?
   let restartRecord: RestartRecord
   /// Nil unless this is a worker with a user's program.
   private let programState: String?
@@ -140,9 +138,7 @@ public final class Node {
     machine = try topology.machine(
       of: id, resuming: found, after: restartRecord.previous, in: configuration,
       faultPlan: topology.faultPlan, signing: signing, initialParameters: InitialModel(of: topology).parameters)
-    fileList = FileListWriter(
-      of: id, in: topology, directory: directory, key: secretKey, generation: generation, logger: logger)
-    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, fileList: fileList, logger: logger) {
+    checkpoints = CheckpointWriter(of: id, in: topology, directory: directory, logger: logger) {
       mailbox.post(.saved($0))
     }
     watchdog = Watchdog(
@@ -179,11 +175,8 @@ public final class Node {
       evaluations?.end()
       metricsPage?.stop()
     }
-    defer { fileList?.write(step: record.step) }
     watchdog.start()
     try pass(.start)
-    // An earlier process may have been killed between a file and its list.
-    checkpoints.signFiles(at: record.step)
     while lifecycle.isActive { try waitAndHandle() }
     watchdog.isFinishing = true
     let hasCompleted = lifecycle.hasCompleted
@@ -196,7 +189,6 @@ public final class Node {
     try record.keep(
       hasCompleted ? final : machine.checkpoints, hasCompleted: hasCompleted,
       traffic: links.report(silentFor: .zero).counters)
-    fileList?.write(step: record.step)
     if lifecycle.hasEndedOrderly { gradients?.awaitProgram() }
     while lifecycle.hasEndedOrderly, !mailbox.isInterrupted, hasUnfinishedWork { try waitAndHandle() }
     // Results that were ready before an interruption still count.

@@ -156,7 +156,8 @@ import Testing
     for index in 0..<5 { try run(index, [1, 2, 7, 3, 4, 5], in: topology) }
     let collected = RunDirectory(path: root["all"])
     let display = Display(isQuiet: true, output: .nullDevice)
-    let summary = try RunCollection(topology, from: [directory.path], into: collected, display: display).run()
+    let source = RunCollection.Source(path: directory.path)
+    let summary = try RunCollection(topology, from: [source], into: collected, display: display).run()
     #expect(summary.text(directory: collected).contains("step 3, with f1 7: byzsgd export --best writes it"))
     #expect(try collected.bestModel(in: topology).model.parameters.elements == [3])
   }

@@ -47,7 +47,7 @@ import Testing
   }
 
   private func collect(_ hosts: [String] = ["host-0", "host-1"]) throws -> RunSummary {
-    try RunCollection(topology, from: hosts.map { host($0).path }, into: result, display: display).run()
+    try RunCollection(topology, from: hosts.map { .init(path: host($0).path) }, into: result, display: display).run()
   }
 
   private func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: path) }
@@ -196,7 +196,7 @@ import Testing
   @Test(arguments: [
     ("\"step\" : 3", "\"step\" : 9223372036854775807"), ("\"step\" : 3", "\"step\" : -1"),
     ("\"step\" : 3", "\"step\" : 2"),
-    ("\"id\" : \"server-0\"", "\"id\" : \"server-1\""), ("\"topology_digest\" : \"", "\"topology_digest\" : \"0"),
+    ("\"id\" : \"server-0\"", "\"id\" : \"server-1\""),
     ("\"seed\" : 1", "\"seed\" : 2"),
     ("\"sent\" : {", "\"sent\" : {\"model\": {\"messages\": 9223372036854775807, \"bytes\": 1}"),
     ("\"sent\" : {", "\"sent\" : {\"\\u001b[2J\": {\"messages\": 1, \"bytes\": 1}"),

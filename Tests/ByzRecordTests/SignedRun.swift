@@ -1,5 +1,4 @@
 import ByzKeys
-import ByzNumerics
 import ByzPOSIX
 import ByzProtocol
 import ByzSystem
@@ -39,38 +38,7 @@ final class SignedRun {
         """, file: "test.yaml")
   }
 
-  func signer(of node: NodeID, at site: String, in topology: Topology) -> FileSigner {
-    FileSigner(of: node, in: topology, directory: self[site], key: key(of: node))
-  }
-
-  /// Writes the files of a node that ends after `steps`, without a list. All parameters of its model are `value`.
-  func write(_ node: NodeID, at site: String, in topology: Topology, steps: Int = 3, value: Float = 1) throws {
-    let record = try NodeRecord(of: node, in: topology, directory: self[site])
-    let model = Vector([value, value, value, value])
-    for step in 0..<steps {
-      record.note(
-        node.role == .server
-          ? .updated(step: step + 1, parameters: model, contributors: [.worker(0)], selected: [.worker(0)])
-          : .estimated(step: step, loss: 1, contributors: [.server(0)]))
-    }
-    _ = try record.finish(
-      steps == 3 ? .completed : .interrupted, reason: nil, traffic: TrafficCounters(),
-      checkpoints: node.role == .server ? [Checkpoint(step: steps, model: model)] : [])
-  }
-
   func append(_ text: String, to path: String) throws {
     try OwnedDescriptor.appending(to: path).write(contentsOf: Data(text.utf8))
-  }
-
-  /// Collects the directories of `sites` into that of `result`.
-  func collect(_ sites: [String], in topology: Topology, into result: String = "whole") throws
-    -> (summary: RunSummary, messages: String)
-  {
-    let path = root["\(result).txt"]
-    let output = try OwnedDescriptor.appending(to: path)
-    let display = Display(isQuiet: true, output: FileHandle(fileDescriptor: output.rawValue))
-    let collection = try RunCollection(
-      topology, from: sites.map { self[$0].path }, into: self[result], display: display)
-    return (try collection.run(), try String(contentsOfFile: path, encoding: .utf8))
   }
 }

@@ -19,9 +19,9 @@ import Testing
   }
 
   /// Runs a topology, and distributes its files over three hosts. Node k of each role is on host k modulo 3.
-  private func run(_ arguments: String...) throws -> RunSummary {
+  private func run() throws -> RunSummary {
     let whole = "\(directory.path)/launched"
-    let result = try Running(["launch", quadratic, "--quiet", "--run-directory", whole] + options + arguments).wait()
+    let result = try Running(["launch", quadratic, "--quiet", "--run-directory", whole] + options).wait()
     #expect(result.status == 0, "\(result.errors)")
     for name in try FileManager.default.contentsOfDirectory(atPath: "\(whole)/nodes") {
       let index = Int(name.split(separator: "-")[1]) ?? 0
@@ -92,23 +92,27 @@ import Testing
   @Test func anotherTopology() throws {
     _ = try run()
     let result = try collect((0..<3).map(host), "--set", "training.batch=3")
-    #expect(result.status == 1 && result.errors.contains("it is invalid: it is of a run of another topology"))
+    #expect(result.status == 1 && result.errors.contains("skipped, it is of a run of another topology"))
   }
 
-  /// A partner passes on all directories, with another model in place of the last one of most servers.
-  @Test func forgedModelsAreNotExported() throws {
-    _ = try run("--set", "quorum.signatures=true", "--set", "checkpoint.every=10")
-    let command = ["collect", "\(directory.path)/launched/topology.yaml"] + (0..<3).map(host) + ["--run-directory"]
-    let genuine = try Running(command + ["\(directory.path)/genuine"]).wait()
-    #expect(genuine.status == 0)
-    #expect(genuine.errors == "")
-    for index in 0..<4 {
-      let file = URL(filePath: "\(host(index % 3))/nodes/server-\(index)/checkpoint-20.safetensors")
-      try (Data(contentsOf: file).dropLast(4) + Data(count: 4)).write(to: file)
-    }
-    let forged = try Running(command + ["\(directory.path)/forged"]).wait()
-    #expect(forged.errors.contains("checkpoint-20.safetensors: skipped, it is not the file that server-0 has signed"))
-    let export = try Program.run("export", "\(directory.path)/forged", "\(directory.path)/model.safetensors")
-    #expect(export.errors.contains("warning: this is the model of step 10 of 20"))
+  @Test(arguments: [
+    ("DIRECTORY", 64, "name the site that it comes from, as SITE=DIRECTORY"),
+    ("gamma=DIRECTORY", 64, "there is no such site; the topology's sites are: alpha, beta"),
+    ("alpha=DIRECTORY", 1, "skipped worker-0, since the site alpha has no such node"),
+    ("beta=DIRECTORY", 1, "worker-0: no summary of its own"),
+    ("DIRECTORY --trusted", 1, "the line of the log"),
+  ])
+  func severalSitesMustBeNamed(arguments: String, status: Int, message: String) throws {
+    let topology = try directory.write(
+      """
+      model: {analytic: quadratic}
+      servers: {nodes: [{id: server-0, site: alpha, address: "ipc://socket"}]}
+      workers: {nodes: [{id: worker-0, site: beta}]}
+      """, to: "topology.yaml")
+    _ = try directory.write("the line of the log\n", to: "seed=1/nodes/worker-0/log.txt")
+    let sources = arguments.split(separator: " ").map { String($0).replacing("DIRECTORY", with: directory["seed=1"]) }
+    let result = try Running(["collect", topology, "--run-directory", directory["whole"]] + sources).wait()
+    #expect(result.status == status)
+    #expect(result.errors.contains(message))
   }
 }

@@ -14,6 +14,7 @@ import Testing
     ("simulate TOPOLOGY --code PROGRAM", "digits.py: \(topology) does not name a Python file with this name"),
     ("verify proof.json TOPOLOGY --fault worker-1=silent", "--fault: signatures do not depend on"),
     ("collect TOPOLOGY run --kubernetes", "pass either the run directories"),
+    ("collect TOPOLOGY --kubernetes --trusted", "--trusted is only for run directories"),
     ("collect TOPOLOGY run --namespace alpha", "--namespace is only for --kubernetes"),
     ("report run --port 8000", "--port is only for --page"),
     ("report run --page --format csv", "--page writes no file"),

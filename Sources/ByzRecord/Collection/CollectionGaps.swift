@@ -8,28 +8,14 @@ import ByzTopology
 struct CollectionGaps: Codable {
   /// The nodes of which files are missing, or are from before the end of the run.
   var incompleteNodes: [String] = []
-  /// The generations of the servers' lists.
-  var generations: Set<Int> = []
 
   func warnings(in topology: Topology) -> [String] {
-    var warnings: [String] = []
     let nodes = topology.quorums.nodeIDs.map(\.description).filter(incompleteNodes.contains)
-    if !nodes.isEmpty {
-      warnings.append(
-        "the collected run is incomplete: files of \(nodes.joined(separator: ", ")) are missing, or are from before "
-          + "the end of the run; ask their own sites for a new archive of byzsgd pack")
-    }
-    if let oldest = generations.min(), let newest = generations.max(), oldest < newest {
-      warnings.append(
-        "the servers' collected files are of generations \(oldest) to \(newest), so the run may have replaced some of "
-          + "these models after a restart")
-    }
-    if !topology.publicKeys.isEmpty && !topology.settings.areVectorsSigned && topology.runID == nil {
-      warnings.append(
-        "the collected files may be of an earlier run with the same topology and keys; to rule that out, give each "
-          + "run its own run_id")
-    }
-    return warnings
+    if nodes.isEmpty { return [] }
+    return [
+      "the collected run is incomplete: files of \(nodes.joined(separator: ", ")) are missing, or are from before "
+        + "the end of the run; ask their own sites for a new archive of byzsgd pack"
+    ]
   }
 }
 

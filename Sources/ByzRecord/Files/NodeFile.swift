@@ -10,7 +10,7 @@ package struct NodeFile: Sendable {
     case host
     /// The user who started the node: a launcher fetches the file from other hosts.
     case owner
-    /// Other sites: the node signs the file, and `pack` takes it. It must have no text of the user's program.
+    /// Other sites: `pack` takes the file. It must have no text of the user's program.
     case partners
   }
 
@@ -86,10 +86,6 @@ package struct NodeFile: Sendable {
   package static let signatures = NodeFile(name: "model-signatures.txt", audience: .partners) {
     4096 * $0.quorums.servers.count
   }
-  /// The `FileList` of a node with a key. It may name a proof against each node.
-  package static let list = NodeFile(name: "signed-files.txt", audience: .partners) {
-    512 * ($0.quorums.nodeIDs.count + $0.settings.keptBestModels) + 1 << 16
-  }
   /// Empty, and locked while the node's process runs.
   package static let lock = NodeFile(name: "lock", audience: .owner) { _ in 0 }
   /// Lines of `StatusEvent`, which may quote the errors of the user's program.
@@ -102,7 +98,7 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    localResults, terms, evidence, signatures, privateSummary, summary, list, lock, heartbeat, exitStatus,
+    localResults, terms, evidence, signatures, privateSummary, summary, lock, heartbeat, exitStatus,
   ]
 }
 
@@ -148,11 +144,6 @@ extension NodeFile {
       known.filter { $0.file.name == file.name && kept[file.name]?.contains($0.step) != false }
         .sorted { $0.step < $1.step }.map { ($0.name, file) }
     }
-  }
-
-  /// As `kept(of:in:)`, but only the files that a node signs.
-  static func signed(of names: [String], in topology: Topology) -> [(name: String, file: NodeFile)] {
-    kept(of: names, in: topology).filter { $0.file.audience == .partners && $0.name != list.name }
   }
 }
 

@@ -38,13 +38,11 @@ extension RunDirectory {
     (try? topology.nodes(ofSite: site)) ?? topology.quorums.nodeIDs
   }
 
-  /// The files that other sites may get, relative to this directory. Each node's list comes first, so that copies of
-  /// its growing files have at least the lengths that it names.
+  /// The files that other sites may get, relative to this directory.
   package var shareableFiles: [String] {
     presentNodes.flatMap { node in
       let names = names(of: node).filter { NodeFile.kind(of: $0)?.audience == .partners }
-      let ordered = names.filter { $0 == NodeFile.list.name } + names.filter { $0 != NodeFile.list.name }
-      return ordered.map { "nodes/\(node)/\($0)" }.filter { (try? open("\(path)/\($0)")) != nil }
+      return names.map { "nodes/\(node)/\($0)" }.filter { (try? open("\(path)/\($0)")) != nil }
     }
   }
 

@@ -86,13 +86,11 @@ package final class UntrustedFile {
   /// Changes whenever a file is replaced or written.
   package let version: Version
 
-  package struct Version: Equatable, CustomStringConvertible {
+  package struct Version: Equatable {
     let number: UInt
     /// The time of the last change, since 1970.
     package let seconds: Int
     let nanoseconds: Int
-
-    package var description: String { "\(number)-\(seconds)-\(nanoseconds)" }
   }
 
   fileprivate init(owning descriptor: OwnedDescriptor) throws(ReadFailure) {

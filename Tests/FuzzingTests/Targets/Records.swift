@@ -150,7 +150,7 @@ extension FuzzTarget {
     try FileManager.default.createDirectory(atPath: "\(host)/nodes", withIntermediateDirectories: true)
     writeFiles(in: input, to: "\(host)/nodes")
     let display = Display(isQuiet: true, output: .nullDevice)
-    let summary = try RunCollection(SampleRun.small, from: [host], into: result, display: display).run()
+    let summary = try RunCollection(SampleRun.small, from: [.init(path: host)], into: result, display: display).run()
     try demand(!summary.text(directory: result).isEmpty, "the text is empty")
     _ = try? result.medianModel(in: SampleRun.small)
     _ = try? result.bestModel(in: SampleRun.small)

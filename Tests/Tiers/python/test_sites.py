@@ -208,7 +208,7 @@ def leak(task):
     assert MARKER.encode() not in (site.path / "beta.tar").read_bytes()
     with tarfile.open(site.path / "beta.tar") as archive:
         assert {"nodes/worker-0/summary.json", "nodes/server-0/metrics.jsonl"} <= set(archive.getnames())
-    assert MARKER not in site("collect topology.yaml run --run-directory whole", 1)
+    assert MARKER not in site("collect topology.yaml beta=run --run-directory whole", 1)
     assert not [path for path in (site.path / "whole").rglob("*.*") if MARKER.encode() in path.read_bytes()]
 
 

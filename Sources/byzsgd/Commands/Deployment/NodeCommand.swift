@@ -130,10 +130,6 @@ struct NodeCommand: Command {
       ? RestartRecord(in: recordDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
     if resume && !withOthers && directory.hasCompleted(node, in: topology) {
-      if let secretKey, !directory.lock(of: node).isHeld {
-        try FileSigner(of: node, in: topology, directory: directory, key: secretKey)
-          .signCompletedRun(in: signingRecord?.previous?.generations.entered)
-      }
       // A service is started again with its host. It must not replace the results of a completed run.
       return try finish(
         printing: "\(node) has completed the run in \(RunDirectory.shown(directory.path)); there is nothing to resume\n"
