@@ -114,6 +114,9 @@ package struct Injection {
   /// run the command `node` for it, and have its log open under a path without links. If another process gets the ID
   /// during these checks, the handle still refers to the one that has ended.
   private func process(of node: NodeID) throws -> ProcessHandle? {
+    if directory.lock(of: node).isUnsupported {
+      throw RunDirectoryFailure(description: "the run's file system has no locks, so the process of \(node) is unknown")
+    }
     guard let holder = directory.lock(of: node).holder else { return nil }
     guard holder > 0 else {
       throw RunDirectoryFailure(description: "\(node) runs on another host or in a container; repeat the command there")

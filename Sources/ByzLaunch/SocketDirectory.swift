@@ -20,9 +20,11 @@ package final class SocketDirectory {
     let directory: PrivateDirectory
 
     init?(lockedAt path: String) {
-      guard let directory = PrivateDirectory(path),
-        flock(directory.descriptor.rawValue, LOCK_EX) == 0 || (try? directory.claims.take()) == true
-      else { return nil }
+      guard let directory = PrivateDirectory(path) else { return nil }
+      guard flock(directory.descriptor.rawValue, LOCK_EX) == 0 else {
+        rmdir(path)
+        return nil
+      }
       self.path = path
       self.directory = directory
     }
@@ -71,8 +73,7 @@ package final class SocketDirectory {
       // An empty directory may belong to a launcher that has not locked it yet.
       let isOrphan =
         flock(directory.descriptor.rawValue, LOCK_EX | LOCK_NB) == 0
-        ? !UntrustedDirectory.names(in: directory.descriptor).isEmpty && directory.claims.holder == nil
-        : directory.claims.isAbandoned
+        && !UntrustedDirectory.names(in: directory.descriptor).isEmpty
       if isOrphan { remove(directory, at: path) }
     }
   }
@@ -84,15 +85,11 @@ package final class SocketDirectory {
       vectors.removeEntries(S_IFREG)
       unlinkat(directory.descriptor.rawValue, Transport.vectorDirectory, AT_REMOVEDIR)
     }
-    directory.claims.remove()
     rmdir(path)
   }
 }
 
 extension PrivateDirectory {
-  /// The lock on a file system without locks. Its path cannot be redirected by a link.
-  fileprivate var claims: LockClaims { LockClaims(path: "/proc/self/fd/\(descriptor.rawValue)/lock") }
-
   fileprivate func removeEntries(_ type: mode_t) {
     for name in UntrustedDirectory.names(in: descriptor) {
       var status = stat()

@@ -26,7 +26,6 @@ public final class RestartRecord {
   private let bootID: String?
   /// The node has signed nothing from this position on: line 4.
   private var signed = SigningPosition()
-  /// Never closed, since that would release the lock.
   /// Never closed, since that would release the lock on the file.
   private let descriptor: Int32
   /// The node's incarnation: random bits that identify its part in this run.
@@ -50,7 +49,7 @@ public final class RestartRecord {
     path = "\(directory)/\(run)"
     bootID = uptime?.trimmingCharacters(in: .whitespacesAndNewlines)
     guard mkdir(directory, 0o700) == 0 || Errno.last == .fileExists else { throw Self.failure(at: directory) }
-    let lock = FileLock(path: path, isAlwaysClaimed: true)
+    let lock = FileLock(path: path)
     // A killed process holds the lock until the kernel has removed it.
     guard try !locks || lock.take(timeout: .seconds(2)) else {
       let process =

@@ -1,5 +1,4 @@
-// Preloaded, this imitates a file system without locks: every call that locks fails with the error number in
-// LOCK_ERROR.
+// Preloaded, this imitates a file system without locks: fcntl fails to lock, with the error number in LOCK_ERROR.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -12,10 +11,6 @@ static int refuse(void) {
   errno = atoi(getenv("LOCK_ERROR"));
   return -1;
 }
-
-int flock(int descriptor, int operation) { return refuse(); }
-
-int lockf(int descriptor, int command, off_t length) { return refuse(); }
 
 int fcntl(int descriptor, int command, ...) {
   switch (command) {

@@ -80,7 +80,9 @@ extension RunHistory {
       let changedAt = [NodeFile.heartbeat, .events].compactMap { try? directory.open(directory.path(of: $0, node)) }
         .map(\.version.seconds).max()
       let isStale = changedAt.map { $0 < time(nil) - Self.maxHeartbeatAge } ?? true
-      let ranHere = account.heartbeat?.host == localHostName && directory.names(of: node).contains(NodeFile.lock.name)
+      // Without locks, only heartbeats show that a node runs, as on another host.
+      let hasLock = directory.names(of: node).contains(NodeFile.lock.name) && !directory.lock(of: node).isUnsupported
+      let ranHere = account.heartbeat?.host == localHostName && hasLock
       switch account.periods.last?.state {
       // Such a node writes no heartbeats.
       case .paused where !ranHere: break

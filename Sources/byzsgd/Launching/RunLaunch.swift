@@ -252,6 +252,9 @@ struct RunLaunch {
     }
     let nodeGroup = try LocalNodes(topology, in: directory, executable: runningProgram(), keys: keys, policy: policy)
     do { try keys?.remember(for: directory, terms: terms) } catch { note("warning: resume will need --keys: \(error)") }
+    if FileLock(path: directory.topology).isUnsupported {
+      display.show("warning: \(directory.path) has no file locks; make sure yourself that no node runs twice")
+    }
     let launcher = Launcher(nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: display)
     let summary = try options.views.showing(topology, in: directory, display) { try launcher.run() }
     return try report(summary, of: topology, in: directory, display)

@@ -430,7 +430,10 @@ class Spoiled(unittest.TestCase):
 class Turns(unittest.TestCase):
     def test_without_locks(self):
         with mock.patch("fcntl.lockf", side_effect=OSError(errno.ENOLCK, "No locks available")):
-            self.test_one_prepares_before_the_others()
+            node = Node(program(lambda worker: rows()))
+        with node:
+            node.train(1)
+            self.assertIn("may prepare their data at the same time", node.printed())
 
     def test_one_prepares_before_the_others(self):
         """Otherwise, a process could read the file while another one writes it."""

@@ -53,7 +53,7 @@ struct HostDirectory {
   func status(isStarting: Bool) -> HostStatus {
     guard access(path, F_OK) == 0 else { return HostStatus(phase: .absent) }
     // A supervisor removes the order before it ends, so the lock is read first.
-    let isHeld = lock.holder != nil
+    let isHeld = lock.isUnsupported ? isStarting : lock.isHeld
     let launch = launch
     let phase: HostStatus.Phase =
       switch (hasOrder, isHeld || isStarting) {

@@ -24,6 +24,10 @@ package struct Preflight {
     // The launcher has written this topology, with files to which its user has consented.
     PermittedCode.add(topology.code(of: order.nodes).map(\.path))
     var report = PreflightReport(problems: Self.missingData(for: order.nodes, in: topology))
+    // Only the lock shows a later session that the nodes still run. It would start them a second time.
+    if order.isDetached, FileLock(path: hostDirectory.preflightOrder).isUnsupported {
+      report.problems.append("\(hostDirectory.path) has no file locks; name a local disk with --host-directory")
+    }
     if topology.isDescribed,
       let problem = VectorPlacement(topology).problem(running: order.nodes, in: hostDirectory.directory.path)
     {

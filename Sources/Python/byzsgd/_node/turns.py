@@ -2,30 +2,15 @@
 
 from __future__ import annotations
 
-import errno
 import fcntl
 import hashlib
 import os
-import socket
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 from typing import Any
 
-from .sharing import is_same_user
-
 _held: list[int] = []
-# The sockets that replace locks. Children, which may load data, must not keep them.
-_sockets: list[socket.socket] = []
-
-
-def _close_sockets() -> None:
-    for each in _sockets:
-        each.close()
-
-
-os.register_at_fork(after_in_child=_close_sockets)
 
 
 def in_turn(subject: str, prepare: Callable[[], Any]) -> Any:
@@ -49,10 +34,13 @@ def in_turn(subject: str, prepare: Callable[[], Any]) -> Any:
         # Held during the preparation. The lock is released when the process ends in any way, and children, which may
         # load data, do not inherit it.
         fcntl.lockf(gate, fcntl.LOCK_EX)
-    except OSError:
+    except OSError as error:
+        print(
+            f"cannot take turns: {error}; nodes of this host may prepare their data at the same time", file=sys.stderr
+        )
         gate = None
     if gate is None:
-        return _in_turn_without_locks(f"\0byzsgd-turns-{os.getuid()}-{name}", prepare)
+        return prepare()
     is_first = True
     try:
         fcntl.lockf(prepared, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -67,53 +55,3 @@ def in_turn(subject: str, prepare: Callable[[], Any]) -> Any:
     finally:
         os.close(gate)
     return result if is_first else prepare()
-
-
-def _in_turn_without_locks(name: str, prepare: Callable[[], Any]) -> Any:
-    """As `in_turn`, with sockets that have no file.
-
-    Only one process can listen at a name, and the name is free when that process ends.
-    """
-    try:
-        while not (gate := _listen(f"{name}.gate")):
-            _await_release(f"{name}.gate")
-    except OSError as error:
-        print(
-            f"cannot take turns: {error}; nodes of this host may prepare their data at the same time", file=sys.stderr
-        )
-        return prepare()
-    with gate:
-        if prepared := _listen(f"{name}.prepared"):
-            try:
-                return prepare()
-            except BaseException:
-                prepared.close()
-                raise
-    return prepare()
-
-
-def _listen(address: str) -> socket.socket | None:
-    """A socket that listens at `address`; None if another one does."""
-    own = socket.socket(socket.AF_UNIX)
-    try:
-        own.bind(address)
-    except OSError as error:
-        own.close()
-        if error.errno != errno.EADDRINUSE:
-            raise
-        return None
-    own.listen(1000)
-    _sockets.append(own)
-    return own
-
-
-def _await_release(address: str) -> None:
-    """Waits until the socket at `address` is closed. It accepts no connection, so the kernel then resets this one."""
-    with socket.socket(socket.AF_UNIX) as waiting:
-        try:
-            waiting.connect(address)
-            if not is_same_user(waiting):
-                raise PermissionError(f"another user listens at @{address[1:]}")
-            waiting.recv(1)
-        except ConnectionError:
-            time.sleep(0.05)
