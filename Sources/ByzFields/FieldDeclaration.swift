@@ -93,15 +93,13 @@ extension FieldDeclaration {
   ///
   /// - Parameters:
   ///   - name: returns the current name; nil omits the field.
-  ///   - digest: writes the value for the digest, if not as in YAML.
   ///   - take: sets the property from a name.
   package static func choice(
     _ key: String, of names: [String], scope: DigestScope = .local, _ meaning: String,
-    name: @escaping @Sendable (Owner) -> String?, digest: (@Sendable (Owner) -> String?)? = nil,
-    take: @escaping @Sendable (String, inout Owner) -> Void
+    name: @escaping @Sendable (Owner) -> String?, take: @escaping @Sendable (String, inout Owner) -> Void
   ) -> FieldDeclaration {
     FieldDeclaration(
-      key, scope: scope, meaning, schema: .choice(of: names), yaml: name, digest: digest,
+      key, scope: scope, meaning, schema: .choice(of: names), yaml: name,
       read: { field, owner in
         if let name = field.choice(of: names.map { ($0, $0) }) { take(name, &owner) }
       })

@@ -16,7 +16,7 @@ extension Swarm {
     let steps = steps ?? own.length()
     var topology = scenario(seed: seed, steps: steps, of: own.agreeingQuorums(), continuing: draw)
     topology.settings.wantsAgreement = true
-    topology.settings.delay = DelayBound(milliseconds: own.pick([2, 10, 50]), floorMilliseconds: 0)
+    topology.settings.deltaMilliseconds = own.pick([2, 10, 50])
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
     guard topology.agreesOnInputs else { return topology }
     topology.training.precision = own.pick([.float32, .float32, .bfloat16])
@@ -77,7 +77,7 @@ extension Draw {
 
     let roundTrip = 2 * topology.quorums.serverIDs.map { schedule.slow[$0] ?? 0 }.sorted().suffix(2).reduce(delay, +)
     let delta = max(roundTrip * pick([1, 1, 3]), happens(0.4) ? min(500, 30 * gradient) : 0)
-    settings.delay = DelayBound(milliseconds: Int(delta.rounded(.up)), floorMilliseconds: 0)
+    settings.deltaMilliseconds = Int(delta.rounded(.up))
     settings.retainedSteps = max(3, Int((roundTrip / gradient).rounded(.up)))
     topology.schedule = schedule
     topology.settings = settings

@@ -17,10 +17,7 @@ extension Swarm {
     let isCalm = draw.happens(0.5)
     let quorums = draw.synchronousQuorums()
     let steps = steps ?? draw.steps()
-    // An unused draw, with which known seeds keep their scenarios.
-    _ = draw.pick([0, 1, 2])
-    let mode = TrainingMode.synchronous(draw.happens(0.5) ? .certified : .filtered)
-    var training = draw.training(in: mode, steps: steps)
+    var training = draw.training(in: .synchronous, steps: steps)
     var slowness = draw.stream(.slowness)
     training.localSteps = slowness.localSteps()
     var faults = isCalm ? draw.uniformFaults(quorums, steps: steps) : draw.faults(quorums, steps: steps)
@@ -30,8 +27,7 @@ extension Swarm {
       ? Int(2 * Simulation.maxStepTime(schedule.scaled(forLocalSteps: training.localSteps), quorums)) + 1
       : draw.pick([0, 2, 10, 50])
     var settings = ProtocolSettings(
-      graceMilliseconds: delay, startGraceMilliseconds: draw.pick([0, 20]),
-      delay: DelayBound(milliseconds: delay, floorMilliseconds: isCalm || draw.happens(0.5) ? delay : delay / 8),
+      graceMilliseconds: delay, startGraceMilliseconds: draw.pick([0, 20]), deltaMilliseconds: delay,
       retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
       retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]))
     let rules: [any AggregationRule] = [MinimumDiameterAveraging(), CoordinatewiseMedian()]
@@ -57,7 +53,7 @@ extension Draw {
     return Quorums(
       servers: (count(from: 2 * byzantineServers + 1, to: 12), byzantineServers),
       workers: (count(from: 2 * byzantineWorkers + 1, to: 16), byzantineWorkers),
-      in: .synchronous(.filtered))
+      in: .synchronous)
   }
 
   fileprivate mutating func uniformFaults(_ quorums: Quorums, steps: Int) -> [NodeID: FaultSpecification] {

@@ -14,7 +14,7 @@ public enum Swarm {
     /// Whether this is the known stall of the protocol. It is possible if q_ps < 3 f_ps + 1 and a server is faulty,
     /// or if a synchronous run has too few servers to catch up (see `Quorums.warnings`).
     public var isKnownStall: Bool {
-      // While Delta holds, no server falls behind.
+      // While Delta holds and faulty nodes treat all others alike, no server falls behind.
       if Simulation.holdsDelta(topology) { return false }
       // Signed models can be forwarded, so that servers can always catch up.
       if topology.settings.areVectorsSigned, !topology.training.mode.isSynchronous { return false }

@@ -22,7 +22,7 @@ extension SweepRow {
     ("real_seconds", { $0.summary?.realSeconds }),
     ("steps_per_second", { $0.summary?.stepsPerSecond }),
     ("models_per_step", { $0.summary?.modelsPerStep }),
-    ("pulled_certified", { $0.summary?.pulled?["certified"] }),
+    ("pulled_confirmed", { $0.summary?.pulled?["confirmed"] }),
     ("pulled_filtered", { $0.summary?.pulled?["filtered"] }),
     ("pulled_median", { $0.summary?.pulled?["median"] }),
     ("byzantine_workers_arrived", { mean(of: $0.byzantineWorkers.compactMap(\.arrived)) }),

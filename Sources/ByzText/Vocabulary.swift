@@ -16,6 +16,8 @@ package enum Vocabulary: String {
       [
         "figure": "in a grid, it is now 'metric'",
         "simulation.loop_ends": "use 'simulation.leaves'",
+        "quorum.delta_floor_ms": "Delta is no longer measured; set 'quorum.delta_ms'",
+        "training.pull": "synchronous runs now always use the filters; 'protocol: agreed' checks models by hashes",
         "training.lipschitz_batch": "the Lipschitz filter now always uses a step's own mini-batch, so leave it out",
       ]
     case .fault, .attack:

@@ -62,7 +62,7 @@ extension Topology {
     lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
     lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]
     lines += ProtocolSettings.fields.digestLines(of: settings)
-    if agreesOnInputs { lines.append("delta ms \(settings.delay.milliseconds)") }
+    if agreesOnInputs { lines.append("delta ms \(settings.deltaMilliseconds)") }
     lines += ProtocolSettings.checkpointFields.digestLines(of: settings).map { "checkpoint \($0)" }
     lines += publicKeys.sorted { $0.key < $1.key }.map { "key \($0.key) \($0.value)" }
     return lines.map { "\($0)\n" }.joined()

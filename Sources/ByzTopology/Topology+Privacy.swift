@@ -13,9 +13,9 @@ extension Topology {
       return "needs a program that calls byzsgd.train; a script with byzsgd.join can use Opacus itself, see "
         + "Documentation/guides/privacy.md"
     }
-    if training.mode.pull?.isCertified == false {
-      return
-        "training.pull: filtered compares two gradients of one batch, and private batches never repeat; use certified"
+    if protocolKind == .synchronous {
+      return "the filters of a synchronous run may compute several gradients of one batch, and private batches never "
+        + "repeat; use protocol: agreed"
     }
     if hasStepLimit {
       return

@@ -25,14 +25,12 @@ extension Topology {
     if let problem = described.balanceProblem {
       throw TopologyError(problems: ["training.\(balanceKey): \(problem)"])
     }
-    if let pull = training.mode.pull, !pull.isCertified,
-      model.hasOwnOptimizer || (model.usesStatistics && quorums.servers.byzantine > 0)
-    {
+    if protocolKind == .synchronous, model.hasOwnOptimizer || model.usesStatistics {
       let reason =
         model.hasOwnOptimizer
-        ? "'filtered' checks models by the learning rate, which a program with its own optimizer does not use"
-        : "'filtered' checks only trained tensors, and a Byzantine server could replace others, such as running means"
-      throw TopologyError(problems: ["training.pull: \(reason); use certified"])
+        ? "check models by the learning rate, which a program with its own optimizer does not use"
+        : "check only trained tensors, and this model also has others, such as running means"
+      throw TopologyError(problems: ["protocol: the filters of a synchronous run \(reason); use protocol: agreed"])
     }
     let unfit = faults.sorted { $0.key < $1.key }.compactMap { node, fault in
       FaultCatalogue.violation(of: fault, on: model.trainedTensors).map { "faults.\(node): \($0)" }

@@ -216,9 +216,6 @@ extension Topology {
   /// The nodes' public keys; empty if links are not protected.
   public var publicKeys: [NodeID: PublicKey] { security == .curve ? nodes.compactMapValues(\.publicKey) : [:] }
 
-  /// Whether the filters of a synchronous run work for this model. If not, `described(by:)` rejects `pull: filtered`.
-  package var usesFilters: Bool { !model.hasOwnOptimizer && !model.usesStatistics && training.privacy == nil }
-
   /// The workers' loop in a simulation, where `simulation.leaves` lets any model behave like a script.
   public var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
 
@@ -243,7 +240,7 @@ extension Topology {
     return ProtocolConfiguration(
       quorums: quorums, training: work.machineTraining, settings: settings, rule: rule,
       dimension: model.dimension, statistics: model.statistics, seed: seed,
-      usesFilters: usesFilters, loop: model.loop, work: work.full)
+      loop: model.loop, work: work.full)
   }
 
   private var leavingWarnings: [String] {

@@ -6,17 +6,9 @@ import ByzRecord
 struct ModeReport: Codable, Sendable {
   /// How workers get models.
   enum Mode: String, CaseIterable, Codable, Sendable {
-    case asynchronous
-    case filtered = "synchronous, filtered"
-    case certified = "synchronous, certified"
+    case asynchronous, synchronous
 
-    var training: TrainingMode {
-      switch self {
-      case .asynchronous: .asynchronous
-      case .filtered: .synchronous(.filtered)
-      case .certified: .synchronous(.certified)
-      }
-    }
+    var training: TrainingMode { self == .synchronous ? .synchronous : .asynchronous }
   }
 
   /// The links between nodes.

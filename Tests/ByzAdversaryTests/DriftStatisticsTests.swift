@@ -8,7 +8,7 @@ import Testing
 @Suite struct DriftStatisticsTests {
   /// The last of three elements is a running mean. In a momentum it does not count for the gradient's norm.
   @Test func statisticsStayTrueAndDoNotCount() throws {
-    let mode = TrainingMode.synchronous(.certified)
+    let mode = TrainingMode.synchronous
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (3, 1), workers: (5, 2), in: mode),
       training: TrainingParameters(

@@ -112,7 +112,7 @@ import Testing
     #expect(delay(of: momentum, share: share, on: .worker(4), in: synchronous()) == milliseconds)
   }
 
-  /// A worker that pulls may wait for f_ps servers in turn and then for hashes, half of Delta in total: 500 ms /
+  /// A worker that pulls may wait for f_ps servers in turn and then for a quorum, half of Delta in total: 500 ms /
   /// (2 (f_ps + 1)) for each.
   @Test(
     arguments: [
@@ -123,16 +123,10 @@ import Testing
     ] as [(Int, Int, Double?, Int)])
   func theDelayOfPulledModelsIsShorter(servers: Int, byzantine: Int, share: Double?, milliseconds: Int) {
     let filtered = synchronous(servers: (servers, byzantine))
-    let certified = synchronous(.certified, servers: (servers, byzantine))
     for step in [1, 2, 3, 5, 6, 7, 9] {
       let model = vector(step, [1, 2, 3], to: [.worker(1)])
       #expect(delay(of: model, share: share, in: filtered) == milliseconds, "step \(step)")
-      for action in [model, hash(step, to: workers)] {
-        #expect(delay(of: action, share: share, in: certified) == milliseconds, "\(action)")
-      }
     }
-    // Hashes certify the models after a gather, too.
-    #expect(delay(of: hash(4, to: workers), share: share, in: certified) == milliseconds)
   }
 
   @Test func theDelayFollowsDelta() {
@@ -223,17 +217,11 @@ import Testing
     #expect(outcomes(of: actions, by: "silent").map(texts) == [[], [], texts([.send(.done, to: workers)])])
   }
 
-  /// Worker j pulls the model of step t from server (j + t) mod 3. At steps 4, 8, ... it needs all models, unless
-  /// hashes certify one.
-  @Test(
-    arguments: [
-      (.filtered, 1, [0, 1, 2]), (.filtered, 2, [0, 1, 2]), (.certified, 1, [2]),
-      (.certified, 2, [0]),
-    ] as [(ModelPull, Int, [Int])])
-  func aSilentWorkerRequestsTheNextModel(pull: ModelPull, worker: Int, atGather: [Int]) {
+  /// Worker j pulls the model of step t from server (j + t) mod 3. At steps 4, 8, ... it needs all models.
+  @Test(arguments: [1, 2]) func aSilentWorkerRequestsTheNextModel(worker: Int) {
     func asked(after step: Int, sending receivers: [Int] = [0, 1, 2]) -> [String] {
       let momentum = vector(.momentum, step, [1, 2, 3], to: receivers.map(NodeID.server))
-      return texts(outcomes(of: [momentum], by: "silent", on: .worker(worker), in: synchronous(pull)).flatMap(\.self))
+      return texts(outcomes(of: [momentum], by: "silent", on: .worker(worker)).flatMap(\.self))
     }
     func request(_ step: Int, _ indices: [Int]) -> [String] {
       texts([.send(.request(.model, step: step), to: indices.map(NodeID.server))])
@@ -241,7 +229,7 @@ import Testing
     for step in [0, 1, 4, 5, 6, 98] {
       #expect(asked(after: step) == request(step + 1, [(worker + step + 1) % 3]), "step \(step)")
     }
-    #expect(asked(after: 3) == request(4, atGather))
+    #expect(asked(after: 3) == request(4, [0, 1, 2]))
     // All servers send the model after the last of 100 steps.
     #expect(asked(after: 99) == request(100, [0, 1, 2]))
     // A server that requests the momentum again sends a model only if it is its turn.

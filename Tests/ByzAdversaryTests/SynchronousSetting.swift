@@ -6,15 +6,15 @@ import ByzProtocol
 /// A synchronous run with T = 4 and 5 workers, of which two may be Byzantine. By default one of 3 servers may be, and
 /// eta_t = 0.5 / (1 + t / 4).
 func synchronous(
-  _ pull: ModelPull = .filtered, servers: (Int, Int) = (3, 1), momentum: Momentum? = nil, delta: Int = 500
+  servers: (Int, Int) = (3, 1), momentum: Momentum? = nil, delta: Int = 500
 ) -> ProtocolConfiguration {
-  let mode = TrainingMode.synchronous(pull)
+  let mode = TrainingMode.synchronous
   return ProtocolConfiguration(
     quorums: Quorums(servers: servers, workers: (5, 2), in: mode),
     training: TrainingParameters(
       mode: mode, steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 0.5, decaySteps: 4),
       momentum: momentum),
-    settings: ProtocolSettings(delay: DelayBound(milliseconds: delta)), rule: MinimumDiameterAveraging(), dimension: 3)
+    settings: ProtocolSettings(deltaMilliseconds: delta), rule: MinimumDiameterAveraging(), dimension: 3)
 }
 
 /// A machine that returns the next actions of its script at every timer.

@@ -75,14 +75,14 @@ import Testing
         #"{"step":5,"loss":0.5,"servers":["server-0","server-2"]}"#,
         #"{"step":5,"loss":0.5,"servers":["server-0","server-2"]}"#,
         #"{"step":5,"loss":0.5,"servers":["server-0","server-2"],"source":"filtered"}"#,
-        #"{"step":5,"loss":0.5,"servers":["server-0","server-2"],"source":"certified"}"#,
+        #"{"step":5,"loss":0.5,"servers":["server-0","server-2"],"source":"confirmed"}"#,
       ])
   }
 
   /// Numbers that JSON cannot represent are null.
   @Test func rejectionsNameServerAndReason() throws {
     let reasons: [ModelRejection] = [
-      .lipschitz(value: 3.5, bound: 2), .outliers(value: 0.75, bound: 0.25), .hash, .absent,
+      .lipschitz(value: 3.5, bound: 2), .outliers(value: 0.75, bound: 0.25), .absent,
       .outliers(value: .infinity, bound: 2),
     ]
     let reports = reasons.enumerated().map { step, reason in
@@ -92,9 +92,8 @@ import Testing
       try lines(reports) == [
         #"{"rejected":1,"server":"server-4","reason":"lipschitz","value":3.5,"bound":2.0}"#,
         #"{"rejected":2,"server":"server-3","reason":"outliers","value":0.75,"bound":0.25}"#,
-        #"{"rejected":3,"server":"server-2","reason":"hash"}"#,
-        #"{"rejected":4,"server":"server-1","reason":"absent"}"#,
-        #"{"rejected":5,"server":"server-0","reason":"outliers","value":null,"bound":2.0}"#,
+        #"{"rejected":3,"server":"server-2","reason":"absent"}"#,
+        #"{"rejected":4,"server":"server-1","reason":"outliers","value":null,"bound":2.0}"#,
       ])
   }
 
@@ -171,11 +170,11 @@ import Testing
   @Test func rejectionsAreNoSteps() throws {
     let log = try MetricsLog(path: path)
     log.write(.estimated(step: 3, loss: 1, servers: [.server(0)], source: .filtered))
-    log.write(.rejected(step: 8, server: .server(1), reason: "hash", value: nil, bound: nil))
+    log.write(.rejected(step: 8, server: .server(1), reason: "absent", value: nil, bound: nil))
     var follower = MetricsFollower(TailReader(path: path), steps: 20)
     follower.update()
     #expect(follower.step == 3)
-    log.write(.estimated(step: 8, loss: 1, servers: [.server(0)], source: .certified))
+    log.write(.estimated(step: 8, loss: 1, servers: [.server(0)], source: .confirmed))
     follower.update()
     #expect(follower.step == 8)
   }

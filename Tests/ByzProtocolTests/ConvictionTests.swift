@@ -56,15 +56,4 @@ import Testing
     // There cannot be more than f_w.
     #expect(count(0..<4, 4..<9) == nil)
   }
-
-  /// The worker waits for as many servers' hashes as before.
-  @Test func aWorkerPullsAsBeforeWhenOtherWorkersAreConvicted() throws {
-    let file = TranscriptTests.directory.appending(path: "worker-pulls-certified.txt")
-    let text = try String(contentsOf: file, encoding: .utf8)
-    let convictions = (1...3).map { "> convicted worker-\($0)\n" }.joined()
-    let first = "> model 0 [10] from server-0\n"
-    #expect(text.contains(first))
-    let replayed = try Transcript.replay(text.replacing(first, with: convictions + first))
-    #expect(replayed.replacing(convictions, with: "") == text)
-  }
 }

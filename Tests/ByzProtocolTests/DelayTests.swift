@@ -1,87 +1,13 @@
 import ByzAggregation
-import ByzNumerics
 import Testing
 
 @testable import ByzProtocol
 
-/// Delta, given or measured, and how long nodes wait for vectors after the quorum.
+/// How long nodes wait for vectors after the quorum.
 @Suite struct DelayTests {
-  @Test(arguments: [(500, 50), (500, 500), (7, 3), (1, 0), (1000, 1), (64, 1)])
-  func partsDoubleUpToTheBound(milliseconds: Int, floor: Int) {
-    let parts = DelayBound(milliseconds: milliseconds, floorMilliseconds: floor).parts
-    #expect(parts.reduce(0, +) == milliseconds)
-    #expect(parts.allSatisfy { $0 > 0 })
-    var total = 0
-    for (index, part) in parts.enumerated() {
-      if index > 0 { #expect(part == total || index == parts.count - 1) }
-      total += part
-    }
-    #expect(parts.first == min(max(floor, 1), milliseconds))
-  }
-
-  @Test func aWaitOfZeroHasNoParts() {
-    #expect(DelayBound(milliseconds: 0, floorMilliseconds: 0).parts.isEmpty)
-    var delay = MeasuredDelay(DelayBound(milliseconds: 0, floorMilliseconds: 0))
-    delay.note(passed: 3)
-    #expect(delay.milliseconds == 0)
-  }
-
-  @Test func aGivenDeltaIsNotMeasured() {
-    let bound = DelayBound(milliseconds: 80, floorMilliseconds: 80)
-    var delay = MeasuredDelay(bound)
-    for _ in 0..<500 { delay.note(passed: 0) }
-    #expect(!bound.isMeasured && delay.milliseconds == 80)
-  }
-
-  @Test func deltaIsTheShortestWaitInWhichNearlyAllVectorsArrived() {
-    var delay = MeasuredDelay(DelayBound(milliseconds: 400, floorMilliseconds: 50))
-    // Too few vectors: Delta is the bound.
-    for _ in 0..<MeasuredDelay.minimumCount - 1 { delay.note(passed: 0) }
-    #expect(delay.milliseconds == 400)
-    delay.note(passed: 0)
-    #expect(delay.milliseconds == 50)
-    // One percent may be later.
-    for _ in 0..<156 { delay.note(passed: 0) }
-    for _ in 0..<2 { delay.note(passed: 2) }
-    #expect(delay.milliseconds == 50)
-    delay.note(passed: 2)
-    #expect(delay.milliseconds == 200)
-    // Only the last `window` vectors count.
-    for _ in 0..<MeasuredDelay.window { delay.note(passed: 0) }
-    #expect(delay.milliseconds == 50)
-  }
-
-  @Test func aLatePeerRaisesDeltaToItsBound() {
-    var delay = MeasuredDelay(DelayBound(milliseconds: 400, floorMilliseconds: 50))
-    for _ in 0..<MeasuredDelay.window { delay.note(passed: 0) }
-    // One of seven peers is always later than the wait, so it needs one part more.
-    for _ in 0..<200 {
-      for _ in 0..<6 { delay.note(passed: 0) }
-      delay.note(passed: delay.current.count)
-    }
-    #expect(delay.milliseconds == 400)
-  }
-
-  @Test func deltaAgreesWithANaiveCount() {
-    var generator = SeededGenerator(seed: 5, path: [1])
-    let bound = DelayBound(milliseconds: 1000, floorMilliseconds: 30)
-    var delay = MeasuredDelay(bound)
-    var levels: [Int] = []
-    for round in 0..<2000 {
-      let level = generator.index(below: 40) == 0 ? generator.index(below: 9) : generator.index(below: 2)
-      delay.note(passed: level)
-      levels.append(min(level, bound.parts.count - 1))
-      let recent = levels.suffix(MeasuredDelay.window)
-      guard recent.count >= MeasuredDelay.minimumCount else { continue }
-      let needed = 0.99 * Double(recent.count)
-      let enough = (0..<bound.parts.count).first { level in Double(recent.count { $0 <= level }) >= needed } ?? -1
-      #expect(delay.milliseconds == bound.parts[...enough].reduce(0, +), "round \(round)")
-    }
-  }
-
   @Test func thePartsOfAWaitPassOneByOne() {
     var wait = QuorumWait(.momentum, step: 4, round: 4, graceInParts: [10, 10, 20])
-    let failureDetector = FailureDetector(of: [.worker(0), .worker(1), .worker(2)], in: .synchronous(.filtered))
+    let failureDetector = FailureDetector(of: [.worker(0), .worker(1), .worker(2)], in: .synchronous)
     /// The lengths of the timers that the wait starts; nil if it is over.
     func timers(with present: [NodeID] = [.worker(0), .worker(1)]) -> [Int]? {
       wait.awaitOthers(than: present, by: failureDetector, at: .zero)?.compactMap { action in
@@ -111,7 +37,7 @@ import Testing
       training: TrainingParameters(
         mode: mode, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(
-        graceMilliseconds: configured, delay: DelayBound(milliseconds: 60, floorMilliseconds: 60)),
+        graceMilliseconds: configured, deltaMilliseconds: 60),
       rule: MinimumDiameterAveraging(), dimension: 1)
     var policy = WaitPolicy(configuration)
     let start = Duration.seconds(30)
@@ -165,7 +91,7 @@ import Testing
   }
 
   @Test func inASynchronousRunTheGracePeriodIsAtLeastDelta() {
-    let mode = TrainingMode.synchronous(.filtered)
+    let mode = TrainingMode.synchronous
     #expect(grace(.momentum, quorumMilliseconds: 20, in: mode) == 60)
     #expect(grace(.momentum, quorumMilliseconds: 1_000, in: mode) == 1_000)
   }
@@ -190,7 +116,7 @@ import Testing
   @Test func inASynchronousRunAllNodesWaitAgainInTheSameRounds() {
     let here = NodeID.worker(0)
     let silent = NodeID.worker(1)
-    var failureDetector = FailureDetector(of: [here, silent], in: .synchronous(.filtered))
+    var failureDetector = FailureDetector(of: [here, silent], in: .synchronous)
     for round in 1...3 {
       #expect(failureDetector.expectsMore(than: [here], in: round))
       failureDetector.record(present: [here])

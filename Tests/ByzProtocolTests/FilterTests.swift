@@ -104,7 +104,7 @@ import Testing
   /// While the learning rate warms up, steps become a hundred times as long as the reference.
   @Test(arguments: [(0, true), (1, false)]) func aTrustedServersModelPasses(byzantine: Int, passes: Bool) {
     var training = TrainingParameters(
-      mode: .synchronous(.filtered), steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
+      mode: .synchronous, steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
       momentum: nil)
     training.warmupSteps = 100
     var filters = PullFilters(
@@ -123,9 +123,10 @@ import Testing
   @Test func rejectionsHaveAnExcess() {
     #expect(ModelRejection.lipschitz(value: 3, bound: 2).excess == 1.5)
     #expect(ModelRejection.outliers(value: 3, bound: 0).excess == nil)
-    #expect(ModelRejection.absent.excess == nil && ModelRejection.hash.measurement == nil)
+    #expect(ModelRejection.absent.excess == nil)
+    #expect(ModelRejection.absent.measurement == nil)
     #expect(
-      Set([ModelRejection.absent, .hash, .lipschitz(value: 1, bound: 1), .outliers(value: 1, bound: 1)].map(\.name))
-        .count == 4)
+      Set([ModelRejection.absent, .lipschitz(value: 1, bound: 1), .outliers(value: 1, bound: 1)].map(\.name))
+        .count == 3)
   }
 }

@@ -16,40 +16,29 @@ import Testing
   }
 
   @Test func workersGetOneModelAStepAndAllModelsAtAReference() {
-    let filtered = configuration(.synchronous(.filtered))
+    let filtered = configuration(.synchronous)
     for step in 0..<40 {
       let models = (0..<7).reduce(0) { $0 + filtered.modelSenders(to: $1, at: step).count }
       #expect(models == (step % 10 == 0 ? 35 : 7), "step \(step)")
     }
-    let certified = configuration(.synchronous(.certified))
-    for step in 1..<40 {
-      for worker in 0..<7 {
-        #expect(certified.modelSenders(to: worker, at: step) == [.server((worker + step) % 5)])
-        let hashes = (0..<5).count { certified.delivery(from: .server($0), to: .worker(worker), at: step) == .hash }
-        #expect(hashes == 4)
-      }
-    }
-    // With f_ps = 0 a worker needs no hashes.
-    let trusting = configuration(.synchronous(.certified), servers: (5, 0))
-    #expect((0..<5).allSatisfy { trusting.delivery(from: .server($0), to: .worker(0), at: 3) != .hash })
     let asynchronous = configuration(.asynchronous)
     #expect(asynchronous.modelSenders(to: 3, at: 17).count == 5)
   }
 
   @Test func theOrderHasEveryServerOnce() {
-    let order = configuration(.synchronous(.filtered)).pullOrder(of: 3, at: 4)
+    let order = configuration(.synchronous).pullOrder(of: 3, at: 4)
     #expect(order == [2, 3, 4, 0, 1].map(NodeID.server))
   }
 
   @Test func aSingleServerSendsAllModels() {
-    let alone = configuration(.synchronous(.filtered), servers: (1, 0))
+    let alone = configuration(.synchronous, servers: (1, 0))
     for step in 0..<30 { #expect(alone.modelSenders(to: 4, at: step) == [.server(0)]) }
   }
 
   @Test func gapsInTheIDsDoNotChangeTheTurns() {
     let quorums = Quorums(servers: (3, 0), workers: (3, 0)).numbered(servers: [1, 4, 7], workers: [0, 3, 6])
     let gaps = ProtocolConfiguration(
-      quorums: quorums, training: configuration(.synchronous(.filtered)).training, settings: ProtocolSettings(),
+      quorums: quorums, training: configuration(.synchronous).training, settings: ProtocolSettings(),
       rule: CoordinatewiseMedian(), dimension: 1)
     #expect(gaps.pullOrder(of: 3, at: 1) == [7, 1, 4].map(NodeID.server))
     #expect([0, 3, 6].flatMap { gaps.modelSenders(to: $0, at: 1) } == [4, 7, 1].map(NodeID.server))

@@ -88,11 +88,11 @@ import Testing
   /// A synchronous run continues with any number of momentums from q_w to n_w. Krum accepts 6 of 9, of which none is
   /// Byzantine then, and 9 of which 3 are, but not 7 of which 3 are.
   @Test func ruleThatRejectsNumbersInBetween() {
-    let quorums = Quorums(servers: (5, 1), workers: (9, 3), in: .synchronous(.filtered))
+    let quorums = Quorums(servers: (5, 1), workers: (9, 3), in: .synchronous)
     #expect(
-      quorums.violations(under: Krum(), in: .synchronous(.filtered)).first?.sentence.hasPrefix(
+      quorums.violations(under: Krum(), in: .synchronous).first?.sentence.hasPrefix(
         "with 7 momentums (between q_w and n_w) of which 3 may be Byzantine (f_w), krum needs") == true)
-    #expect(quorums.violations(under: mda, in: .synchronous(.filtered)).isEmpty)
+    #expect(quorums.violations(under: mda, in: .synchronous).isEmpty)
   }
 
   @Test func aRobustRuleWithoutByzantineWorkersIsAPlainAverage() {

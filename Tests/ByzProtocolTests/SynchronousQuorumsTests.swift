@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct SynchronousQuorumsTests {
   private func quorums(
-    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: TrainingMode = .synchronous(.filtered)
+    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: TrainingMode = .synchronous
   )
     -> Quorums
   {
@@ -13,7 +13,7 @@ import Testing
   }
 
   @Test(arguments: 0...4, 0...4) func twoFPlusOneNodesAreEnough(servers: Int, workers: Int) {
-    let mode = TrainingMode.synchronous(.certified)
+    let mode = TrainingMode.synchronous
     let minimum = quorums((2 * servers + 1, servers), (2 * workers + 1, workers))
     #expect(minimum.violations(under: CoordinatewiseMedian(), in: mode).isEmpty)
     #expect(minimum.servers.quorum == servers + 1)
@@ -34,7 +34,7 @@ import Testing
 
   @Test func quorumsFollowFromTheBounds() {
     let odd = Quorums(servers: (5, 1), workers: (7, 2), serverQuorum: 5, workerQuorum: 6)
-    let found = odd.violations(under: CoordinatewiseMedian(), in: .synchronous(.filtered))
+    let found = odd.violations(under: CoordinatewiseMedian(), in: .synchronous)
     #expect(found.map(\.subject) == [.serverQuorum, .workerQuorum])
     #expect(found[0].sentence.contains("n_ps - f_ps = 4"))
     #expect(found[1].sentence.contains("n_w - f_w = 5"))
@@ -66,15 +66,14 @@ import Testing
   }
 
   @Test func warningsSayWhatDependsOnDelta() {
-    func warnings(_ quorums: Quorums, _ delay: DelayBound = DelayBound()) -> [String] {
-      quorums.warnings(under: CoordinatewiseMedian(), in: .synchronous(.filtered), ProtocolSettings(delay: delay))
+    func warnings(_ quorums: Quorums, delta: Int = 500) -> [String] {
+      quorums.warnings(under: CoordinatewiseMedian(), in: .synchronous, ProtocolSettings(deltaMilliseconds: delta))
     }
     #expect(warnings(quorums((5, 1), (7, 2))).isEmpty)
     let minimum = warnings(quorums((3, 1), (5, 2)))
-    #expect(
-      minimum.contains { $0.contains("n_w = 5") && $0.contains("safety depends on Delta") && $0.contains("measured") })
+    #expect(minimum.contains { $0.contains("n_w = 5") && $0.contains("safety depends on Delta") })
     #expect(minimum.contains { $0.contains("n_ps = 3") && $0.contains("safety depends on Delta") })
-    let given = warnings(quorums((3, 1), (5, 2)), DelayBound(milliseconds: 70, floorMilliseconds: 70))
+    let given = warnings(quorums((3, 1), (5, 2)), delta: 70)
     #expect(given.contains { $0.contains("Delta = 70 ms") })
     #expect(warnings(quorums((7, 3), (7, 2))).contains { $0.contains("cannot catch up") })
   }

@@ -100,8 +100,7 @@ extension Transcript {
   /// Parses a line such as `node worker-0: servers=5/1 workers=7/2 steps=4`. Other settings:
   ///
   /// - `gather`, `retained`, `grace`, `quorums`, `momentum`, `clip`, `decay`, `rate`, `theta`
-  /// - `pull=filtered` or `certified` for a synchronous run, with `delta=80` or `delta=80/20` (the second number is the
-  ///   floor) and `filters=no`
+  /// - `protocol=synchronous` for a synchronous run, with `delta=80`
   /// - `signed=yes` for signed models
   /// - `agreement=yes` if servers agree on inputs, with `delta=100` for their deadlines and `compare=2` for the steps
   ///   after which they compare their rules' memories
@@ -170,12 +169,10 @@ extension Transcript {
     let quorums = try pair("quorums", settings["quorums"])
     let grace = Int(settings["grace"] ?? "0") ?? 0
     let mode = mode(settings)
-    let delta = (settings["delta"] ?? "0").split(separator: "/").compactMap { Int($0) }
-    guard (1...2).contains(delta.count) else { throw Malformed(line: line, reason: "'delta' is one number or two") }
     let coefficient = Double(settings["momentum"] ?? "0") ?? 0
     var protocolSettings = ProtocolSettings(
       graceMilliseconds: grace, startGraceMilliseconds: grace,
-      delay: DelayBound(milliseconds: delta[0], floorMilliseconds: delta[delta.count - 1]),
+      deltaMilliseconds: Int(settings["delta"] ?? "0") ?? 0,
       retainedSteps: Int(settings["retained"] ?? "3") ?? 3, areVectorsSigned: settings["signed"] != nil,
       checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
     protocolSettings.wantsAgreement = settings["agreement"] == "yes"
@@ -191,12 +188,11 @@ extension Transcript {
         gradientClip: settings["clip"].flatMap(Double.init), weightDecay: Double(settings["decay"] ?? "0") ?? 0),
       settings: protocolSettings,
       rule: settings["guarded"] == "yes" ? GuardedMinimumDiameterAveraging() : MinimumDiameterAveraging(), dimension: 1,
-      usesFilters: settings["filters"] != "no",
       loop: settings["loops"] == "own" ? .script : .node)
   }
 
   private static func mode(_ settings: [String: String]) -> TrainingMode {
-    settings["pull"].flatMap(ModelPull.init).map(TrainingMode.synchronous) ?? .asynchronous
+    settings["protocol"] == "synchronous" ? .synchronous : .asynchronous
   }
 
   static func parse(event words: Words) throws -> Event {

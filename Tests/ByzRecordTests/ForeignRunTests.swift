@@ -91,7 +91,7 @@ import Testing
     #expect(directory.readSummary() != nil)
     var rejections = NodeSummary.Rejections()
     rejections.models = .max
-    summary.workers[0].rejected = ["server-0": ["lipschitz": rejections, "hash": rejections]]
+    summary.workers[0].rejected = ["server-0": ["lipschitz": rejections, "absent": rejections]]
     try JSON.write(summary, to: directory.summary)
     #expect(directory.readSummary() == nil)
   }

@@ -89,7 +89,7 @@ import Testing
     let kept = validated.take(ifTrustedBy: used)
     #expect((kept == nil) == (source == .filtered))
     // The worker has gone on to another model of that step.
-    _ = rejected.take(ifTrustedBy: .rejected(step: 1, server: .server(0), .hash))
+    _ = rejected.take(ifTrustedBy: .rejected(step: 1, server: .server(0), .absent))
     let replaced = rejected.take(ifTrustedBy: used)
     #expect(replaced == nil)
   }

@@ -60,10 +60,10 @@ import Testing
       .rejected(step: 1, server: .server(1), .absent),
       estimate(1, .filtered),
       .rejected(step: 2, server: .server(4), .lipschitz(value: 5, bound: 2)),
-      .rejected(step: 2, server: .server(1), .hash),
+      .rejected(step: 2, server: .server(1), .absent),
       estimate(2, .filtered),
       .rejected(step: 3, server: .server(4), .outliers(value: 8, bound: 2)),
-      estimate(3, .certified),
+      estimate(3, .confirmed),
     ]
   }
 
@@ -84,9 +84,9 @@ import Testing
   @Test func workersCountPulledAndRejectedModels() throws {
     let topology = try topology()
     let summary = try summary(.worker(0), in: topology, reports)
-    #expect(summary.step == 4 && summary.pulled == ["median": 1, "filtered": 2, "certified": 1])
+    #expect(summary.step == 4 && summary.pulled == ["median": 1, "filtered": 2, "confirmed": 1])
     let expected = [
-      "server-1": ["absent": rejections(1), "hash": rejections(1)],
+      "server-1": ["absent": rejections(2)],
       "server-4": [
         "lipschitz": rejections(2, mean: 2, largest: 2.5), "outliers": rejections(1, mean: 4, largest: 4),
       ],
@@ -99,7 +99,7 @@ import Testing
 
   @Test func withoutRejectionsTheyAreEmpty() throws {
     let summary = try summary(.worker(0), in: topology(), (0..<4).map { estimate($0, .median) })
-    #expect(summary.pulled == ["median": 4, "filtered": 0, "certified": 0] && summary.rejected == [:])
+    #expect(summary.pulled == ["median": 4, "filtered": 0, "confirmed": 0] && summary.rejected == [:])
   }
 
   /// Servers do not pull models, and asynchronous workers neither.
@@ -146,7 +146,7 @@ import Testing
   }
 
   /// Forty steps; servers send 40, 41, 39, 40, and the faulty one 80 models. Workers 0 to 2 take a median in 10 steps
-  /// and filtered models in 30, workers 3 to 5 a median and certified models in 20 each, the faulty one only certified
+  /// and filtered models in 30, workers 3 to 5 a median and confirmed models in 20 each, the faulty one only confirmed
   /// ones.
   @Test func theSummaryHasTheSourcesOfModels() throws {
     let topology = try topology(steps: 40)
@@ -162,7 +162,7 @@ import Testing
       Report.rejected(step: step, server: .server(4), .outliers(value: step % 2 == 0 ? 2 : 4, bound: 1))
     }
     let refused: [Int: [Report]] = [
-      1: [.rejected(step: 7, server: .server(3), .hash)],
+      1: [.rejected(step: 7, server: .server(3), .absent)],
       2: lipschitz + outliers + [.rejected(step: 30, server: .server(4), .absent)],
     ]
     for worker in 0..<7 {
@@ -170,8 +170,8 @@ import Testing
         let source: ModelSource =
           switch worker {
           case 0..<3: step < 10 ? .median : .filtered
-          case 3..<6: step < 20 ? .median : .certified
-          default: .certified
+          case 3..<6: step < 20 ? .median : .confirmed
+          default: .confirmed
           }
         return estimate(step, source)
       }
@@ -181,12 +181,12 @@ import Testing
     // (40 + 41 + 39 + 40 + 80) / 40
     #expect(run.steps == 40 && run.modelsPerStep == 6)
     // Honest workers have 6 * 40 steps: 3 * 10 + 3 * 20, 3 * 30, and 3 * 20.
-    #expect(run.pulled == ["median": 0.375, "filtered": 0.375, "certified": 0.25])
-    #expect(run.workers[6].pulled == ["median": 0, "filtered": 0, "certified": 40])
+    #expect(run.pulled == ["median": 0.375, "filtered": 0.375, "confirmed": 0.25])
+    #expect(run.workers[6].pulled == ["median": 0, "filtered": 0, "confirmed": 40])
     #expect(run.workers[2].rejected?["server-4"]?["lipschitz"]?.models == 20 && run.workers[0].rejected == [:])
     let expected: [String] = [
-      "6.00 models sent per step; honest workers used 25.0 % certified, 37.5 % filtered and 37.5 % median models",
-      "worker-1 rejected 1 model of server-3: 1 with a different hash",
+      "6.00 models sent per step; honest workers used 25.0 % confirmed, 37.5 % filtered and 37.5 % median models",
+      "worker-1 rejected 1 model of server-3: 1 late",
       "worker-2 rejected 31 models of server-4: 1 late, "
         + "20 Lipschitz (1.8 times the bound on average), 10 outliers (3 times the bound on average)",
     ]
@@ -197,8 +197,8 @@ import Testing
 
   @Test(
     arguments: [
-      ([:], true), (["median": 40], true), (["median": 1, "filtered": 39, "certified": 0], true),
-      (["median": 41], false), (["filtered": -1], false), (["certified": .max], false), (["guessed": 1], false),
+      ([:], true), (["median": 40], true), (["median": 1, "filtered": 39, "confirmed": 0], true),
+      (["median": 41], false), (["filtered": -1], false), (["confirmed": .max], false), (["guessed": 1], false),
       (["": 0], false), (["Median": 1], false),
     ] as [([String: Int], Bool)])
   func impossiblePulls(pulled: [String: Int], isPossible: Bool) throws {

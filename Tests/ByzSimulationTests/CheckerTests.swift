@@ -21,7 +21,7 @@ struct CheckedRun {
       training: TrainingParameters(
         mode: mode, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(
-        graceMilliseconds: 5, startGraceMilliseconds: 5, delay: DelayBound(milliseconds: 5, floorMilliseconds: 5),
+        graceMilliseconds: 5, startGraceMilliseconds: 5, deltaMilliseconds: 5,
         retainedSteps: 2),
       rule: MinimumDiameterAveraging(), dimension: 1)
     checker = Checker(

@@ -67,13 +67,13 @@ private func topology(_ problem: PatchyProblem, in mode: TrainingMode = .asynchr
       momentum: Momentum(coefficient: 0.5, form: .dampened), batch: 1, evaluateEvery: steps),
     quorums: Quorums(servers: (5, 1), workers: (7, 2), in: mode),
     settings: ProtocolSettings(
-      graceMilliseconds: 0, startGraceMilliseconds: 0, delay: DelayBound(milliseconds: 200, floorMilliseconds: 200),
+      graceMilliseconds: 0, startGraceMilliseconds: 0, deltaMilliseconds: 200,
       retryMilliseconds: 20, lingerMilliseconds: 10_000_000, retainedSteps: 3),
     rule: MinimumDiameterAveraging())
 }
 
 private let modes: [TrainingMode] =
-  [.asynchronous] + ModelPull.allCases.map(TrainingMode.synchronous)
+  [.asynchronous, .synchronous]
 
 /// Non-finite gradients.
 @Suite struct LostGradientTests {

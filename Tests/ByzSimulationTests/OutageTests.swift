@@ -38,7 +38,7 @@ import Testing
 
   /// With n_ps = 3 f_ps + 1 and a dead server, there cannot be 2 f_ps + 1 checkpoints of other servers.
   @Test(arguments: [false, true]) func aSynchronousRunResumesWithoutADeadServer(isSigned: Bool) {
-    let mode = TrainingMode.synchronous(.filtered)
+    let mode = TrainingMode.synchronous
     let draft = quadratic(steps: 20)
     let training = TrainingParameters(
       mode: mode, steps: 20, gatherEvery: 5, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
@@ -46,7 +46,7 @@ import Testing
     var settings = draft.settings
     settings.checkpointEvery = 3
     settings.areVectorsSigned = isSigned
-    settings.delay = DelayBound(milliseconds: 50, floorMilliseconds: 50)
+    settings.deltaMilliseconds = 50
     let (result, occurrences) = watch(
       Topology(
         name: "dead", seed: 1, model: draft.model, training: training,

@@ -94,14 +94,14 @@ import Testing
       .estimated(step: 1, loss: 1, contributors: [.server(0)]),
       .estimated(step: 1, loss: 2, contributors: [.server(0)]),
       .estimated(step: 1, loss: 1, contributors: [.server(0)], source: .filtered),
-      .estimated(step: 1, loss: 1, contributors: [.server(0)], source: .certified),
+      .estimated(step: 1, loss: 1, contributors: [.server(0)], source: .confirmed),
     ]
     #expect(Set(reports.map { report in digest { $0.add(.reported(report)) } }).count == reports.count)
   }
 
   @Test func tellsRefusalsApart() {
     let reasons: [ModelRejection] = [
-      .absent, .hash, .lipschitz(value: 3, bound: 2), .lipschitz(value: 4, bound: 2), .outliers(value: 3, bound: 2),
+      .absent, .lipschitz(value: 3, bound: 2), .lipschitz(value: 4, bound: 2), .outliers(value: 3, bound: 2),
     ]
     let reports = reasons.flatMap { reason in
       [(1, 0), (1, 1), (2, 0)].map { step, server in Report.rejected(step: step, server: .server(server), reason) }

@@ -4,8 +4,6 @@ import Testing
 
 @testable import ByzSimulation
 
-private let filtered = TrainingMode.synchronous(.filtered)
-
 /// While Delta holds, no step may miss an honest node.
 @Suite struct SynchronyInvariantTests {
   /// Expects violations for `missed` if Delta holds, and none otherwise.
@@ -26,7 +24,7 @@ private let filtered = TrainingMode.synchronous(.filtered)
   @Test(arguments: updates)
   func updatesMissNoHonestWorker(faulty: Set<NodeID>, contributors: [NodeID], missed: [NodeID]) {
     expect(missed) { holdsDelta in
-      var run = CheckedRun(faulty: faulty, in: filtered, holdsDelta: holdsDelta)
+      var run = CheckedRun(faulty: faulty, in: .synchronous, holdsDelta: holdsDelta)
       run.accepts(.server(0), .momentum, 0, from: contributors)
       run.updates(.server(0), to: 1, 1, with: contributors)
       return run
@@ -41,7 +39,7 @@ private let filtered = TrainingMode.synchronous(.filtered)
   @Test(arguments: estimates)
   func mediansMissNoHonestServer(faulty: Set<NodeID>, contributors: [NodeID], missed: [NodeID]) {
     expect(missed) { holdsDelta in
-      var run = CheckedRun(faulty: faulty, in: filtered, holdsDelta: holdsDelta)
+      var run = CheckedRun(faulty: faulty, in: .synchronous, holdsDelta: holdsDelta)
       run.accepts(.worker(0), .model, 0, from: contributors)
       run.computes(.worker(0), 0, at: 0)
       run.estimates(.worker(0), 0, with: contributors)
@@ -58,7 +56,7 @@ private let filtered = TrainingMode.synchronous(.filtered)
   @Test(arguments: gathers)
   func gathersMissNoHonestServer(faulty: Set<NodeID>, others: [NodeID], missed: [NodeID]) {
     expect(missed) { holdsDelta in
-      var run = CheckedRun(faulty: faulty.union(workers(3)), in: filtered, holdsDelta: holdsDelta)
+      var run = CheckedRun(faulty: faulty.union(workers(3)), in: .synchronous, holdsDelta: holdsDelta)
       run.advances(.server(0), to: 1, 1)
       run.accepts(.server(0), .gatherModel, 1, from: others)
       run.advances(.server(0), to: 2, 1)
@@ -67,9 +65,9 @@ private let filtered = TrainingMode.synchronous(.filtered)
   }
 
   /// A single server's model is enough.
-  @Test(arguments: [ModelSource.filtered, .certified]) func aPulledModelNeedsNoOtherServer(source: ModelSource) {
+  @Test(arguments: [ModelSource.filtered, .confirmed]) func aPulledModelNeedsNoOtherServer(source: ModelSource) {
     expect([]) { holdsDelta in
-      var run = CheckedRun(in: filtered, holdsDelta: holdsDelta)
+      var run = CheckedRun(in: .synchronous, holdsDelta: holdsDelta)
       run.accepts(.worker(0), .model, 0, from: servers(3))
       run.computes(.worker(0), 0, at: 0)
       run.estimates(.worker(0), 0, with: servers(3), as: source)
@@ -91,8 +89,8 @@ private let filtered = TrainingMode.synchronous(.filtered)
 @Suite struct FewServersTests {
   private func afterStepOne(holdsDelta: Bool) -> CheckedRun {
     var run = CheckedRun(
-      faulty: Set(servers(2) + workers(3, 4)), in: filtered,
-      quorums: Quorums(servers: (3, 1), workers: (5, 2), in: filtered), holdsDelta: holdsDelta)
+      faulty: Set(servers(2) + workers(3, 4)), in: .synchronous,
+      quorums: Quorums(servers: (3, 1), workers: (5, 2), in: .synchronous), holdsDelta: holdsDelta)
     for (server, value) in [(0, 1), (1, 2)] as [(Int, Float)] { run.advances(.server(server), to: 1, value) }
     return run
   }
@@ -140,7 +138,7 @@ private let filtered = TrainingMode.synchronous(.filtered)
 /// 2 and 4, and a faulty one sends 9.
 @Suite struct PulledModelTests {
   private var afterStepOne: CheckedRun {
-    var run = CheckedRun(faulty: [.server(4)], in: filtered)
+    var run = CheckedRun(faulty: [.server(4)], in: .synchronous)
     for (server, value) in [(0, 1), (1, 2), (2, 4)] as [(Int, Float)] { run.advances(.server(server), to: 1, value) }
     run.accepts(.worker(0), .model, 1, from: servers(0, 1, 2, 4))
     return run
@@ -149,12 +147,12 @@ private let filtered = TrainingMode.synchronous(.filtered)
   @Test(
     arguments: [(1, []), (2, []), (4, []), (1.5, [.range]), (9, [.range]), (0, [.range])]
       as [(Float, [Violation.Invariant])])
-  func certifiedModelsAreThoseOfHonestServers(value: Float, expected: [Violation.Invariant]) {
+  func confirmedModelsAreThoseOfHonestServers(value: Float, expected: [Violation.Invariant]) {
     var run = afterStepOne
     run.computes(.worker(0), 1, at: value)
-    run.estimates(.worker(0), 1, with: servers(4), as: .certified)
+    run.estimates(.worker(0), 1, with: servers(4), as: .confirmed)
     #expect(run.reported == expected)
-    #expect(run.checker.violations.allSatisfy { $0.node == .worker(0) && $0.message.contains("certified") })
+    #expect(run.checker.violations.allSatisfy { $0.node == .worker(0) && $0.message.contains("confirmed") })
   }
 
   @Test(arguments: [(0, []), (-0.0, [.range]), (1, [.range])] as [(Float, [Violation.Invariant])])
@@ -162,22 +160,22 @@ private let filtered = TrainingMode.synchronous(.filtered)
     var run = afterStepOne
     run.accepts(.worker(0), .model, 0, from: servers(0))
     run.computes(.worker(0), 0, at: value)
-    run.estimates(.worker(0), 0, with: servers(0), as: .certified)
+    run.estimates(.worker(0), 0, with: servers(0), as: .confirmed)
     #expect(run.reported == expected)
   }
 
   /// A model that the worker first rejected needs no second gradient when another server sends it, too.
-  @Test func anyGradientOfTheStepMayBeThatOfTheCertifiedModel() {
+  @Test func anyGradientOfTheStepMayBeThatOfTheConfirmedModel() {
     var run = afterStepOne
     for value in [2, 9] as [Float] { run.computes(.worker(0), 1, at: value) }
-    run.estimates(.worker(0), 1, with: servers(1, 4), as: .certified)
+    run.estimates(.worker(0), 1, with: servers(1, 4), as: .confirmed)
     #expect(run.reported == [])
     // Gradients of earlier steps do not count.
     run.accepts(.server(0), .gatherModel, 1, from: servers(1, 2, 4))
     run.advances(.server(0), to: 2, 2)
     run.accepts(.worker(0), .model, 2, from: servers(0))
     run.computes(.worker(0), 2, at: 9)
-    run.estimates(.worker(0), 2, with: servers(0), as: .certified)
+    run.estimates(.worker(0), 2, with: servers(0), as: .confirmed)
     #expect(run.reported == [.range])
   }
 
@@ -194,11 +192,11 @@ private let filtered = TrainingMode.synchronous(.filtered)
   }
 
   private static let contributors: [(contributors: [NodeID], source: ModelSource, expected: [Violation.Invariant])] = [
-    (servers(0), .filtered, []), (servers(0), .certified, []), (servers(0), .median, [.quorum]),
-    (servers(0, 1, 2), .median, [.quorum]), (servers(0, 1, 2, 4), .median, []), (servers(0, 1), .certified, []),
-    ([], .filtered, [.quorum]), ([], .certified, [.quorum]), (servers(0, 0), .certified, [.quorum]),
+    (servers(0), .filtered, []), (servers(0), .confirmed, []), (servers(0), .median, [.quorum]),
+    (servers(0, 1, 2), .median, [.quorum]), (servers(0, 1, 2, 4), .median, []), (servers(0, 1), .confirmed, []),
+    ([], .filtered, [.quorum]), ([], .confirmed, [.quorum]), (servers(0, 0), .confirmed, [.quorum]),
     // Server 3 has not sent one.
-    (servers(3), .filtered, [.quorum]), (servers(3), .certified, [.quorum]),
+    (servers(3), .filtered, [.quorum]), (servers(3), .confirmed, [.quorum]),
   ]
 
   @Test(arguments: contributors)
@@ -220,11 +218,11 @@ private let filtered = TrainingMode.synchronous(.filtered)
     #expect(run.reported == [])
   }
 
-  /// The worker may wait for each of five servers, for digests and for the rest of a quorum: 5 ms each time, and 1 ms
+  /// The worker may wait for each of five servers, and twice for the rest of a quorum: 5 ms each time, and 1 ms
   /// more.
   @Test(arguments: [(53_000, []), (53_001, [.progress])] as [(Int, [Violation.Invariant])])
   func aWorkerMayTryOneServerAfterTheOther(time: Int, expected: [Violation.Invariant]) {
-    var run = CheckedRun(in: filtered)
+    var run = CheckedRun(in: .synchronous)
     run.accepts(.worker(0), .model, 0, from: servers(0, 1, 2, 3))
     for time in [10_000, time] { run.settles(.worker(0), atMicroseconds: time) }
     #expect(run.reported == expected)

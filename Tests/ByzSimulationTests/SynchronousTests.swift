@@ -9,10 +9,10 @@ import Testing
 @testable import ByzSimulation
 @testable import ByzSwarm
 
-/// A quadratic run in `mode` with the fewest nodes. Delta is fixed unless there is a `floor`.
+/// A quadratic run in `mode` with the fewest nodes.
 private func quadratic(
   in mode: TrainingMode, servers: (Int, Int) = (3, 1), workers: (Int, Int) = (5, 2), steps: Int = 60,
-  gatherEvery: Int = 5, delta: Int = 200, floor: Int? = nil, dimension: Int = 3, noise: Double = 1,
+  gatherEvery: Int = 5, delta: Int = 200, dimension: Int = 3, noise: Double = 1,
   precision: Precision = .float32, localSteps: Int = 1, startGrace: Int = 0,
   faults: [NodeID: FaultSpecification] = [:], schedule: Schedule = Schedule()
 ) -> Topology {
@@ -27,12 +27,11 @@ private func quadratic(
     training: training,
     quorums: Quorums(servers: servers, workers: workers, in: mode),
     settings: ProtocolSettings(
-      startGraceMilliseconds: startGrace, delay: DelayBound(milliseconds: delta, floorMilliseconds: floor ?? delta),
+      startGraceMilliseconds: startGrace, deltaMilliseconds: delta,
       retryMilliseconds: 20, lingerMilliseconds: 10_000_000, retainedSteps: 3),
     faults: faults, schedule: schedule, rule: MinimumDiameterAveraging())
 }
 
-private let filtered = TrainingMode.synchronous(.filtered)
 private let reversed = FaultSpecification(name: "reversed")
 
 @Suite struct SynchronousScenarioTests {
@@ -51,8 +50,6 @@ private let reversed = FaultSpecification(name: "reversed")
         #expect(quorums.contains(node), "seed \(topology.seed)")
         #expect(FaultCatalogue.violation(of: fault, on: node) == nil, "seed \(topology.seed)")
       }
-      let delay = topology.settings.delay
-      #expect((0...delay.milliseconds).contains(delay.floorMilliseconds), "seed \(topology.seed)")
     }
   }
 
@@ -83,14 +80,10 @@ private let reversed = FaultSpecification(name: "reversed")
     let hostile = Self.scenarios.filter { !Simulation.holdsDelta($0) }
     #expect(hostile.contains { !$0.schedule.cuts.isEmpty } && hostile.contains { !$0.schedule.restarts.isEmpty })
     #expect(hostile.contains { $0.schedule.adversary != nil } && hostile.contains { $0.schedule.late != nil })
-    #expect(hostile.contains { $0.settings.delay.isMeasured } && hostile.contains { !$0.settings.delay.isMeasured })
     #expect(hostile.contains { $0.faults.values.contains { $0.contains("arbitrary") } })
   }
 
-  @Test func allPullModesAndTheFewestNodesOccur() {
-    for pull in ModelPull.allCases {
-      #expect(Self.scenarios.contains { $0.training.mode == .synchronous(pull) }, "\(pull)")
-    }
+  @Test func theFewestNodesOccur() {
     func isLeast(_ group: Group) -> Bool { group.byzantine > 0 && group.count == 2 * group.byzantine + 1 }
     for isCalm in [true, false] {
       #expect(
@@ -126,7 +119,7 @@ private let reversed = FaultSpecification(name: "reversed")
   }
 
   @Test func eachModeHasAnotherDigest() {
-    let modes = [TrainingMode.asynchronous] + ModelPull.allCases.map(TrainingMode.synchronous)
+    let modes = [TrainingMode.asynchronous, .synchronous]
     let digests = modes.map { Swarm.run(quadratic(in: $0, servers: (5, 1), workers: (7, 2))).digest }
     #expect(Set(digests).count == modes.count)
   }
@@ -139,25 +132,24 @@ private let reversed = FaultSpecification(name: "reversed")
 
   @Test(arguments: [(32, true), (33, true), (31, false), (0, false)]) func itMustExceedTwoSteps(delta: Int, holds: Bool)
   {
-    #expect(Simulation.holdsDelta(quadratic(in: filtered, delta: delta, schedule: Self.schedule)) == holds)
+    #expect(Simulation.holdsDelta(quadratic(in: .synchronous, delta: delta, schedule: Self.schedule)) == holds)
   }
 
   /// Messages of a node that is 5 ms slower take 5 ms more, and between two such nodes 10 ms: 4 * (2 * 11 + 2) ms.
   @Test(arguments: [(192, true), (191, false)]) func stragglersCount(delta: Int, holds: Bool) {
     let schedule = Schedule(delay: 0.1...1, gradient: 1, slow: [.worker(0): 5])
-    #expect(Simulation.holdsDelta(quadratic(in: filtered, delta: delta, schedule: schedule)) == holds)
+    #expect(Simulation.holdsDelta(quadratic(in: .synchronous, delta: delta, schedule: schedule)) == holds)
   }
 
   /// A step has five gradients: 4 * (2 * 1 + 2 * 5) ms.
   @Test(arguments: [(96, true), (95, false)]) func localStepsCount(delta: Int, holds: Bool) {
-    let topology = quadratic(in: filtered, delta: delta, localSteps: 5, schedule: Self.schedule)
+    let topology = quadratic(in: .synchronous, delta: delta, localSteps: 5, schedule: Self.schedule)
     #expect(Simulation.holdsDelta(topology) == holds)
   }
 
-  @Test func itIsNotMeasuredAndTheRunIsSynchronous() {
-    #expect(!Simulation.holdsDelta(quadratic(in: filtered, delta: 200, floor: 199)))
+  @Test func theRunMustBeSynchronous() {
     #expect(!Simulation.holdsDelta(quadratic(in: .asynchronous, servers: (5, 1), workers: (7, 2))))
-    #expect(ModelPull.allCases.allSatisfy { Simulation.holdsDelta(quadratic(in: .synchronous($0))) })
+    #expect(Simulation.holdsDelta(quadratic(in: .synchronous)))
   }
 
   private static let disturbed: [Schedule] = [
@@ -168,7 +160,7 @@ private let reversed = FaultSpecification(name: "reversed")
   ]
 
   @Test(arguments: disturbed) func disturbedNetworksDoNotGuaranteeDelta(schedule: Schedule) {
-    #expect(!Simulation.holdsDelta(quadratic(in: filtered, schedule: schedule)))
+    #expect(!Simulation.holdsDelta(quadratic(in: .synchronous, schedule: schedule)))
   }
 
   @Test(
@@ -177,7 +169,7 @@ private let reversed = FaultSpecification(name: "reversed")
       ("slow", false), ("dawdle", false),
     ])
   func faultsMustTreatAllReceiversAlike(name: String, holds: Bool) {
-    let topology = quadratic(in: filtered, faults: [.worker(0): FaultSpecification(name: name)])
+    let topology = quadratic(in: .synchronous, faults: [.worker(0): FaultSpecification(name: name)])
     #expect(Simulation.holdsDelta(topology) == holds)
   }
 
@@ -190,13 +182,13 @@ private let reversed = FaultSpecification(name: "reversed")
   @Test func theKnownStallNeedsServersThatCannotCatchUp() {
     let late = Schedule(late: Schedule.Late(share: 0.1, upTo: 1))
     // There are 7 - 3 = 4 honest servers. Catching up needs 2 * 3 - 1 = 5.
-    #expect(isKnownStall(quadratic(in: filtered, servers: (7, 3), schedule: late)))
-    #expect(!isKnownStall(quadratic(in: filtered, servers: (7, 3))))
+    #expect(isKnownStall(quadratic(in: .synchronous, servers: (7, 3), schedule: late)))
+    #expect(!isKnownStall(quadratic(in: .synchronous, servers: (7, 3))))
     // There are 5 - 2 = 3 honest servers, which is enough. If a faulty one is among them, it may fall silent.
-    #expect(!isKnownStall(quadratic(in: filtered, servers: (5, 2), schedule: late)))
-    #expect(isKnownStall(quadratic(in: filtered, servers: (5, 2), faults: [.server(4): reversed], schedule: late)))
+    #expect(!isKnownStall(quadratic(in: .synchronous, servers: (5, 2), schedule: late)))
+    #expect(isKnownStall(quadratic(in: .synchronous, servers: (5, 2), faults: [.server(4): reversed], schedule: late)))
     let other = Violation(invariant: .range, time: .start, node: nil, message: "")
-    #expect(!isKnownStall(quadratic(in: filtered, servers: (7, 3), schedule: late), Self.stall + [other]))
+    #expect(!isKnownStall(quadratic(in: .synchronous, servers: (7, 3), schedule: late), Self.stall + [other]))
   }
 }
 
@@ -209,10 +201,10 @@ private let reversed = FaultSpecification(name: "reversed")
 
   /// The final models of the honest servers, and all reports.
   private func train(
-    _ pull: ModelPull, steps: Int, dimension: Int, noise: Double, faults: [NodeID: FaultSpecification]
+    steps: Int, dimension: Int, noise: Double, faults: [NodeID: FaultSpecification]
   ) throws -> (models: [Vector], reports: [(node: NodeID, report: Report)]) {
     let topology = quadratic(
-      in: .synchronous(pull), steps: steps, dimension: dimension, noise: noise, faults: faults)
+      in: .synchronous, steps: steps, dimension: dimension, noise: noise, faults: faults)
     #expect(Simulation.holdsDelta(topology))
     let (result, occurrences) = watch(topology)
     #expect(result.violations == [])
@@ -234,14 +226,14 @@ private let reversed = FaultSpecification(name: "reversed")
   /// coordinates is 10 / 27 = 0.37, with a deviation of 0.37 * sqrt(2 / 20) = 0.12. Six deviations of the difference
   /// of two losses are 6 * sqrt(2) * 0.12 = 1. The initial loss is about 10, and with successful attackers it would
   /// grow.
-  @Test(arguments: ModelPull.allCases) func theLossIsAsLowAsWithoutFaults(pull: ModelPull) throws {
+  @Test func theLossIsAsLowAsWithoutFaults() throws {
     let steps = 60
     let dimension = 20
     let problem = AnalyticProblem.quadratic(dimension: dimension, noise: 1)
     let evaluator = problem.evaluator(in: WorkloadRun(seed: 1, workers: 1, batch: 1))
     #expect(try evaluator.evaluate(problem.initialParameters(seed: 1)).loss > 5)
-    let attacked = try train(pull, steps: steps, dimension: dimension, noise: 1, faults: Self.attackers)
-    let spared = try train(pull, steps: steps, dimension: dimension, noise: 1, faults: [:])
+    let attacked = try train(steps: steps, dimension: dimension, noise: 1, faults: Self.attackers)
+    let spared = try train(steps: steps, dimension: dimension, noise: 1, faults: [:])
     for (model, other) in zip(attacked.models, spared.models) {
       let loss = try evaluator.evaluate(model).loss
       let expected = try evaluator.evaluate(other).loss
@@ -252,7 +244,7 @@ private let reversed = FaultSpecification(name: "reversed")
       guard case .rejected(_, .server(2), let refusal) = report else { return nil }
       return refusal.name
     }
-    #expect(Set(reasons) == [pull.isCertified ? "hash" : "outliers"])
+    #expect(Set(reasons) == ["outliers"])
     for (_, report) in attacked.reports {
       guard case .estimated(_, _, let contributors, let source, _) = report, source != .median else { continue }
       #expect(!contributors.contains(.server(2)))
@@ -262,59 +254,33 @@ private let reversed = FaultSpecification(name: "reversed")
   /// Without noise all honest gradients of a step are equal. So are the average of the three closest together, and a
   /// median with both honest models. So the attackers have no effect, to the bit.
   @Test func attackersHaveNoEffectIfHonestNodesAgree() throws {
-    let pull = ModelPull.certified
-    let attacked = try train(pull, steps: 30, dimension: 3, noise: 0, faults: Self.attackers)
-    let spared = try train(pull, steps: 30, dimension: 3, noise: 0, faults: [:])
+    let attacked = try train(steps: 30, dimension: 3, noise: 0, faults: Self.attackers)
+    let spared = try train(steps: 30, dimension: 3, noise: 0, faults: [:])
     #expect(attacked.models == spared.models)
     #expect(attacked.models[0] == attacked.models[1])
-    // From step 1 on, worker j pulls from server 2 if 3 divides j + t - 2: at 10, 10 and 9 of 29 steps. The other two
-    // servers have sent another hash, and one of them sends the model.
-    var refusals = [NodeID: Int]()
-    var medians = 0
-    var certified = 0
-    for (node, report) in attacked.reports {
-      switch report {
-      case .rejected(_, let server, let refusal):
-        #expect(server == .server(2))
-        #expect(refusal == .hash)
-        refusals[node, default: 0] += 1
-      case .estimated(let step, _, let contributors, .median, _):
-        #expect(step == 0)
-        #expect(contributors.count == 3)
-        medians += 1
-      case .estimated(_, _, let contributors, let source, _):
-        #expect(source == .certified)
-        #expect(contributors.count == 1)
-        certified += 1
-      default: break
-      }
-    }
-    #expect(refusals == [.worker(0): 10, .worker(1): 10, .worker(2): 9])
-    #expect(medians == 3)
-    #expect(certified == 3 * 29)
   }
 
-  /// Workers receive rounded models. Digests are those of the rounded models.
-  @Test(arguments: ModelPull.allCases) func roundedModelsAreHonestServersModels(pull: ModelPull) {
-    let (result, occurrences) = watch(quadratic(in: .synchronous(pull), precision: .bfloat16))
+  /// Workers receive rounded models.
+  @Test func roundedModelsAreHonestServersModels() {
+    let (result, occurrences) = watch(quadratic(in: .synchronous, precision: .bfloat16))
     #expect(result.violations == [])
-    let certified = occurrences.count {
-      if case .reported(.estimated(_, _, _, .certified, _)) = $0.what { true } else { false }
+    let confirmed = occurrences.count {
+      if case .reported(.estimated(_, _, _, .confirmed, _)) = $0.what { true } else { false }
     }
-    #expect(certified > 0 || !pull.isCertified)
+    #expect(confirmed > 0)
   }
 }
 
 /// From 30 to 130 ms, five times as long as Delta, no message arrives.
 @Suite struct TotalCutTests {
-  @Test(arguments: [ModelPull.filtered, .certified], [false, true])
-  func aRunContinuesAfterTheCut(pull: ModelPull, isLossy: Bool) {
+  @Test(arguments: [false, true])
+  func aRunContinuesAfterTheCut(isLossy: Bool) {
     let nodes = (0..<5).map(NodeID.server) + (0..<7).map(NodeID.worker)
     let cuts = nodes.map { Schedule.Cut([$0], from: 30, to: 130, isLossy: isLossy) }
     for gatherEvery in [3, 50] {
       let (result, occurrences) = watch(
         quadratic(
-          in: .synchronous(pull), servers: (5, 1), workers: (7, 2), gatherEvery: gatherEvery, delta: 20,
+          in: .synchronous, servers: (5, 1), workers: (7, 2), gatherEvery: gatherEvery, delta: 20,
           schedule: Schedule(delay: 0.1...1, gradient: 1, cuts: cuts)))
       #expect(result.violations == [], "T = \(gatherEvery)")
       #expect(nodes.allSatisfy { result.steps[$0] == 60 }, "T = \(gatherEvery)")
@@ -338,14 +304,13 @@ private let reversed = FaultSpecification(name: "reversed")
   }
 }
 
-/// One worker is 190 ms late. Delta is measured between 10 and 200 ms, and a step takes about 3 ms without this
-/// worker.
+/// One worker is 190 ms late. Delta is 200 ms, and a step takes about 3 ms without this worker.
 @Suite struct LateWorkerTests {
-  /// `Documentation/concepts/synchrony.md` gives this number, too.
+  /// `Documentation/concepts/paper.md` gives this number, too.
   @Test func aStepTakesUpToDeltaLonger() throws {
     let (result, occurrences) = watch(
       quadratic(
-        in: .synchronous(.certified), servers: (5, 1), workers: (7, 2), delta: 200, floor: 10, startGrace: 1000,
+        in: .synchronous, servers: (5, 1), workers: (7, 2), delta: 200, startGrace: 1000,
         faults: [.worker(6): FaultSpecification(name: "slow", parameters: ["ms": 190])],
         schedule: Schedule(delay: 0.1...1, gradient: 1)))
     #expect(result.violations == [])

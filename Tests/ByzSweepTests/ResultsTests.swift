@@ -65,7 +65,7 @@ import Testing
     first.stepsPerSecond = 50
     first.modelSpread = 1e-20
     first.modelsPerStep = 11.5
-    first.pulled = ["certified": 0.25, "filtered": 0.5, "median": 0.125]
+    first.pulled = ["confirmed": 0.25, "filtered": 0.5, "median": 0.125]
     rows[0].state = .ended(first)
     rows[1].state = .lost("its process exited with status 70 without a result")
     let lines = SweepRow.csv(rows, of: grid).split(separator: "\n")
@@ -73,7 +73,7 @@ import Testing
     // In an expectation, this sum of literals would take the compiler 12 s.
     let heading: String =
       "training.aggregation,\"faults.worker-0, faults.worker-1\",made,case,outcome,reason,steps,accuracy,"
-      + "best_accuracy,loss,model_spread,seconds,real_seconds,steps_per_second,models_per_step,pulled_certified,"
+      + "best_accuracy,loss,model_spread,seconds,real_seconds,steps_per_second,models_per_step,pulled_confirmed,"
       + "pulled_filtered,pulled_median,byzantine_workers_arrived,byzantine_workers_selected,"
       + "byzantine_servers_arrived,forged_overheard,forged_estimated,beyond_bounds,excluded"
     #expect(lines[0] == heading)

@@ -17,7 +17,7 @@ import Testing
   /// A synchronous run, in which all fields matter.
   private static var training: TrainingParameters {
     var training = TrainingParameters()
-    training.mode = .synchronous(.filtered)
+    training.mode = .synchronous
     return training
   }
 

@@ -48,8 +48,7 @@ import Testing
 
   @Test(arguments: [
     "name=other", "data.path=/elsewhere", "training.evaluate_every=7", "quorum.grace_ms=1", "quorum.start_grace_ms=1",
-    "quorum.retry_ms=1", "quorum.linger_ms=1", "quorum.delta_floor_ms=1",
-    "training.pull=certified",
+    "quorum.retry_ms=1", "quorum.linger_ms=1",
     "faults={}", "quorum.servers=4", "training.weight_decay=0.0001",
     "training.cooldown_steps=250", "training.balance=none",
     "workers.nodes=null", "simulation.delay_ms.to=5", "simulation.gradient_ms=7",

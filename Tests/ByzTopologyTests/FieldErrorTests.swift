@@ -195,7 +195,7 @@ struct Mistake: CustomTestStringConvertible {
       18, "quorum: {grace: 5}",
       """
       quorum.grace: unknown key; known keys: servers, workers, grace_ms, grace_share, adapt_above_ms, start_grace_ms, \
-      delta_ms, delta_floor_ms, retry_ms, linger_ms, retained_steps, signatures, agreement, memory_check_every
+      delta_ms, retry_ms, linger_ms, retained_steps, signatures, agreement, memory_check_every
       """
     ),
     Mistake(

@@ -13,13 +13,8 @@ import Testing
 
   @Test(
     arguments: [
-      (Examples.documented, ["training.pull=filtered"], "training.pull has"),
       (Examples.documented, ["quorum.delta_ms=8", "quorum.agreement=false"], "quorum.delta_ms has"),
       (Examples.documented, [synchronous, "quorum.agreement=true"], "quorum.agreement has"),
-      (
-        Examples.documented, ["quorum.delta_ms=80", "quorum.delta_floor_ms=80", "quorum.agreement=false"],
-        "quorum.delta_ms and quorum.delta_floor_ms have"
-      ),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
       (own, ["training.learning_rate=0.1"], "training.learning_rate has"),
@@ -36,7 +31,7 @@ import Testing
 
   /// Launchers write all fields. Real runs don't warn about the section `simulation`.
   @Test(arguments: [Examples.documented, Examples.smallest, own]) func defaultsAreNot(text: String) throws {
-    for settings in [[], [Self.synchronous, "training.pull=certified"], ["simulation.gradient_ms=7"]] {
+    for settings in [[], [Self.synchronous], ["simulation.gradient_ms=7"]] {
       let topology = try Examples.read(text, set: settings)
       #expect(topology.ignoredFields == [])
       #expect(try Examples.read(topology.yaml).ignoredFields == [])

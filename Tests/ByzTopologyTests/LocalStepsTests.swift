@@ -108,12 +108,12 @@ import Testing
     #expect(configuration.training.rate(at: 7) == 1 && configuration.training.gradientClip == nil)
     let run = WorkloadRun(of: .worker(0), in: topology)
     #expect(run.localSteps == 4 && run.steps == 9)
-    #expect(configuration.dimension == 10 && configuration.statistics == 4 && !configuration.usesFilters)
+    #expect(configuration.dimension == 10 && configuration.statistics == 4)
     #expect(try topology.described() == topology && topology.yaml.contains("optimizer: own"))
     #expect(try Topology(yaml: topology.yaml, file: "/a/b.yaml") == topology)
     // No program is started, since it does not exist.
     let error = #expect(throws: TopologyError.self) { try self.filtered(topology) }
-    #expect(error?.description.contains("use certified") == true)
+    #expect(error?.description.contains("with its own optimizer does not use") == true)
   }
 
   /// Other models compute one gradient per call: 3 in each of 5 steps, with a checkpoint after every second step.

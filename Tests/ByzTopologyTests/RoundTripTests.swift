@@ -94,7 +94,6 @@ import Testing
         grace_ms: 600000
         start_grace_ms: 10000
         delta_ms: 500
-        delta_floor_ms: 50
         retry_ms: 250
         linger_ms: 3000
         retained_steps: 3
@@ -179,10 +178,7 @@ struct TopologyDrawing {
   }
 
   mutating func topology() -> Topology {
-    let mode: TrainingMode = pick([
-      .asynchronous, .synchronous(.filtered),
-      .synchronous(.certified),
-    ])
+    let mode: TrainingMode = pick([.asynchronous, .synchronous])
     let quorums = quorums(in: mode)
     let delta = integer(0...900)
     let model = model()
@@ -192,7 +188,7 @@ struct TopologyDrawing {
       training: training(in: mode), quorums: quorums,
       settings: ProtocolSettings(
         graceMilliseconds: integer(0...900), startGraceMilliseconds: integer(0...900),
-        delay: DelayBound(milliseconds: delta, floorMilliseconds: pick([delta, integer(0...delta)])),
+        deltaMilliseconds: delta,
         retryMilliseconds: integer(1...900), lingerMilliseconds: integer(0...900), retainedSteps: integer(2...1000)),
       security: security, nodes: placements(quorums, model, security), faults: faults(quorums),
       schedule: schedule(quorums),

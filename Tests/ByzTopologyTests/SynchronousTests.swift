@@ -3,7 +3,7 @@ import Testing
 
 @testable import ByzTopology
 
-/// Synchronous topologies, and their fields in asynchronous ones.
+/// Synchronous topologies.
 @Suite struct SynchronousTests {
   /// As few nodes as a synchronous run permits with one faulty server and two faulty workers: 2 f + 1 of each role.
   private static let minimal = """
@@ -17,25 +17,12 @@ import Testing
   /// The documented topology, which has 5 servers and 7 workers, in the other mode.
   private static let documented = Examples.documented.replacing("mode: asynchronous", with: "mode: synchronous")
 
-  private static let pulls = ModelPull.allCases
-
-  /// What chooses each of `pulls`, in their order.
-  private static let choices = pulls.map { ["training.pull=\($0.rawValue)"] }
-
   // MARK: The mode
 
   @Test func modesAsSpelled() throws {
     #expect(try Examples.read(Examples.smallest).training.mode == .asynchronous)
     #expect(try Examples.read(Examples.documented).training.mode == .asynchronous)
-    #expect(try Examples.read(Self.minimal).training.mode == .synchronous(.filtered))
-    let spelledOut = ["training.pull=null"]
-    #expect(try Examples.read(Self.minimal, set: spelledOut).training.mode == .synchronous(.filtered))
-    for (pull, choice) in zip(Self.pulls, Self.choices) {
-      #expect(try Examples.read(Self.minimal, set: choice).training.mode == .synchronous(pull), "\(choice)")
-      // One assignment switches an asynchronous topology that has the rest ready.
-      let switched = try Examples.read(Examples.documented, set: choice + ["training.mode=synchronous"])
-      #expect(switched.training.mode == .synchronous(pull), "\(choice)")
-    }
+    #expect(try Examples.read(Self.minimal).training.mode == .synchronous)
   }
 
   /// All else is read as in any other run.
@@ -47,33 +34,20 @@ import Testing
     #expect(try synchronous.settings == Examples.read(Examples.documented, set: ["quorum.agreement=false"]).settings)
     #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
     let configuration = synchronous.protocolConfiguration
-    #expect(configuration.training.mode == .synchronous(.filtered))
+    #expect(configuration.training.mode == .synchronous)
     // Digests of models cover it.
     #expect(synchronous.digest.count == 32)
   }
 
-  @Test(arguments: choices) func asynchronousRunsKeepSynchronousFields(choice: [String]) throws {
-    let usual = try Examples.read(Examples.documented)
-    let ready = try Examples.read(Examples.documented, set: choice)
-    #expect(ready.digest == usual.digest)
-    #expect(ready.digestInput == usual.digestInput)
-    let idle = "training.pull has no effect: "
-    #expect(ready.warnings.count == 1 && ready.warnings[0].hasPrefix(idle), "\(ready.warnings)")
-    // It stays in the file for a later switch.
-    #expect(try Examples.read(ready.yaml) == ready)
-    let synchronous = ["training.mode=synchronous", "quorum.agreement=null"]
-    #expect(
-      try Examples.read(ready.yaml, set: synchronous) == Examples.read(Examples.documented, set: choice + synchronous))
-  }
-
   private static let mistakes = [
-    Mistake(6, "  pull: median", "training.pull: must be filtered or certified, not 'median'"),
-    Mistake(6, "  pull: [filtered]", "training.pull: must be a string, not a list"),
+    Mistake(
+      6, "  pull: certified",
+      "training.pull: unknown key; synchronous runs now always use the filters; 'protocol: agreed' checks models by "
+        + "hashes"),
     Mistake(
       6, "  lipschitz_batch: same",
       "training.lipschitz_batch: unknown key; the Lipschitz filter now always uses a step's own mini-batch, so "
         + "leave it out"),
-    Mistake(6, "  pul: filtered", "training.pul: unknown key; did you mean 'pull'?"),
     Mistake(
       18, "quorum: {delta_ms: -1}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '-1'"),
     Mistake(
@@ -81,20 +55,8 @@ import Testing
     Mistake(
       18, "quorum: {delta_ms: 1.5}", "quorum.delta_ms: must be an integer from 0 to 86400000, not '1.5'"),
     Mistake(
-      18, "quorum: {delta_floor_ms: -1}",
-      "quorum.delta_floor_ms: must be an integer from 0 to 86400000, not '-1'"),
-    Mistake(
-      18, "quorum: {delta_floor_ms: none}",
-      "quorum.delta_floor_ms: must be an integer from 0 to 86400000, not 'none'"),
-    Mistake(
-      18, "quorum: {delta_ms: 100, delta_floor_ms: 101}",
-      "quorum.delta_floor_ms: must be at most delta_ms (100), not 101; if both are equal, Delta is not measured"
-    ),
-    // Delta is 500 unless given.
-    Mistake(
-      18, "quorum: {delta_floor_ms: 501}",
-      "quorum.delta_floor_ms: must be at most delta_ms (500), not 501; if both are equal, Delta is not measured"
-    ),
+      18, "quorum: {delta_floor_ms: 50}",
+      "quorum.delta_floor_ms: unknown key; Delta is no longer measured; set 'quorum.delta_ms'"),
     Mistake(18, "quorum: {detla_ms: 100}", "quorum.detla_ms: unknown key; did you mean 'delta_ms'?"),
   ]
 
@@ -109,54 +71,6 @@ import Testing
     lines.removeAll { $0 == "  mode: asynchronous" }
     let moved = (lines.firstIndex(of: mistake.text) ?? -1) + 1
     #expect(Examples.problems(lines.joined(separator: "\n")) == expected(moved))
-  }
-
-  @Test func overridesCiteThemselves() {
-    #expect(
-      Examples.problems(Self.minimal, set: ["training.pull=all"]) == [
-        "--set training.pull=all: training.pull: must be filtered or certified, not 'all'"
-      ])
-    #expect(
-      Examples.problems(Self.minimal, set: ["quorum.delta_floor_ms=501"]) == [
-        "--set quorum.delta_floor_ms=501: quorum.delta_floor_ms: must be at most delta_ms (500), not 501; "
-          + "if both are equal, Delta is not measured"
-      ])
-  }
-
-  // MARK: Delta
-
-  @Test(
-    arguments: [
-      ("", 500, 50),
-      ("delta_ms: 1000", 1000, 50),
-      ("delta_floor_ms: 7", 500, 7),
-      ("delta_floor_ms: 0", 500, 0),
-      ("delta_ms: 51", 51, 50),
-      ("delta_ms: 2, delta_floor_ms: 1", 2, 1),
-      ("delta_ms: null, delta_floor_ms: null", 500, 50),
-      ("delta_ms: 86400000, delta_floor_ms: 86399999", 86_400_000, 86_399_999),
-    ] as [(String, Int, Int)])
-  func measuredDeltas(fields: String, milliseconds: Int, floor: Int) throws {
-    for text in [Self.minimal, Examples.smallest] {
-      let delay = try Examples.read("\(text)\nquorum: {\(fields)}").settings.delay
-      #expect(delay == DelayBound(milliseconds: milliseconds, floorMilliseconds: floor))
-      #expect(delay.isMeasured)
-    }
-  }
-
-  /// The floor is 50 unless given, and no longer than Delta.
-  @Test(
-    arguments: [
-      ("delta_ms: 50", 50), ("delta_ms: 49", 49), ("delta_ms: 1", 1), ("delta_ms: 0", 0),
-      ("delta_ms: 300, delta_floor_ms: 300", 300), ("delta_floor_ms: 500", 500),
-      ("delta_ms: 0, delta_floor_ms: 0", 0),
-    ] as [(String, Int)])
-  func deltasThatAreNotMeasured(fields: String, milliseconds: Int) throws {
-    for text in [Self.minimal, Examples.smallest] {
-      let delay = try Examples.read("\(text)\nquorum: {\(fields)}").settings.delay
-      #expect(delay == DelayBound(milliseconds: milliseconds, floorMilliseconds: milliseconds))
-      #expect(!delay.isMeasured)
-    }
   }
 
   // MARK: Numbers of nodes
@@ -225,57 +139,36 @@ import Testing
 
   // MARK: Writing
 
-  @Test(arguments: zip(pulls, choices)) func writingAndReadingChangesNothing(pull: ModelPull, choice: [String]) throws {
-    let delays = ["quorum.delta_ms=400", "quorum.delta_floor_ms=25"]
-    for (text, set) in [
-      (Self.minimal, choice), (Self.documented, choice), (Self.minimal, choice + delays),
-      (Self.minimal, choice + ["quorum.delta_ms=80", "quorum.delta_floor_ms=80"]),
-    ] {
+  @Test func writingAndReadingChangesNothing() throws {
+    for (text, set) in [(Self.minimal, []), (Self.documented, []), (Self.minimal, ["quorum.delta_ms=80"])] {
       let topology = try Examples.read(text, set: set)
       let read = try Topology(yaml: topology.yaml, file: "elsewhere/x.yaml")
       #expect(read == topology, "\(set)")
       #expect(read.digest == topology.digest, "\(set)")
       #expect(read.yaml == topology.yaml, "\(set)")
-      #expect(read.training.mode == .synchronous(pull), "\(set)")
+      #expect(read.training.mode == .synchronous, "\(set)")
     }
-    let name = pull.isCertified ? "certified" : "filtered"
-    let written = try Examples.read(Self.minimal, set: choice + delays).yaml
-    #expect(written.contains("\n  mode: synchronous\n  pull: \(name)\n  steps: 500\n"))
-    #expect(written.contains("\n  delta_ms: 400\n  delta_floor_ms: 25\n"))
   }
 
   // MARK: The digest
 
   @Test func theDigestCoversWhatTheNodesMustAgreeOn() throws {
-    let digests =
-      try [Examples.read(Examples.documented).digest]
-      + Self.choices.map { try Examples.read(Self.documented, set: $0).digest }
-    #expect(Set(digests).count == 3)
-    // Also for runs that cannot be asynchronous.
-    let ofTheLeast = try Self.choices.map { try Examples.read(Self.minimal, set: $0).digest }
-    #expect(Set(ofTheLeast).count == 2)
+    #expect(try Examples.read(Examples.documented).digest != Examples.read(Self.documented).digest)
   }
 
   @Test func timeoutsAreNotInTheDigest() throws {
     for text in [Self.documented, Self.minimal] {
       let digest = try Examples.read(text).digest
-      for set in [
-        ["quorum.delta_ms=80"], ["quorum.delta_floor_ms=500"], ["quorum.delta_ms=9", "quorum.delta_floor_ms=3"],
-      ] {
-        #expect(try Examples.read(text, set: set).digest == digest, "\(set)")
-      }
+      #expect(try Examples.read(text, set: ["quorum.delta_ms=80"]).digest == digest)
     }
   }
 
   /// A change of this text separates nodes of different versions.
   @Test func theDigestInputNamesTheMode() throws {
-    let names = ["filtered", "certified"]
     let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).digestInput
-    for (name, choice) in zip(names, Self.choices) {
-      let digestInput = try Examples.read(Self.documented, set: choice).digestInput
-      #expect(digestInput == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous\npull \(name)\n"))
-      #expect(digestInput != usual)
-    }
+    let digestInput = try Examples.read(Self.documented).digestInput
+    #expect(digestInput == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous\n"))
+    #expect(digestInput != usual)
   }
 
   // MARK: Warnings
@@ -290,10 +183,9 @@ import Testing
     // f_w = 2 and f_ps = 1.
     #expect(warnings.contains { $0.hasPrefix("n_w = 5 is below 3 f_w + 1 = 7: ") })
     #expect(warnings.contains { $0.hasPrefix("n_ps = 3 is below 3 f_ps + 1 = 4: ") })
-    #expect(warnings.allSatisfy { $0.contains("Delta, measured from 50 to 500 ms (quorum.delta_floor_ms and ") })
-    let given = ofDelta(try Examples.read(Self.minimal, set: ["quorum.delta_ms=80", "quorum.delta_floor_ms=80"]))
+    #expect(warnings.allSatisfy { $0.contains("Delta = 500 ms (quorum.delta_ms)") })
+    let given = ofDelta(try Examples.read(Self.minimal, set: ["quorum.delta_ms=80"]))
     #expect(given.count == 2 && given.allSatisfy { $0.contains("Delta = 80 ms (quorum.delta_ms)") })
-    #expect(given.allSatisfy { !$0.contains("measured") })
   }
 
   @Test func rolesAreCheckedSeparately() throws {
@@ -309,7 +201,6 @@ import Testing
 
   @Test func noWarningWithTheNumbersOfAnAsynchronousRun() throws {
     #expect(try Examples.read(Self.documented).warnings == [])
-    #expect(try Examples.read(Self.documented, set: ["training.pull=certified"]).warnings == [])
     // Under a trusted server 5 workers are enough for f_w = 2 in an asynchronous run, too, which waits for all of them.
     let one = Self.minimal.replacing("{count: 3, byzantine: 1}", with: "{count: 1}")
     #expect(try ofDelta(Examples.read(one)).count == 1)

@@ -26,7 +26,7 @@ import Testing
   @Test func aStepAndItsParts() throws {
     let result = try bench(
       "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
-      "quorum.delta_ms=10000", "--set", "quorum.delta_floor_ms=10000", "--set", "quorum.agreement=false", "--json",
+      "quorum.delta_ms=10000", "--set", "quorum.agreement=false", "--json",
       "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(StepReport.self, result.output)
@@ -41,12 +41,12 @@ import Testing
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
     }
-    #expect(report.modes.rows.count == 9)
+    #expect(report.modes.rows.count == 6)
     for (index, row) in report.modes.rows.enumerated() {
-      #expect(row.mode == ModeReport.Mode.allCases[index % 3] && row.links == ModeReport.Links.allCases[index / 3])
+      #expect(row.mode == ModeReport.Mode.allCases[index % 2] && row.links == ModeReport.Links.allCases[index / 2])
       #expect(
         row.stepsPerSecond.median > 0
-          && row.ratio == row.stepsPerSecond.median / report.modes.rows[index / 3 * 3].stepsPerSecond.median)
+          && row.ratio == row.stepsPerSecond.median / report.modes.rows[index / 2 * 2].stepsPerSecond.median)
       // An asynchronous worker needs the models of most servers, a synchronous one that of one server and a few more.
       #expect(
         row.modelsPerStep >= (row.mode == .asynchronous ? 28 : 7)

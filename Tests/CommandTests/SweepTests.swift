@@ -127,9 +127,9 @@ import Testing
     let refused = try sweep(grid("{simulation.gradient_ms: [1, 2]}"), "--processes")
     let message = "axes.simulation.gradient_ms: this is for simulated runs"
     #expect(refused.status == 64 && refused.errors.contains(message), "\(refused.errors)")
-    let result = try sweep(grid("{training.pull: [filtered, certified]}"), "--set", "training.steps=2")
+    let result = try sweep(grid("{training.local_learning_rate: [0.1, 0.2]}"), "--set", "training.steps=2")
     #expect(
-      result.status == 0 && result.errors.contains("warning: in 2 of 2 runs training.pull has no effect: "),
+      result.status == 0 && result.errors.contains("warning: in 2 of 2 runs training.local_learning_rate has no effect: "),
       "\(result.errors)")
   }
 

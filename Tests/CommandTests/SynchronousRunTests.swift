@@ -17,8 +17,8 @@ import Testing
   }
 
   /// The main job under its faults, one model a step for each worker.
-  @Test(arguments: ["filtered", "certified"]) func theMainJobWithstandsItsFaults(pull: String) throws {
-    let result = try start("mnist", "training.pull=\(pull)", "training.steps=100").wait()
+  @Test func theMainJobWithstandsItsFaults() throws {
+    let result = try start("mnist", "training.steps=100").wait()
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     #expect(summary.outcome == .completed && summary.steps == 100 && summary.lost.isEmpty)
@@ -26,26 +26,22 @@ import Testing
     let pulled = try #require(summary.pulled)
     let shares: Double = pulled.values.reduce(0, +)
     #expect(abs(shares - 1) < 1e-9)
-    // 35 in an asynchronous run. Here 7, rejected ones, and for filters a reference every tenth step.
+    // 35 in an asynchronous run. Here 7, rejected ones, and a reference every tenth step.
     #expect(try #require(summary.modelsPerStep) < 18 && (summary.modelsPerStep ?? 0) >= 7)
-    if pull == "certified" {
-      #expect(try #require(pulled["certified"]) > 0.8)
-    } else {
-      // Steps 0, 10, ..., 90 are references.
-      #expect(try #require(pulled["median"]) >= 0.1 && (pulled["filtered"] ?? 0) > 0.5)
-    }
+    // Steps 0, 10, ..., 90 are references.
+    #expect(try #require(pulled["median"]) >= 0.1)
+    #expect(try #require(pulled["filtered"]) > 0.5)
     // Models times -100 are always rejected, and reported.
-    let reason = pull == "certified" ? "hash" : "outliers"
     for worker in summary.workers where worker.honest {
-      let refused = try #require(worker.rejected?["server-4"]?[reason], "\(worker)")
+      let refused = try #require(worker.rejected?["server-4"]?["outliers"], "\(worker)")
       #expect(refused.models > 0)
-      #expect((refused.maxExcess != nil) == (reason == "outliers"))
+      #expect(refused.maxExcess != nil)
     }
     let report = try files.report()
     #expect(report.contains("models sent per step"))
     #expect(report.contains(" rejected "))
     let metrics = try String(contentsOfFile: "\(files.path)/nodes/worker-0/metrics.jsonl", encoding: .utf8)
-    #expect(metrics.contains("\"server\":\"server-4\",\"reason\":\"\(reason)\""))
+    #expect(metrics.contains("\"server\":\"server-4\",\"reason\":\"outliers\""))
   }
 
   private let minimal = """
@@ -53,14 +49,14 @@ import Testing
     training: {mode: synchronous, steps: 200, learning_rate: 0.3}
     servers: {count: 3, byzantine: 1}
     workers: {count: 5, byzantine: 2}
-    quorum: {start_grace_ms: 3000, linger_ms: 500, delta_ms: 300, delta_floor_ms: 300}
+    quorum: {start_grace_ms: 3000, linger_ms: 500, delta_ms: 300}
     """
 
   /// n = 2 f + 1 for both roles, with f Byzantine nodes each. No asynchronous run permits this.
-  @Test(arguments: ["filtered", "certified"]) func theFewestNodes(pull: String) throws {
+  @Test func theFewestNodes() throws {
     let topology = try directory.write(
       minimal + "\nfaults: {server-1: reversed, worker-0: reversed, worker-3: reversed}\n", to: "least.yaml")
-    let result = try start(topology, "training.pull=\(pull)").wait()
+    let result = try start(topology).wait()
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     #expect(summary.outcome == .completed && summary.steps == 200)
@@ -74,7 +70,7 @@ import Testing
   /// Nodes wait for crashed nodes only in a few steps, for Delta each.
   @Test func theRunSurvivesCrashes() throws {
     let topology = try directory.write(
-      minimal.replacing("delta_ms: 300, delta_floor_ms: 300", with: "delta_ms: 100, delta_floor_ms: 20")
+      minimal.replacing("delta_ms: 300", with: "delta_ms: 50")
         + "\nfaults: {server-1: \"crash:step=20\", worker-0: \"crash:step=30\", worker-3: \"crash:step=40\"}\n",
       to: "least.yaml")
     let result = try start(topology).wait()
@@ -85,10 +81,10 @@ import Testing
   }
 
   /// All nodes are stopped for longer than Delta, which is 1 ms.
-  @Test(arguments: ["filtered", "certified"]) func allNodesAreStoppedForLongerThanDelta(pull: String) throws {
+  @Test func allNodesAreStoppedForLongerThanDelta() throws {
     let running = try start(
-      "quadratic", "faults={}", "training.pull=\(pull)", "training.steps=800", "training.evaluate_every=800",
-      "quorum.delta_ms=1", "quorum.delta_floor_ms=1")
+      "quadratic", "faults={}", "training.steps=800", "training.evaluate_every=800",
+      "quorum.delta_ms=1")
     let nodes = (0..<5).map { "server-\($0)" } + (0..<7).map { "worker-\($0)" }
     #expect(running.waitsForSteps())
     for round in 0..<3 {

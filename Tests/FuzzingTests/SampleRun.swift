@@ -38,7 +38,7 @@ enum SampleRun {
     let events: [MetricsEvent] = [
       .started(at: 1.7e9), .updated(step: 1, workers: [.worker(0), .worker(2)], selected: [.worker(0)]),
       .adopted(step: 2, servers: [.server(1)]),
-      .estimated(step: 3, loss: 0.25, servers: [.server(0)], source: .certified),
+      .estimated(step: 3, loss: 0.25, servers: [.server(0)], source: .confirmed),
       .rejected(step: 3, server: .server(2), reason: "late", value: 2, bound: 1),
       .nonFinite(step: 2), .ready, .spent(step: 1, epsilon: 0.5), .forged(step: 1, samples: 4, areOverheard: true),
       .counted(step: 3, [.worker(0): momentums]),

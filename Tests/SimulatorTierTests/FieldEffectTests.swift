@@ -29,7 +29,6 @@ import Testing
     "model.noise": ["2"],
     "model.examples": ["500", "model.analytic=logistic"],
     "training.mode": ["synchronous"],
-    "training.pull": ["certified", synchronous],
     "training.steps": ["31"],
     "training.batch": ["8"],
     "training.local_steps": ["2"],
@@ -54,7 +53,6 @@ import Testing
     "quorum.adapt_above_ms": ["5"],
     "quorum.start_grace_ms": ["9"],
     "quorum.delta_ms": ["60", synchronous],
-    "quorum.delta_floor_ms": ["9", synchronous],
     "quorum.retry_ms": ["7"],
     "quorum.linger_ms": ["1000"],
     // The server falls behind by a dozen steps.

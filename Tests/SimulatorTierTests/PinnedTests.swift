@@ -39,7 +39,7 @@ import Testing
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
-  @Test func allArePinned() { #expect(Self.names.count == 28) }
+  @Test func allArePinned() { #expect(Self.names.count == 27) }
 
   @Test(arguments: [
     ("restart-after-a-worker-left", PlantedBug.forgottenDepartures, Violation.Invariant.liveness),

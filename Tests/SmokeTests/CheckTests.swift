@@ -46,22 +46,22 @@ import Testing
     let filtered = try Program.run("check", "--all", mnist, "--set", "training.mode=synchronous")
     for part in [
       "at one server's model that passes both filters",
-      "Delta: measured, from 50 to 500 ms; medians and aggregates are safe",
+      "Delta: 500 ms; medians and aggregates are safe",
       // 7 (1 + 4 / 10 + 1 / 5), as the paper's form has it.
       "models to workers: 11.2 messages on average, 3.56 MB",
     ] {
       #expect(filtered.output.contains(part), "'\(part)' is not in:\n\(filtered.output)")
     }
-    let certified = try Program.run(
-      "check", "--all", mnist, "--set", "training={mode: synchronous, pull: certified, steps: 9}", "--set", "faults={}",
+    let few = try Program.run(
+      "check", "--all", mnist, "--set", "training={mode: synchronous, steps: 9}", "--set", "faults={}",
       "--set",
-      "quorum={delta_ms: 80, delta_floor_ms: 80}", "--set", "workers={count: 5, byzantine: 2}")
+      "quorum={delta_ms: 80}", "--set", "workers={count: 5, byzantine: 2}")
     for part in [
-      "at a model that f_ps + 1 = 2 servers have", "Delta: 80 ms; safety depends on it",
-      "for 3 and for 5 momentums, of which 0 and 2 may be Byzantine", "models to workers: 5 messages, 1.59 MB",
+      "Delta: 80 ms; safety depends on it",
+      "for 3 and for 5 momentums, of which 0 and 2 may be Byzantine",
       "warning: n_w = 5 is below 3 f_w + 1 = 7: safety depends on Delta = 80 ms",
     ] {
-      #expect(certified.output.contains(part), "'\(part)' is not in:\n\(certified.output)\(certified.errors)")
+      #expect(few.output.contains(part), "'\(part)' is not in:\n\(few.output)\(few.errors)")
     }
   }
 

@@ -1,5 +1,4 @@
-# One Byzantine server of five against workers that pull one model a step, in each form, and against the median of all
-# models.
+# One Byzantine server of five against workers that pull one model a step, and against the median of all models.
 name: synchronous-servers
 topology: ../mnist.yaml
 set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500, quorum.agreement: false}
@@ -20,6 +19,5 @@ axes:
     - dawdle
   mode:
     asynchronous: {training.mode: asynchronous}
-    filtered: {training.mode: synchronous, training.pull: filtered}
-    certified: {training.mode: synchronous, training.pull: certified}
+    synchronous: {training.mode: synchronous}
 columns: mode

@@ -16,6 +16,5 @@ axes:
     - dawdle
   mode:
     asynchronous: {training.mode: asynchronous}
-    filtered: {training.mode: synchronous, training.pull: filtered}
-    certified: {training.mode: synchronous, training.pull: certified}
+    synchronous: {training.mode: synchronous}
 columns: mode

@@ -74,15 +74,8 @@ struct Dawdle: Fault {
       let fraction = if case .vector(.momentum, _, _) = message { configuration.settings.graceShare } else { 0.125 }
       return Double(min(configuration.settings.graceMilliseconds, Int(Double(clock.milliseconds) * fraction)))
     }
-    let delta = Double(configuration.settings.delay.milliseconds)
-    let isPulled: Bool
-    switch message {
-    case .vector(.model, let step, _):
-      isPulled =
-        !configuration.isReference(step) || (step > 0 && configuration.training.mode.pull?.isCertified == true)
-    case .hash: isPulled = true
-    default: isPulled = false
-    }
+    let delta = Double(configuration.settings.deltaMilliseconds)
+    let isPulled = if case .vector(.model, let step, _) = message { !configuration.isReference(step) } else { false }
     return isPulled ? delta / Double(2 * (configuration.quorums.servers.byzantine + 1)) : delta
   }
 

@@ -49,7 +49,7 @@ extension ProtocolConfiguration {
   /// The Delta of an agreement: `delta_ms`, but at least the time in which a busy server passes over the momentums of
   /// a step, since it handles no message meanwhile.
   public var agreementDeltaMilliseconds: Int {
-    max(settings.delay.milliseconds, milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 50e6))
+    max(settings.deltaMilliseconds, milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 50e6))
   }
 
   /// By how many steps a server can lag and still get its inputs. A fetch takes a round trip, in which the others may

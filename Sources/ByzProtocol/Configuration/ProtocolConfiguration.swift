@@ -41,9 +41,6 @@ public struct ProtocolConfiguration: Sendable {
   public let statistics: Int
   /// The run's seed, for randomized rules.
   public let seed: UInt64
-  /// Whether workers of a synchronous run can check pulled models with filters. These rely on the learning rate and the
-  /// trained parameters, so they do not work where workers have their own optimizers or send buffers of the model.
-  public let usesFilters: Bool
   /// Who runs the workers' training loops.
   public package(set) var loop: TrainingLoop
   /// The full work of a step.
@@ -56,8 +53,7 @@ public struct ProtocolConfiguration: Sendable {
 
   public init(
     quorums: Quorums, training: TrainingParameters, settings: ProtocolSettings, rule: any AggregationRule,
-    dimension: Int, statistics: Int = 0, seed: UInt64 = 0, usesFilters: Bool = true, loop: TrainingLoop = .node,
-    work: WorkSize? = nil
+    dimension: Int, statistics: Int = 0, seed: UInt64 = 0, loop: TrainingLoop = .node, work: WorkSize? = nil
   ) {
     self.quorums = quorums
     self.training = training
@@ -73,7 +69,6 @@ public struct ProtocolConfiguration: Sendable {
     self.dimension = dimension
     self.statistics = statistics
     self.seed = seed
-    self.usesFilters = usesFilters
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
     kind = ProtocolKind(quorums, in: training.mode, settings)
@@ -95,13 +90,13 @@ public struct ProtocolConfiguration: Sendable {
   }
 
   var startGraceMilliseconds: Int {
-    max(settings.startGraceMilliseconds, training.mode.isSynchronous ? settings.delay.milliseconds : 0)
+    max(settings.startGraceMilliseconds, training.mode.isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
   /// The longest time that a node with its quorum of `step` waits for the other vectors.
   public func graceMilliseconds(at step: Int) -> Int {
     if step == 0 { return startGraceMilliseconds }
-    return max(settings.graceMilliseconds, training.mode.isSynchronous ? settings.delay.milliseconds : 0)
+    return max(settings.graceMilliseconds, training.mode.isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
   /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead. In a
@@ -167,7 +162,7 @@ public struct ProtocolConfiguration: Sendable {
   private var countingInterval: Int { (10 + training.gatherEvery - 1) / training.gatherEvery * training.gatherEvery }
 
   private func takesHashes(of kind: VectorKind) -> Bool {
-    kind == .model ? agreesOnInputs || training.mode.pull?.isCertified == true : agreesOnInputs && kind == .gatherModel
+    agreesOnInputs && (kind == .model || kind == .gatherModel)
   }
 
   /// Why `receiver` can never use `message`; nil if it may. This does not check whether a vector is finite, which takes
@@ -178,7 +173,6 @@ public struct ProtocolConfiguration: Sendable {
     else { return .unexpected }
     if case .hash(let kind, _, _) = message, !takesHashes(of: kind) { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }
-    if case .request(.momentum, _) = message, receiver.role == .server, !keepsLockstep { return .unexpected }
     if case .statements = message, !areVectorsSigned { return .unexpected }
     if case .generation = message, !quorums.hasServerMajority { return .unexpected }
     if case .left = message, !loop.mayEndEarly { return .unexpected }

@@ -12,7 +12,7 @@ public struct ProtocolSettings: Hashable, Sendable {
   /// The shortest grace period of step 0, in which processes start one after the other.
   public var startGraceMilliseconds: Int
   /// Delta: the smallest `graceMilliseconds` that a synchronous run uses, and the deadline of votes on inputs.
-  public var delay: DelayBound
+  public var deltaMilliseconds: Int
   /// The shortest interval at which a waiting node repeats its requests.
   public var retryMilliseconds: Int
   /// How long a node that has reached the last step serves the others.
@@ -31,13 +31,13 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var keptBestModels = 3
 
   public init(
-    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, delay: DelayBound = DelayBound(),
+    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, deltaMilliseconds: Int = 500,
     retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3,
     areVectorsSigned: Bool = false, checkpointEvery: Int = 100
   ) {
     self.graceMilliseconds = graceMilliseconds
     self.startGraceMilliseconds = startGraceMilliseconds
-    self.delay = delay
+    self.deltaMilliseconds = deltaMilliseconds
     self.retryMilliseconds = retryMilliseconds
     self.lingerMilliseconds = lingerMilliseconds
     self.retainedSteps = retainedSteps
@@ -67,24 +67,10 @@ public struct ProtocolSettings: Hashable, Sendable {
       "start_grace_ms", \.startGraceMilliseconds, in: 0...maxWait,
       "The shortest grace period of the first step, which gives all nodes time to start."),
     .integer(
-      "delta_ms", \.delay.milliseconds, in: 0...maxWait,
+      "delta_ms", \.deltaMilliseconds, in: 0...maxWait,
       "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
         + "all nodes must have the same value. A node of a synchronous run with a quorum waits up to this long for the "
         + "other vectors, or for a fraction of the step's time if that is longer."),
-    FieldDeclaration(
-      "delta_floor_ms",
-      "Nodes of a synchronous run lower Delta to fit the delays that they measure, but not below this value. "
-        + "Set it to `delta_ms` for a fixed Delta.",
-      schema: .integer(in: 0...maxWait), yaml: { "\($0.delay.floorMilliseconds)" },
-      read: { field, settings in
-        let maxDelay = settings.delay.milliseconds
-        let minDelay = field.integer(in: 0...maxWait, defaultValue: min(settings.delay.floorMilliseconds, maxDelay))
-        if minDelay > maxDelay {
-          field.report(
-            "must be at most delta_ms (\(maxDelay)), not \(minDelay); if both are equal, Delta is not measured")
-        }
-        settings.delay.floorMilliseconds = minDelay
-      }),
     .integer(
       "retry_ms", \.retryMilliseconds, in: 1...maxWait,
       "The shortest interval at which a waiting node repeats its requests. Within a step, the interval doubles up to "

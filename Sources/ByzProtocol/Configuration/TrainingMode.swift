@@ -4,23 +4,10 @@ import ByzFields
 public enum TrainingMode: Hashable, Sendable {
   /// Messages may take any time. In each step, workers take the median of a quorum of models.
   case asynchronous
-  /// Messages and replies take at most Delta (`ProtocolSettings.delay`). In each step, workers pull one model.
-  case synchronous(ModelPull)
+  /// Messages and replies take at most Delta (`deltaMilliseconds`). In each step, workers pull one model.
+  case synchronous
 
   public var isSynchronous: Bool { self != .asynchronous }
-
-  /// How workers check the model that they pull; nil in an asynchronous run.
-  public var pull: ModelPull? { if case .synchronous(let pull) = self { pull } else { nil } }
-}
-
-/// How a worker checks the model that it pulled.
-public enum ModelPull: String, CaseIterable, Sendable {
-  /// With the Lipschitz filter and the outliers filter (El-Mhamdi et al., PODC 2020, the synchronous algorithm).
-  case filtered
-  /// With the hashes of the other servers, or with the filters if these do not agree.
-  case certified
-
-  public var isCertified: Bool { self == .certified }
 }
 
 /// The origin of the parameters at which a worker computed a gradient.
@@ -29,40 +16,22 @@ public enum ModelSource: String, CaseIterable, Sendable {
   case median
   /// One server's model that the filters accepted.
   case filtered
-  /// A model that f_ps + 1 distinct servers sent, or confirmed by their hashes.
-  case certified
+  /// A model that f_ps + 1 servers have sent, so that it is an honest server's although a filter rejected it.
+  case confirmed
 }
 
 // MARK: - In a topology
 
-/// Asynchronous runs read these fields, too, so that one `--set` can switch the mode. `Topology.ignoredFields` reports
-/// that they have no effect.
 extension FieldDeclaration<TrainingParameters> {
   static var mode: Self {
     choice(
       "mode", of: ["asynchronous", "synchronous"], scope: .shared,
       "An `asynchronous` run assumes nothing about how long messages take. A "
-        + "[`synchronous`](../concepts/synchrony.md) run assumes that honest messages arrive within "
+        + "[`synchronous`](../concepts/paper.md#synchronous-runs) run assumes that honest messages arrive within "
         + "`quorum.delta_ms`. In return, a worker usually needs only one server's model in a step, which saves "
         + "traffic.",
       name: { $0.mode.isSynchronous ? "synchronous" : "asynchronous" },
-      take: { name, training in training.mode = name == "synchronous" ? .synchronous(.filtered) : .asynchronous })
-  }
-
-  static var pull: Self {
-    choice(
-      "pull", of: ModelPull.allCases.map(\.rawValue), scope: .shared,
-      "How a worker of a synchronous run checks the model that one server sends. With `certified`, it compares "
-        + "it with hashes from other servers. With `filtered`, it tests whether the model has changed plausibly. "
-        + "Default: `filtered`.",
-      name: { $0.mode.pull?.rawValue ?? $0.idlePull }, digest: { $0.mode.pull?.rawValue },
-      take: { name, training in
-        if training.mode.isSynchronous, let pull = ModelPull(rawValue: name) {
-          training.mode = .synchronous(pull)
-        } else {
-          training.idlePull = name
-        }
-      })
+      take: { name, training in training.mode = name == "synchronous" ? .synchronous : .asynchronous })
   }
 }
 

@@ -72,8 +72,6 @@ public struct TrainingParameters: Hashable, Sendable {
 
   /// Whether the run relies on bounded message delays.
   public var mode = TrainingMode.asynchronous
-  /// `pull` in the topology of an asynchronous run, which ignores it.
-  package var idlePull: String?
   /// The number of updates that a server makes.
   public var steps = 500
   /// The number of examples for a gradient.
@@ -159,7 +157,7 @@ extension TrainingParameters {
 
   /// The section `training` of a topology, except the aggregation rule.
   package static let fields: [FieldDeclaration<Self>] = [
-    .mode, .pull,
+    .mode,
     .integer(
       "steps", \.steps, in: 1...NumberBounds.maxValue, scope: .shared,
       "The length of the run: how often each server updates its model. Other federated systems call these "

@@ -86,8 +86,7 @@ public enum Event: Sendable {
 public enum Timer: Hashable, Sendable {
   /// A part of the grace period is over.
   case grace(VectorKind, step: Int)
-  /// A part of the wait for a pulled model or for hashes is over. `attempt` counts the servers tried in this step,
-  /// from 0.
+  /// A part of the wait for a pulled model is over. `attempt` counts the servers tried in this step, from 0.
   case pull(step: Int, attempt: Int)
   /// Missing vectors must be requested again.
   case retry(VectorKind, step: Int)

@@ -57,8 +57,7 @@ public enum Message: Hashable, Sendable {
   /// models of gathers from `step` - 1 on. Where vectors are signed, it also requests models from workers, which keep
   /// those of their last median.
   ///
-  /// A server's request for momentums also shows that it has reached `step`. Servers in `Lockstep` send it to each
-  /// other for that purpose.
+  /// A server's request for momentums also shows that it has reached `step`.
   case request(VectorKind, step: Int)
   /// The hash of the sender's model or gather model, for a receiver that gets the same vector elsewhere. The sender
   /// signs it as it would sign the vector.
@@ -171,7 +170,7 @@ public enum Message: Hashable, Sendable {
     switch self {
     case .vector(let kind, _, _): kind.receivers
     case .forwarded: [.server]
-    case .request(.model, _), .request(.momentum, _): Role.allCases
+    case .request(.model, _): Role.allCases
     case .request(let kind, _): [kind.sender]
     case .hash(let kind, _, _): [kind == .model ? .worker : .server]
     case .counts, .arrival: [.worker]

@@ -19,7 +19,6 @@ extension ProtocolConfiguration {
       return hasTurn || sendsWholeModels ? .model : .hash
     case .synchronous:
       if pullOrder(of: worker.index, at: step).first == server { return .model }
-      if training.mode.pull == .certified, step > 0 { return quorums.servers.byzantine > 0 ? .hash : .nothing }
       return isReference(step) ? .model : .nothing
     }
   }

@@ -31,7 +31,6 @@ extension ServerMachine {
       return retryResuming()
     case (.collecting, .timer(let timer)), (.gathering, .timer(let timer)):
       inputs.wait.end(timer)
-      inputs.lockstep?.end(timer)
       return advance()
     case (.lingering, .timer(.linger)):
       return lingering.end()
@@ -71,9 +70,6 @@ extension ServerMachine {
       return serve(sender, gatherModelOf: step)
     case .request(.checkpoint, let step):
       return serve(sender, checkpointOf: step)
-    case .request(.momentum, let step):
-      inputs.lockstep?.note(sender, reached: step)
-      return advance()
     case .request(.model, let step):
       return sender.role == .server ? serve(sender, historyFrom: step) : serve(sender, modelFrom: step)
     case .agreement(let message):
@@ -93,8 +89,8 @@ extension ServerMachine {
     case .pong(let step):
       inputs.agreement?.receivePong(of: step, from: sender, at: now)
       return []
-    case .counts, .arrival, .forwarded, .statements, .generation:
-      // `rejection` drops counts and arrivals, which only workers get. The wrappers handle the rest.
+    case .request(.momentum, _), .counts, .arrival, .forwarded, .statements, .generation:
+      // `rejection` drops the first three, which only workers get. The wrappers handle the rest.
       return []
     case .resumption(let vote):
       return receive(vote, from: sender)

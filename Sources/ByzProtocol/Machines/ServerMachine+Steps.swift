@@ -19,12 +19,11 @@ extension ServerMachine {
     catchUp.forget(before: oldestKept)
   }
 
-  /// Tells the servers of a synchronous run that this one has reached `step`. Where steps are slow, a request also
-  /// tells the workers that get neither its model nor a hash.
-  mutating func announceStep() -> [Action] {
-    guard configuration.kind == .synchronous else { return [] }
-    let uninformed = missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing }
-    return ask(inputs.waitPolicy.mayStepsSeemSlow ? uninformed : []) + (inputs.lockstep?.begin(step) ?? [])
+  /// Where the steps of a synchronous run are slow, a request tells the workers that do not get this server's model
+  /// that it has reached `step`.
+  func announceStep() -> [Action] {
+    guard configuration.kind == .synchronous, inputs.waitPolicy.mayStepsSeemSlow else { return [] }
+    return ask(missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing })
   }
 
   // MARK: - The update

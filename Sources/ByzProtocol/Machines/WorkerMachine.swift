@@ -5,7 +5,7 @@ import ByzNumerics
 ///
 /// The model is the coordinate-wise median of a quorum of servers' models. With agreement on inputs, most servers send
 /// only a hash, which the worker matches with another server's model. In a synchronous run, the worker uses a single
-/// server's model if the filters or hashes accept it (`WorkerMachine+Pulling.swift`). It completes the run only when it
+/// server's model if the filters accept it (`WorkerMachine+Pulling.swift`). It completes the run only when it
 /// has the final model, the one after the last step, which is always a median.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
@@ -190,7 +190,6 @@ public struct WorkerMachine: Machine {
     case .vector where models.convicted.contains(sender), .hash where models.convicted.contains(sender):
       return [.reject(from: sender, .convicted)]
     case .vector(_, let step, let model):
-      waitPolicy.vectorArrived(.model, step: step, during: wait)
       let model = configuration.agreesOnInputs ? models.inbox.shared(model, of: step) : model
       if let rejection = models.inbox.take(model, step: step, from: sender) {
         return [.reject(from: sender, rejection)]
@@ -283,7 +282,7 @@ extension WorkerMachine {
 
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
-    if configuration.agreesOnInputs { models.inbox.resolveHashes() }
+    models.inbox.resolveHashes()
     let quorum = models.quorum(of: models.wanted)
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
@@ -322,9 +321,7 @@ extension WorkerMachine {
 
   /// Whether `server` has sent its model or, with agreement, its hash. Unknown models are fetched only to fill a
   /// quorum.
-  private func hasAnswered(_ server: NodeID, at step: Int) -> Bool {
-    configuration.agreesOnInputs ? models.inbox.hasAnswer(step, from: server) : models.inbox.holds(step, from: server)
-  }
+  private func hasAnswered(_ server: NodeID, at step: Int) -> Bool { models.inbox.hasAnswer(step, from: server) }
 
   private mutating func estimate(at step: Int) -> [Action] {
     let vectors = models.inbox.vectors(of: step)
@@ -338,7 +335,6 @@ extension WorkerMachine {
     if !wait.followsPull { models.failureDetector.record(present: present) }
     for server in servers where !contributors.contains(server) { noteAbsent(server) }
     for server in contributors { notePresent(server) }
-    waitPolicy.close(wait)
     if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
     models.inbox.want(step + 1)
     if step == configuration.training.steps {
@@ -393,7 +389,7 @@ extension WorkerMachine {
     }
     guard newest.count >= quorum else { return [] }
     // One of these servers had to send its whole model, so either it is Byzantine or the servers' models differ.
-    let requests = configuration.agreesOnInputs ? models.requestUnresolved() : []
+    let requests = models.requestUnresolved()
     guard newest[0] > models.wanted, !wait.hasRequestedEarly else { return requests }
     // Some servers left this step before the worker requested their models, which they still keep.
     wait.hasRequestedEarly = true

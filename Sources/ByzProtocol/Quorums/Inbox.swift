@@ -117,11 +117,6 @@ extension Inbox {
 
   func newestHashedStep(by peer: NodeID) -> Int? { unresolved.lazy.filter { $0.peer == peer }.map(\.step).max() }
 
-  /// The hashes of `step` whose vectors are not here.
-  func unresolvedHashes(of step: Int) -> [NodeID: Statement.Hash] {
-    unresolved.reduce(into: [:]) { if $1.step == step { $0[$1.peer] = $1.hash } }
-  }
-
   /// An equal vector of `step` that is here, or else `vector`. Equal ones then share their memory and their hash.
   func shared(_ vector: Vector, of step: Int) -> Vector {
     vectors(of: step).first { $0.vector == vector }?.vector ?? vector

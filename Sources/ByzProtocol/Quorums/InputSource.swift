@@ -36,8 +36,6 @@ struct InputSource {
   var waitPolicy: WaitPolicy
   /// Nil unless the protocol is `agreed`.
   var agreement: AgreementInstances?
-  /// Nil unless synchronous servers wait for each other.
-  var lockstep: Lockstep?
   var arrivals: ArrivalCounter
   var departures: Departures
   /// The workers that have sent anything: during step 0, and later until they are a quorum.
@@ -69,7 +67,6 @@ struct InputSource {
     waitPolicy = WaitPolicy(configuration)
     wait = waitPolicy.wait(for: .momentum, step: 0)
     agreement = AgreementInstances(of: id, configuration)
-    if configuration.keepsLockstep { lockstep = Lockstep(with: others, configuration) }
     arrivals = ArrivalCounter(workers: configuration.quorums.workers)
     departures = Departures(configuration.quorums, inheriting: state.durable)
     interruptedTime = state.interruptedTime
@@ -116,7 +113,6 @@ struct InputSource {
 
   /// Records who was in time for the inputs that `poll` has returned, and whose momentums the rule has used.
   mutating func finish(with contributors: [NodeID], selected: [NodeID] = [], at time: Duration) {
-    waitPolicy.close(wait)
     interruptedTime = .zero
     let present = awaited.inbox.senders(of: wait.step)
     guard wait.kind == .momentum else { return gatherModels.failureDetector.record(present: present) }
@@ -149,7 +145,6 @@ struct InputSource {
     if agreement?.isGraceOver == true { return nil }
     var present = awaited.inbox.senders(of: wait.step)
     if wait.kind == .momentum {
-      if let timers = lockstep?.hold(grace: wait.fixGrace(at: time)) { return timers }
       present += momentums.absent(at: wait.step, after: departures)
       if wait.step == 0 { present += workersThatMissedTheStart(at: time) }
     }
@@ -252,7 +247,6 @@ struct InputSource {
 
   /// Puts a worker's momentum or a server's gather model into its inbox. Returns why not, if so.
   mutating func take(_ vector: Vector, of step: Int, from sender: NodeID, at time: Duration) -> Rejection? {
-    waitPolicy.vectorArrived(sender.role == .worker ? .momentum : .gatherModel, step: step, during: wait)
     guard sender.role == .worker else { return gatherModels.inbox.take(vector, step: step, from: sender) }
     let isQuorumComplete =
       step == wait.step && momentums.inbox.count(of: step) >= momentums.quorum(of: step, after: departures)
@@ -284,7 +278,6 @@ struct InputSource {
   mutating func exclude(_ peer: NodeID, at time: Duration) -> [Action] {
     momentums.exclude(peer)
     gatherModels.exclude(peer)
-    lockstep?.exclude(peer)
     return agreement?.exclude(peer, at: time) ?? []
   }
 }

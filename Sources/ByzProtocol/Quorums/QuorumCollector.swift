@@ -3,8 +3,6 @@ struct QuorumCollector {
   private let kind: VectorKind
   private let quorums: Quorums
   private let mayWorkersLeave: Bool
-  /// Whether a hash answers a request. In a synchronous run, it only confirms another server's model.
-  private let takesHashes: Bool
   let peers: [NodeID]
   var inbox: Inbox
   var failureDetector: FailureDetector
@@ -15,7 +13,6 @@ struct QuorumCollector {
     self.kind = kind
     quorums = configuration.quorums
     mayWorkersLeave = configuration.loop.mayEndEarly
-    takesHashes = configuration.agreesOnInputs
     self.peers = peers
     inbox = Inbox(wanting: step)
     failureDetector = FailureDetector(of: peers, in: configuration.training.mode)
@@ -28,7 +25,7 @@ struct QuorumCollector {
     var steps: [Int] = []
     steps.reserveCapacity(peers.count)
     for peer in peers {
-      let hashed = takesHashes ? inbox.newestHashedStep(by: peer) : nil
+      let hashed = inbox.newestHashedStep(by: peer)
       if let step = inbox.newestStep(from: peer) ?? hashed { steps.append(max(step, hashed ?? step)) }
     }
     return steps.sorted(by: >)

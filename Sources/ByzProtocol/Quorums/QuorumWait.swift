@@ -59,14 +59,10 @@ struct QuorumWait {
   private var graceTimer: Timer { .grace(kind, step: step) }
   var retryTimer: Timer { .retry(kind, step: step) }
 
-  /// The length of the grace period in milliseconds. The first call, when the quorum is complete, decides it.
-  @discardableResult mutating func fixGrace(at time: Duration) -> Int {
-    if let share {
-      let rest = share.milliseconds(at: time) - parts.reduce(0, +)
-      if rest > 0 { parts.append(rest) }
-      self.share = nil
-    }
-    return parts.reduce(0, +)
+  /// Decides the length of the grace period in the first call, when the quorum is complete.
+  private mutating func fixGrace(at time: Duration) {
+    guard let share = takeShare() else { return }
+    prolong(by: share.milliseconds(at: time) - parts.reduce(0, +))
   }
 
   /// Returns the share once, for a node that chooses the length itself in place of `fixGrace`.
@@ -119,11 +115,6 @@ struct QuorumWait {
 /// In a synchronous run the fractions are larger, and the minimum is Delta.
 struct WaitPolicy {
   private let configuration: ProtocolConfiguration
-  private var delay: MeasuredDelay?
-  private let pullBound: DelayBound
-  private var pullDelay: MeasuredDelay
-  /// The last finished wait for each kind of vector, and how many parts of its grace period were over.
-  private var closed: [VectorKind: (step: Int, passed: Int)] = [:]
   private var began = Duration.zero
   private var hasBegun = false
   private var stepTimes = RecentTimes()
@@ -137,12 +128,6 @@ struct WaitPolicy {
 
   init(_ configuration: ProtocolConfiguration) {
     self.configuration = configuration
-    delay = configuration.training.mode.isSynchronous ? MeasuredDelay(configuration.settings.delay) : nil
-    let share = 2 * (configuration.quorums.servers.byzantine + 1)
-    pullBound = DelayBound(
-      milliseconds: max(1, configuration.settings.delay.milliseconds / share),
-      floorMilliseconds: configuration.settings.delay.floorMilliseconds / share)
-    pullDelay = MeasuredDelay(pullBound)
   }
 
   mutating func beginStep(at time: Duration, timingLastStep isTimed: Bool = true) {
@@ -178,7 +163,8 @@ struct WaitPolicy {
   func wait(for kind: VectorKind, step: Int) -> QuorumWait {
     // At step 0, processes start one after the other. Its gather comes after the waits that have given them time.
     let isStart = step == 0 && kind != .gatherModel
-    let parts = isStart ? [configuration.startGraceMilliseconds] : delay.map { Array($0.current) } ?? []
+    let delay = configuration.kind == .synchronous ? configuration.settings.deltaMilliseconds : nil
+    let parts = [isStart ? configuration.startGraceMilliseconds : delay ?? 0]
     // More momentums improve the aggregate, while the models of honest servers are similar.
     //
     // Synchronous runs need larger fractions. Servers that miss different momentums get different models, which costs
@@ -253,8 +239,7 @@ struct WaitPolicy {
   private static let maxRetriesSkipped = 32
 
   func waitAfterPulling(step: Int) -> QuorumWait {
-    QuorumWait(
-      .model, step: step, round: step, graceInParts: [pullDelay.milliseconds], followsPull: true)
+    QuorumWait(.model, step: step, round: step, graceInParts: [pullMilliseconds], followsPull: true)
   }
 
   /// The number of the wait at `step`. Synchronous runs wait for a quorum of models only once in T steps.
@@ -262,38 +247,23 @@ struct WaitPolicy {
     kind == .momentum ? step : step / configuration.training.gatherEvery
   }
 
-  /// Measures Delta by a vector that arrived during `wait` or after it.
-  mutating func vectorArrived(_ kind: VectorKind, step: Int, during wait: QuorumWait) {
-    guard delay != nil, step > 0 else { return }
-    if wait.kind == kind && wait.step == step {
-      delay?.note(passed: wait.passed)
-    } else if let closed = closed[kind], closed.step == step {
-      delay?.note(passed: closed.passed + 1)
-    }
+  private var pullMilliseconds: Int {
+    max(1, configuration.settings.deltaMilliseconds / (2 * (configuration.quorums.servers.byzantine + 1)))
   }
 
-  mutating func close(_ wait: QuorumWait) { closed[wait.kind] = (wait.step, wait.passed) }
-
-  /// How long a worker waits for one server's model before it tries the next server, and once in a step for hashes:
-  /// parts in milliseconds.
-  ///
-  /// Waits for f_ps servers and for hashes take at most half of Delta together, so that a worker which waited for
-  /// silent servers is still in time for the other nodes. This delay is measured separately from Delta, because it
-  /// starts when the worker has finished the previous step, and others may be slower.
+  /// How long a worker waits for one server's model before it tries the next server: parts in milliseconds.
   ///
   /// On slow links, a worker waits at least three times as long as an existing model usually takes.
   var pullWaitParts: [Int] {
     let needed = Int((transferTimes.median ?? .zero) * 3 / .milliseconds(1))
-    let rest = min(needed, configuration.settings.graceMilliseconds) - pullDelay.milliseconds
-    return Array(pullDelay.current) + (rest > 0 ? [rest] : [])
+    let rest = min(needed, configuration.settings.graceMilliseconds) - pullMilliseconds
+    return [pullMilliseconds] + (rest > 0 ? [rest] : [])
   }
 
   /// Whether steps take longer than a worker waits for one server. Then a timeout alone does not show that a server
   /// failed.
-  var areStepsSlow: Bool { (stepTimes.median ?? .zero) > .milliseconds(pullBound.milliseconds) }
+  var areStepsSlow: Bool { (stepTimes.median ?? .zero) > .milliseconds(pullMilliseconds) }
 
   /// Whether another worker may find that `areStepsSlow`.
-  var mayStepsSeemSlow: Bool { (stepTimes.median ?? .zero) * 2 > .milliseconds(pullBound.milliseconds) }
-
-  mutating func pullArrived(after passed: Int) { pullDelay.note(passed: passed) }
+  var mayStepsSeemSlow: Bool { (stepTimes.median ?? .zero) * 2 > .milliseconds(pullMilliseconds) }
 }

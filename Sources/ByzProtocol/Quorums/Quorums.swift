@@ -248,6 +248,9 @@ extension Quorums {
         "q_ps = \(servers.quorum) is below 3 f_ps + 1 = \(3 * servers.byzantine + 1): if honest servers fall "
           + "behind\(mode.isSynchronous ? " by more than Delta" : "") and Byzantine ones then stop sending, the run "
           + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")"
+          + (mode.isSynchronous && hasServerMajority
+            ? "; attackers can cause that even on a timely network, unless there are \(4 * servers.byzantine + 1) servers"
+            : "")
           + (needsSignatures(in: mode) ? "; quorum.signatures: true prevents that" : ""))
     }
     if 2 * workers.quorum <= workers.count {
@@ -275,12 +278,7 @@ extension Quorums {
   }
 
   private func synchronyWarnings(_ settings: ProtocolSettings) -> [String] {
-    let delay = settings.delay
-    let bound =
-      delay.isMeasured
-      ? "Delta, measured from \(delay.floorMilliseconds) to \(delay.milliseconds) ms (quorum.delta_floor_ms and "
-        + "delta_ms)"
-      : "Delta = \(delay.milliseconds) ms (quorum.delta_ms)"
+    let bound = "Delta = \(settings.deltaMilliseconds) ms (quorum.delta_ms)"
     let convicted = settings.areVectorsSigned ? ", and honest ones that lost their disks can be convicted" : ""
     let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
     let restarts = "; if more nodes restart than may fail, the run needs byzsgd resume"

@@ -81,7 +81,7 @@ extension ServerMachine {
     let settings = configuration.settings
     let retries = inputs.wait.requestsWhileBehind - 1
     guard !configuration.quorums.hasServerMajority, mayAdopt, retries >= 4,
-      inputs.wait.retriedAt - inputs.wait.behindSince >= .milliseconds(4 * settings.delay.milliseconds)
+      inputs.wait.retriedAt - inputs.wait.behindSince >= .milliseconds(4 * settings.deltaMilliseconds)
     else { return nil }
     // A model of step t exists only after an honest worker's momentum of step t - 1.
     return catchUp.models.steps(heldFrom: 1).filter { $0 > step && isHonestWorker(past: $0 - 2) }
@@ -119,7 +119,7 @@ extension ServerMachine {
     guard configuration.kind == .synchronous else { return isPastAgreement }
     let waited = inputs.wait.retriedAt - inputs.wait.startedAt
     return !inputs.hasQuorum && inputs.wait.requestCount > 0
-      && waited >= .milliseconds(configuration.settings.delay.milliseconds)
+      && waited >= .milliseconds(configuration.settings.deltaMilliseconds)
   }
 
   var awaitsDecision: Bool { inputs.agreement?.hasFailed == false }

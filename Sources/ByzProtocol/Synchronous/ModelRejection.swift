@@ -4,8 +4,6 @@ public enum ModelRejection: Hashable, Sendable {
   case lipschitz(value: Double, bound: Double)
   /// The model's distance to the expected one was `value`, not below `bound`.
   case outliers(value: Double, bound: Double)
-  /// f_ps + 1 distinct servers agree on another model.
-  case hash
   /// The model did not arrive in time, or the server has already sent one of a newer step.
   case absent
 
@@ -14,7 +12,6 @@ public enum ModelRejection: Hashable, Sendable {
     switch self {
     case .lipschitz: "lipschitz"
     case .outliers: "outliers"
-    case .hash: "hash"
     case .absent: "absent"
     }
   }
@@ -23,7 +20,7 @@ public enum ModelRejection: Hashable, Sendable {
   public var measurement: (value: Double, bound: Double)? {
     switch self {
     case .lipschitz(let value, let bound), .outliers(let value, let bound): (value, bound)
-    case .hash, .absent: nil
+    case .absent: nil
     }
   }
 

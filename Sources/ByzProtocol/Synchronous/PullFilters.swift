@@ -25,11 +25,9 @@ struct PullFilters {
     outliers = OutliersFilter(configuration)
   }
 
-  /// Whether the worker can check a single server's model of `step`, and needs no quorum.
-  func canJudge(_ step: Int) -> Bool {
-    guard let pull = configuration.training.mode.pull, previous(before: step) != nil else { return false }
-    return pull.isCertified || !configuration.isReference(step)
-  }
+  /// Whether the worker can check a single server's model of `step`, and needs no quorum. A single server's model must
+  /// not set the filters' reference.
+  func canJudge(_ step: Int) -> Bool { previous(before: step) != nil && !configuration.isReference(step) }
 
   private func previous(before step: Int) -> PreviousStep? { previous.flatMap { $0.step == step - 1 ? $0 : nil } }
 
@@ -57,7 +55,7 @@ struct PullFilters {
     previous = nil
   }
 
-  /// Records the Lipschitz filter's coefficient k of a certified model.
+  /// Records the Lipschitz filter's coefficient k of a confirmed model.
   mutating func observe(_ candidate: WorkerMachine.Candidate, gradient: Vector) {
     lipschitz.note(coefficient(of: gradient, at: candidate.step))
   }

@@ -1,9 +1,9 @@
 import ByzNumerics
 
-/// Pulling one server's model in a synchronous run. The worker checks a model by hashes or filters, and tries the next
+/// Pulling one server's model in a synchronous run. The worker checks a model with two filters, and tries the next
 /// server if the check fails. If no model passes, it uses the median of a quorum.
 ///
-/// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), the synchronous algorithm. Hashes are this project's.
+/// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), the synchronous algorithm.
 extension WorkerMachine {
   mutating func startPull() -> [Action] {
     var pull = PullAttempt(
@@ -23,7 +23,7 @@ extension WorkerMachine {
 
   mutating func endPullPart() -> [Action] {
     guard case .pulling(var pull) = phase else { return [] }
-    var isPartLeft = pull.endPart(isModelHere: models.inbox.holds(pull.step, from: pull.server))
+    var isPartLeft = pull.endPart()
     // If all steps are slow, a server is not late with a model that no server has yet.
     if pull.isTimedOut && waitPolicy.areStepsSlow {
       isPartLeft = pull.restartTimeout(isModelKnown: isKnownToExist(pull.step))
@@ -34,10 +34,8 @@ extension WorkerMachine {
 
   /// Whether f_ps + 1 servers, and so an honest one, are known to have reached `step`.
   private func isKnownToExist(_ step: Int) -> Bool {
-    servers.count { server in
-      [models.inbox.newestStep(from: server), models.inbox.newestHashedStep(by: server), reached[server]]
-        .contains { $0 ?? -1 >= step }
-    } > configuration.quorums.servers.byzantine
+    let holders = servers.count { max(models.inbox.newestStep(from: $0) ?? -1, reached[$0] ?? -1) >= step }
+    return holders > configuration.quorums.servers.byzantine
   }
 
   mutating func advancePull() -> [Action] {
@@ -47,7 +45,6 @@ extension WorkerMachine {
     let ahead = servers.count { models.inbox.newestStep(from: $0) ?? -1 > pull.step }
     if ahead > configuration.quorums.servers.byzantine { return collectFromAll(afterPulling: true) }
     if let model = models.inbox.vector(of: pull.step, from: pull.server) {
-      if pull.noteArrival() { waitPolicy.pullArrived(after: pull.passed) }
       waitPolicy.modelArrived(at: now, requestedAt: pull.startTime)
       // The model exists, so the servers that timed out are late.
       let late = pull.takeLate()
@@ -62,26 +59,11 @@ extension WorkerMachine {
     }
     if models.inbox.newestStep(from: pull.server) ?? -1 > pull.step { return tryNextServer(of: &pull, after: .absent) }
     guard pull.isTimedOut else { return [] }
-    waitPolicy.pullArrived(after: pull.passed)
     pull.noteLate()
     return tryNextServer(of: &pull, after: .absent)
   }
 
   private mutating func check(_ model: Vector, of pull: inout PullAttempt) -> [Action] {
-    if configuration.training.mode.pull?.isCertified == true {
-      let hashes = models.inbox.unresolvedHashes(of: pull.step)
-      switch pull.certification(of: model, hashes, besides: models.convicted, in: configuration) {
-      case .certified: return accept(model, of: pull, as: .certified)
-      case .contradicted: return tryNextServer(of: &pull, after: .hash)
-      case .undecided where !pull.areHashesTimedOut:
-        phase = .pulling(pull)
-        return []
-      case .undecided, .impossible: break
-      }
-    }
-    // A single server's model must not set the filters' reference. An optimizer of the worker's own would make a second
-    // step if a filter rejected the gradient.
-    if configuration.isReference(pull.step) || !configuration.usesFilters { return collectFromAll(afterPulling: true) }
     if let known = pull.recall(model) { return reconsider(known, of: &pull) }
     if let reason = filters.rejection(ofModel: model, at: pull.step) {
       pull.reject(model, reason, gradient: nil)
@@ -96,17 +78,17 @@ extension WorkerMachine {
     guard known.holders.count > configuration.quorums.servers.byzantine else {
       return tryNextServer(of: &pull, after: known.reason, isNew: false)
     }
-    guard let gradient = known.gradient else { return accept(known.model, of: pull, as: .certified) }
+    guard let gradient = known.gradient else { return accept(known.model, of: pull, as: .confirmed) }
     notePresent(pull.server)
     let candidate = Candidate(
-      step: pull.step, parameters: known.model, contributors: known.holders.sorted(), source: .certified, pull: pull)
+      step: pull.step, parameters: known.model, contributors: known.holders.sorted(), source: .confirmed, pull: pull)
     return finish(candidate, gradient: gradient.vector, loss: gradient.loss)
   }
 
   private mutating func accept(_ model: Vector, of pull: PullAttempt, as source: ModelSource) -> [Action] {
     notePresent(pull.server)
     // A filtered model can still be rejected for its gradient, and then others of this step are needed.
-    if source == .certified { models.inbox.want(pull.step + 1) }
+    if source == .confirmed { models.inbox.want(pull.step + 1) }
     return compute(
       Candidate(step: pull.step, parameters: model, contributors: [pull.server], source: source, pull: pull))
   }
@@ -129,10 +111,7 @@ extension WorkerMachine {
     if isNew { filters.observe(reason) }
     if reason != .absent { notePresent(rejected) }
     let report = Action.report(.rejected(step: pull.step, server: rejected, reason))
-    let hashes = models.inbox.unresolvedHashes(of: pull.step)
-    let isLeft = pull.moveToNext(
-      preferring: pull.certifiedHolders(hashes, in: configuration), excluding: suspected(at: pull.step), at: now,
-      isModelKnown: isKnownToExist(pull.step))
+    let isLeft = pull.moveToNext(excluding: suspected(at: pull.step), at: now, isModelKnown: isKnownToExist(pull.step))
     phase = .pulling(pull)
     guard isLeft else { return [report] + collectFromAll(afterPulling: true) }
     let isHere = models.inbox.holds(pull.step, from: pull.server)
@@ -142,7 +121,7 @@ extension WorkerMachine {
   /// Accepts or rejects a candidate for its gradient.
   mutating func judge(_ candidate: Candidate, gradient: Vector, loss: Double) -> [Action] {
     guard candidate.source == .filtered, var pull = candidate.pull else {
-      if candidate.source == .certified { filters.observe(candidate, gradient: gradient) }
+      if candidate.source == .confirmed { filters.observe(candidate, gradient: gradient) }
       return finish(candidate, gradient: gradient, loss: loss)
     }
     guard let reason = filters.rejection(ofGradient: gradient, at: candidate.step) else {

@@ -19,7 +19,7 @@ package struct ValidatedModel {
 }
 
 extension ValidatedModel? {
-  /// Returns the model if `report` shows that it is a median of a quorum, or that f + 1 servers have certified it.
+  /// Returns the model if `report` shows that it is a median of a quorum, or that f + 1 servers have sent it.
   /// Forgets it once the worker has used or rejected it.
   package mutating func take(ifTrustedBy report: Report) -> ValidatedModel? {
     switch report {

@@ -16,7 +16,7 @@ extension RunSummary {
   private func pullsText(_ pulled: [String: Double]) -> String {
     func share(_ source: ModelSource) -> String { String(format: "%.1f %%", 100 * (pulled[source.rawValue] ?? 0)) }
     return (modelsPerStep.map { String(format: "%.2f models sent per step; ", $0) } ?? "")
-      + "honest workers used \(share(.certified)) certified, \(share(.filtered)) filtered and \(share(.median)) median "
+      + "honest workers used \(share(.confirmed)) confirmed, \(share(.filtered)) filtered and \(share(.median)) median "
       + "models"
   }
 }
@@ -46,7 +46,7 @@ extension RunSummary.Node {
     }
   }
 
-  private static let names = ["lipschitz": "Lipschitz", "hash": "with a different hash", "absent": "late"]
+  private static let names = ["lipschitz": "Lipschitz", "absent": "late"]
 }
 
 extension NodeSummary.Forgeries {

@@ -122,7 +122,7 @@ public struct TopologyReport {
     let configuration = topology.protocolConfiguration
     let delta = configuration.agreementDeltaMilliseconds
     let origin =
-      delta > topology.settings.delay.milliseconds ? "more than quorum.delta_ms, for this model" : "quorum.delta_ms"
+      delta > topology.settings.deltaMilliseconds ? "more than quorum.delta_ms, for this model" : "quorum.delta_ms"
     return """
       agreement on inputs: on
         honest servers hold the same model while their votes take at most half of Delta = \(delta) ms (\(origin)),
@@ -161,20 +161,11 @@ public struct TopologyReport {
 
   /// The guarantees of a synchronous run; empty for an asynchronous one.
   private var pulls: String {
-    guard let pull = topology.training.mode.pull else { return "" }
-    let delay = topology.settings.delay
+    guard topology.protocolKind == .synchronous else { return "" }
     let isSafe = servers.count > 3 * servers.byzantine && workers.count > 3 * workers.byzantine
-    let otherwise = topology.usesFilters ? "the filters decide" : "the median of all counts"
-    let model =
-      pull.isCertified
-      ? "a model that f_ps + 1 = \(servers.byzantine + 1) servers have; if fewer agree, \(otherwise)"
-      : "one server's model that passes both filters; after a gather, the median of all"
-    let bound =
-      delay.isMeasured
-      ? "measured, from \(delay.floorMilliseconds) to \(delay.milliseconds) ms" : "\(delay.milliseconds) ms"
     return """
-        gradients are computed at \(model)
-        Delta: \(bound); \
+        gradients are computed at one server's model that passes both filters; after a gather, the median of all
+        Delta: \(topology.settings.deltaMilliseconds) ms; \
       \(isSafe ? "medians and aggregates are safe for any delays" : "safety depends on it, see below")
 
       """
@@ -383,8 +374,7 @@ public struct TopologyReport {
     let count = Double(servers.count)
     let workers = Double(workers.count)
     if topology.agreesOnInputs { return workers * Double(servers.byzantine + 1) }
-    guard let pull = topology.training.mode.pull else { return workers * count }
-    if pull.isCertified { return workers }
+    guard topology.protocolKind == .synchronous else { return workers * count }
     return workers * (1 + (count - 1) / Double(topology.training.gatherEvery) + Double(servers.byzantine) / count)
   }
 

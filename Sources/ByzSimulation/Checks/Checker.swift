@@ -167,9 +167,6 @@ struct Checker {
   private func timeout(of wait: Wait) -> Int {
     // A gather leads to the next step, so it never has the startup grace period.
     let grace = configuration.graceMilliseconds(at: wait.kind == .gatherModel ? wait.step + 1 : wait.step)
-    if wait.kind == .momentum, configuration.keepsLockstep {
-      return configuration.lockstepMilliseconds(at: wait.step, grace: grace) + 2 * (grace + 1)
-    }
     if wait.kind == .momentum, wait.step == 0, configuration.kind != .synchronous {
       return max(grace, configuration.settings.graceMilliseconds)
     }
@@ -211,7 +208,7 @@ extension Checker {
         let n = quorums.servers.count
         let f = quorums.servers.byzantine
         // Where safety depends on Delta, servers that are silent for long count as Byzantine.
-        let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.delay.milliseconds))
+        let timeout = VirtualTime(milliseconds: Double(4 * configuration.settings.deltaMilliseconds))
         let minCount = now >= nodes[number].advancedAt + timeout ? 1 : max(n - f, 2 * f - 1)
         checkQuorum(contributors, n > 3 * f ? 2 * f + 1 : minCount, .model, step, by: number)
         if n > 3 * f {
@@ -283,11 +280,11 @@ extension Checker {
       checkPresence(contributors, by: number, of: .model, at: step)
       guard let parameters = nodes[number].gradientsAt.last, isRangeGuaranteed else { return }
       check(parameters, within: models[step], "computes the gradient of step \(step) at a model", by: number)
-    case .certified:
+    case .confirmed:
       guard let known = fingerprints[step],
         !nodes[number].gradientsAt.contains(where: { known.contains(TraceDigest.of($0)) })
       else { return }
-      report(.range, number, "used a certified model at step \(step) that no honest server has")
+      report(.range, number, "used a confirmed model at step \(step) that no honest server has")
     // A model that passed a worker's filters may be outside the range of honest servers.
     case .filtered: break
     }

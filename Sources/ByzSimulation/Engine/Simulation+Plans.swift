@@ -94,17 +94,16 @@ extension Simulation {
   /// Faults that treat all receivers alike. They delay all honest nodes or none.
   private static let uniformFaults: Set<String> = ["reversed", "random", "crash", "little-is-enough"]
 
-  /// Whether a synchronous step certainly never misses an honest node. This needs a fixed Delta above the longest
+  /// Whether a synchronous step certainly never misses an honest node. This needs a Delta above the longest
   /// possible step, a network with nothing but normal delays and slow nodes, and faults that treat all receivers
   /// alike.
   package static func holdsDelta(_ topology: Topology) -> Bool {
     let schedule = topology.schedule.scaled(forLocalSteps: topology.training.localSteps)
-    let delay = topology.settings.delay
     guard topology.training.mode.isSynchronous,
       topology.faults.values.flatMap(\.parts).allSatisfy({ uniformFaults.contains($0.name) }),
-      schedule.deliversSoon, schedule.late == nil, schedule.loss == nil, !delay.isMeasured
+      schedule.deliversSoon, schedule.late == nil, schedule.loss == nil
     else { return false }
-    return Double(delay.milliseconds) >= 2 * maxStepTime(schedule, topology.quorums)
+    return Double(topology.settings.deltaMilliseconds) >= 2 * maxStepTime(schedule, topology.quorums)
   }
 
   /// Checks convictions, where vectors are signed and all messages arrive soon.
@@ -131,7 +130,7 @@ extension Simulation {
     let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
     // A synchronous run waits for Delta several times in a step.
     let grace =
-      configuration.training.mode.isSynchronous ? 20 * settings.delay.milliseconds : settings.graceMilliseconds
+      configuration.training.mode.isSynchronous ? 20 * settings.deltaMilliseconds : settings.graceMilliseconds
     // Servers can give up one after the other, in a step and in its gather.
     let agreeing = 2 * configuration.quorums.servers.count * configuration.agreementTimeoutMilliseconds
     return VirtualTime(milliseconds: 40 * round + Double(grace + agreeing))

@@ -186,7 +186,6 @@ extension TraceDigest {
       switch refusal {
       case .lipschitz: add(0)
       case .outliers: add(1)
-      case .hash: add(2)
       case .absent: add(3)
       }
       if let (value, bound) = refusal.measurement {

@@ -112,7 +112,6 @@ extension ModelRejection {
     switch self {
     case .lipschitz(let value, let bound): "the gradient changes by \(value), above \(bound)"
     case .outliers(let value, let bound): "its distance is \(value), not below \(bound)"
-    case .hash: "other servers have sent another hash"
     case .absent: "it has not arrived"
     }
   }

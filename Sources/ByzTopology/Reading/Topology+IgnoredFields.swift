@@ -18,7 +18,7 @@ extension Topology {
     // Add new fields here that some runs ignore.
     return [
       idle(
-        ["training.pull"] + (agreesOnInputs ? [] : ["quorum.delta_ms"]) + ["quorum.delta_floor_ms"], if: !isSynchronous,
+        ["quorum.delta_ms"], if: !isSynchronous && !agreesOnInputs,
         "this is for synchronous runs; set training.mode: synchronous, or leave it out"),
       idle(
         ["quorum.agreement", "quorum.memory_check_every"], if: !agreesOnInputs,
@@ -49,13 +49,8 @@ extension Topology {
   }
 
   private var changedFields: Set<String> {
-    var defaultValue = TrainingParameters()
-    // Synchronous runs have more fields.
-    if training.mode.isSynchronous { defaultValue.mode = .synchronous(.filtered) }
-    let ofTraining = TrainingParameters.fields.changes(in: training, from: defaultValue).map { "training.\($0)" }
-    var defaultSettings = ProtocolSettings()
-    defaultSettings.delay.floorMilliseconds = min(defaultSettings.delay.floorMilliseconds, settings.delay.milliseconds)
-    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: defaultSettings).map { "quorum.\($0)" }
+    let ofTraining = TrainingParameters.fields.changes(in: training, from: TrainingParameters()).map { "training.\($0)" }
+    let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings()).map { "quorum.\($0)" }
     let workers = quorums.workerIDs.compactMap { nodes[$0] }
     // If a worker has no host, its address says where it runs.
     let ofWorkers = [

@@ -30,7 +30,6 @@ quorum:
   adapt_above_ms: 0
   start_grace_ms: 0
   delta_ms: 500
-  delta_floor_ms: 50
   retry_ms: 5
   linger_ms: 10000000
   retained_steps: 3

@@ -4,7 +4,6 @@ seed: 300407
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
   mode: synchronous
-  pull: filtered
   steps: 8
   batch: 1
   balance: none
@@ -30,7 +29,6 @@ quorum:
   adapt_above_ms: 50
   start_grace_ms: 20
   delta_ms: 2
-  delta_floor_ms: 2
   retry_ms: 5
   linger_ms: 10000000
   retained_steps: 3

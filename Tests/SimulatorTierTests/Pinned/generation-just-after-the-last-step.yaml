@@ -32,7 +32,6 @@ quorum:
   adapt_above_ms: 0
   start_grace_ms: 20
   delta_ms: 500
-  delta_floor_ms: 50
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 2

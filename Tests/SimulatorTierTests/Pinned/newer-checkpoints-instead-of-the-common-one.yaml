@@ -28,7 +28,6 @@ quorum:
   grace_ms: 2
   start_grace_ms: 0
   delta_ms: 500
-  delta_floor_ms: 50
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 5

@@ -4,7 +4,6 @@ seed: 1797730366
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
   mode: synchronous
-  pull: filtered
   steps: 4
   batch: 1
   local_steps: 1
@@ -28,7 +27,6 @@ quorum:
   grace_ms: 409
   start_grace_ms: 0
   delta_ms: 409
-  delta_floor_ms: 409
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 2

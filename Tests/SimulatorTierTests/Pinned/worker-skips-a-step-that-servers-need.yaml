@@ -4,7 +4,6 @@ seed: 1798178633
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
   mode: synchronous
-  pull: certified
   steps: 16
   batch: 1
   local_steps: 1
@@ -28,7 +27,6 @@ quorum:
   adapt_above_ms: 50
   start_grace_ms: 20
   delta_ms: 50
-  delta_floor_ms: 50
   retry_ms: 60
   linger_ms: 10000000
   retained_steps: 2

@@ -118,7 +118,7 @@ extension PlantedBug {
         disk.reserved?.generation = 0
       }
     case .hastyGeneration: hooks.configure = { $0.hooks.generationQuorum = $0.quorums.servers.byzantine }
-    case .shortDeadlines: hooks.configure = { $0.settings.delay.milliseconds = 0 }
+    case .shortDeadlines: hooks.configure = { $0.settings.deltaMilliseconds = 0 }
     case .shortGrace: hooks.configure = { $0.settings.graceMilliseconds = min($0.settings.graceMilliseconds, 12) }
     case .hastyAdoption: hooks.configure = { $0.hooks.awaitsDecisions = false }
     case .unrepairedMemory: hooks.configure = { $0.settings.memoryCheckEvery = 1_000_000 }

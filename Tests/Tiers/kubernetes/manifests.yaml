@@ -51,7 +51,6 @@ data:
       adapt_above_ms: 50
       start_grace_ms: 10000
       delta_ms: 500
-      delta_floor_ms: 50
       retry_ms: 250
       linger_ms: 3000
       retained_steps: 3
