@@ -80,7 +80,7 @@ struct AgreementInstances {
   private mutating func setDeadlines(of id: InstanceID, _ agreement: InputAgreement, at time: Duration) -> [Action] {
     deadlines.begin(id, missing: Set(servers.indices.filter { agreement.vote(of: $0) == nil }), at: time)
     return (0..<agreement.parameters.byzantine).map { round in
-      id.schedule(.round(round), after: (2 * round + 1) * configuration.agreementDeltaMilliseconds)
+      id.schedule(.round(round), after: (2 * round + 1) * configuration.waits.votes)
     }
   }
 }
@@ -139,8 +139,8 @@ extension AgreementInstances {
     guard current.kind == .gatherModel, let hashes = instances[current]?.agreement.hashes else { return actions }
     // A server whose model is missing may still be fetching the momentums of this step.
     let mayBeFetching = servers.indices.contains { hashes[$0] == .empty && !deadlines.skipped.contains($0) }
-    let fetching = mayBeFetching ? configuration.maxFetchDelayMilliseconds + configuration.fetchMilliseconds : 0
-    return actions + [current.schedule(.support, after: fetching + configuration.supportMilliseconds)]
+    let fetching = mayBeFetching ? configuration.waits.maxFetchDelay + configuration.waits.fetch : 0
+    return actions + [current.schedule(.support, after: fetching + configuration.waits.support)]
   }
 
   var isGraceOver: Bool { instances[current]?.agreement.isGraceOver == true }
@@ -182,7 +182,7 @@ extension AgreementInstances {
   mutating func limitWait() -> [Action] {
     guard instances[current]?.phase == .open else { return [] }
     instances[current]?.phase = .deciding
-    return [current.schedule(.decision, after: configuration.decisionMilliseconds)]
+    return [current.schedule(.decision, after: configuration.waits.decision)]
   }
 
   /// The decided inputs, if the server has all of them. Otherwise requests those that it lacks.
@@ -209,12 +209,12 @@ extension AgreementInstances {
   /// Requests the lacking vectors after a delay. On slow links, the last one is often still in flight, and copies of it
   /// would hold it up. The delay only has to cover a transfer, however long a gradient takes.
   private mutating func fetch(quorumTime: Duration, at time: Duration) -> [Action] {
-    let maxDelay = configuration.hooks.capsFetchDelay ? configuration.maxFetchDelayMilliseconds : .max
+    let maxDelay = configuration.hooks.capsFetchDelay ? configuration.waits.maxFetchDelay : .max
     let delay = min((quorumTime / 4).wholeMilliseconds, maxDelay)
     var timers: [Action] = []
     if ![.awaitingSenders, .fetching].contains(instances[current]?.phase) {
       instances[current]?.phase = .awaitingSenders
-      timers.append(current.schedule(.fetch, after: delay + configuration.fetchMilliseconds))
+      timers.append(current.schedule(.fetch, after: delay + configuration.waits.fetch))
       if delay > 0 { timers.append(current.schedule(.fetchDelay, after: delay)) }
     }
     if delay == 0 { instances[current]?.phase = .fetching }

@@ -56,36 +56,11 @@ extension ProtocolConfiguration {
   /// make more than R steps if the model is small.
   package var agreementReach: Int { settings.retainedSteps + InstanceID.extraSteps(dimension: dimension) }
 
-  /// How much longer the grace period is after a dispute. Honest servers, and the workers that need their models, can
-  /// then be late by the deadlines of all rounds, and by a request and its reply.
-  var disputeMilliseconds: Int { 2 * quorums.servers.byzantine * agreementDeltaMilliseconds }
-
-  /// How long a server in a gather waits for support before it votes anyway. At 8 Mbit/s, that is enough for a server
-  /// whose model differs to send it to all others.
-  var supportMilliseconds: Int {
-    disputeMilliseconds + milliseconds(ofVectors: quorums.servers.count, atBytesPerSecond: 1e6)
-  }
-
-  /// W: how long a server with n - f votes waits for the decision.
-  var decisionMilliseconds: Int { disputeMilliseconds + 2 * agreementDeltaMilliseconds }
-
-  /// The longest time for which a server puts off a fetch: that of the momentums of a step at 8 Mbit/s.
-  var maxFetchDelayMilliseconds: Int { milliseconds(ofVectors: quorums.workers.count, atBytesPerSecond: 1e6) }
-
-  /// How long a server waits for the vectors that it has requested. At 8 Mbit/s, that is enough for f + 1 copies of
-  /// those of all Byzantine workers, behind the holder's models for the workers.
-  var fetchMilliseconds: Int {
-    let vectors = quorums.workers.byzantine * (quorums.servers.byzantine + 1) + quorums.workers.count
-    return decisionMilliseconds + milliseconds(ofVectors: vectors, atBytesPerSecond: 1e6)
-  }
-
   /// The waits that attackers can add to a step or a gather while Delta holds; 0 without agreement.
-  public var maxAgreementDelayMilliseconds: Int {
-    agreesOnInputs ? 2 * disputeMilliseconds + 2 * agreementDeltaMilliseconds : 0
-  }
+  public var maxAgreementDelayMilliseconds: Int { waits.dispute + waits.decision }
 
   /// The longest time until a server gives an agreement up; 0 without agreement.
-  package var agreementTimeoutMilliseconds: Int { agreesOnInputs ? decisionMilliseconds + fetchMilliseconds : 0 }
+  package var agreementTimeoutMilliseconds: Int { waits.decision + waits.fetch }
 
   /// The length of the longest valid message; 0 without agreement.
   public var maxAgreementMessageBytes: Int {
@@ -93,7 +68,7 @@ extension ProtocolConfiguration {
     return max(parameters(of: quorums.workers).maxBytes, parameters(of: quorums.servers, comparesMemory: true).maxBytes)
   }
 
-  private func milliseconds(ofVectors count: Int, atBytesPerSecond speed: Double) -> Int {
+  func milliseconds(ofVectors count: Int, atBytesPerSecond speed: Double) -> Int {
     Int(1000 * 4 * Double(dimension) * Double(count) / speed)
   }
 

@@ -148,7 +148,7 @@ struct InputSource {
       present += momentums.absent(at: wait.step, after: departures)
       if wait.step == 0 { present += workersThatMissedTheStart(at: time) }
     }
-    if configuration.kind != .synchronous, let share = wait.takeShare() { fixGrace(from: share, at: time) }
+    if waitPolicy.waits.allowsForLateStarts, let share = wait.takeShare() { fixGrace(from: share, at: time) }
     if let timers = wait.awaitOthers(than: present, by: awaited.failureDetector, at: time) { return timers }
     guard let grace = grace.take() else { return nil }
     awaitStragglers(besides: present, after: grace)
@@ -170,12 +170,11 @@ struct InputSource {
     let allowed = share.taken(at: time) + length
     if agreement?.hasDispute == true {
       // A server can fetch some vectors in the time that this quorum has taken.
-      length += .milliseconds(configuration.disputeMilliseconds) + min(time - wait.startedAt, share.taken(at: time))
+      length += .milliseconds(waitPolicy.waits.dispute) + min(time - wait.startedAt, share.taken(at: time))
     }
-    // The first step has `start_grace_ms` already. A worker whose first model is withheld spends that time waiting, so
-    // the default protocol adds the two periods. The others take the longer one.
-    let overlap = isStep && wait.step == 0 && agreement == nil ? configuration.startGraceMilliseconds : 0
-    wait.prolong(by: min(length.wholeMilliseconds, share.limit) - overlap)
+    // The wait has its fixed time already.
+    let planned = waitPolicy.waits.grace(for: wait.kind, at: wait.step)
+    wait.prolong(by: min(length.wholeMilliseconds, share.limit) - (planned.isSum ? 0 : planned.fixed))
     guard isStep, wait.step > 0 else { return }
     grace = Grace(allowed: allowed, end: time + length, limit: time + .milliseconds(share.limit))
   }
@@ -199,10 +198,10 @@ struct InputSource {
   ///
   /// If a site never comes, workers first wait that long for its servers. Its workers must not cost that time again.
   /// A worker that has asked for the model keeps the whole period for its gradient, so a server that withholds its
-  /// model cannot keep slower workers out of the first step. Synchronous servers must all wait equally long.
+  /// model cannot keep slower workers out of the first step.
   private mutating func workersThatMissedTheStart(at time: Duration) -> [NodeID] {
     let unheard = momentums.peers.filter { !heardWorkers.contains($0) }
-    guard configuration.kind != .synchronous, !unheard.isEmpty, let heardQuorumAt else { return [] }
+    guard waitPolicy.waits.allowsForLateStarts, !unheard.isEmpty, let heardQuorumAt else { return [] }
     let left = configuration.startGraceMilliseconds - (time - heardQuorumAt).wholeMilliseconds
     return wait.isPastDeadline(in: left) ? unheard : []
   }

@@ -106,15 +106,10 @@ struct QuorumWait {
   }
 }
 
-/// Decides how long the grace periods of a node are.
-///
-/// A grace period is a fraction of the time that the step has taken until the quorum was complete: `graceShare` for
-/// momentums, an eighth for models, and at most what the topology says. Peers that always send at the last moment
-/// therefore slow a run by a fixed share, on fast and slow links alike.
-///
-/// In a synchronous run the fractions are larger, and the minimum is Delta.
+/// Fits the `Waits` of a node, and the pauses between its requests, to the times of its recent steps.
 struct WaitPolicy {
   private let configuration: ProtocolConfiguration
+  let waits: Waits
   private var began = Duration.zero
   private var hasBegun = false
   private var stepTimes = RecentTimes()
@@ -128,6 +123,7 @@ struct WaitPolicy {
 
   init(_ configuration: ProtocolConfiguration) {
     self.configuration = configuration
+    waits = configuration.waits
   }
 
   mutating func beginStep(at time: Duration, timingLastStep isTimed: Bool = true) {
@@ -161,33 +157,16 @@ struct WaitPolicy {
   }
 
   func wait(for kind: VectorKind, step: Int) -> QuorumWait {
-    // At step 0, processes start one after the other. Its gather comes after the waits that have given them time.
-    let isStart = step == 0 && kind != .gatherModel
-    let delay = configuration.kind == .synchronous ? configuration.settings.deltaMilliseconds : nil
-    let parts = [isStart ? configuration.startGraceMilliseconds : delay ?? 0]
-    // More momentums improve the aggregate, while the models of honest servers are similar.
-    //
-    // Synchronous runs need larger fractions. Servers that miss different momentums get different models, which costs
-    // more there. So do workers if the median of a quorum may not be that of an honest majority. A quarter is enough
-    // for other models, and keeps successive waits from growing.
-    //
-    // After an outage of all links, nodes do not wait longer than usual.
-    let fraction =
-      delay == nil
-      ? (kind == .momentum ? configuration.settings.graceShare : 0.125)
-      : kind == .momentum ? 1 : configuration.quorums.hasServerMajority ? 0.25 : 0.5
+    let grace = waits.grace(for: kind, at: step)
     // After a restart, a server has seen only a part of its first step.
-    let usualTime = kind == .momentum && delay == nil && stepTimes.count < 2 ? nil : stepTimes.median
-    // Servers that agree on inputs have equal models, so a further one is worth little. Attackers can make a worker's
-    // step long while the next is short for the servers, and a share of that step would keep the worker out.
-    let maxTime = kind == .model && configuration.agreesOnInputs ? gradientTime : usualTime.map { $0 + $0 }
-    let share = QuorumWait.Share(
-      fraction: fraction, start: began, maxTime: maxTime, limit: configuration.settings.graceMilliseconds)
-    // The first gradients differ in time as later ones do.
-    let hasShare = !isStart || (kind == .momentum && delay == nil)
-    return QuorumWait(
-      kind, step: step, round: round(of: kind, at: step), graceInParts: parts.filter { $0 > 0 },
-      orShare: hasShare ? share : nil)
+    let usualTime = kind == .momentum && waits.allowsForLateStarts && stepTimes.count < 2 ? nil : stepTimes.median
+    // After an outage of all links, nodes do not wait longer than usual.
+    let maxTime = grace.isLimitedByGradient ? gradientTime : usualTime.map { $0 + $0 }
+    let share = grace.share.map {
+      QuorumWait.Share(fraction: $0, start: began, maxTime: maxTime, limit: configuration.settings.graceMilliseconds)
+    }
+    let parts = grace.fixed > 0 ? [grace.fixed] : []
+    return QuorumWait(kind, step: step, round: round(of: kind, at: step), graceInParts: parts, orShare: share)
   }
 
   func scheduleRetry(of wait: QuorumWait, at time: Duration) -> Action {
@@ -239,7 +218,7 @@ struct WaitPolicy {
   private static let maxRetriesSkipped = 32
 
   func waitAfterPulling(step: Int) -> QuorumWait {
-    QuorumWait(.model, step: step, round: step, graceInParts: [pullMilliseconds], followsPull: true)
+    QuorumWait(.model, step: step, round: step, graceInParts: [waits.pull], followsPull: true)
   }
 
   /// The number of the wait at `step`. Synchronous runs wait for a quorum of models only once in T steps.
@@ -247,23 +226,19 @@ struct WaitPolicy {
     kind == .momentum ? step : step / configuration.training.gatherEvery
   }
 
-  private var pullMilliseconds: Int {
-    max(1, configuration.settings.deltaMilliseconds / (2 * (configuration.quorums.servers.byzantine + 1)))
-  }
-
   /// How long a worker waits for one server's model before it tries the next server: parts in milliseconds.
   ///
   /// On slow links, a worker waits at least three times as long as an existing model usually takes.
   var pullWaitParts: [Int] {
     let needed = Int((transferTimes.median ?? .zero) * 3 / .milliseconds(1))
-    let rest = min(needed, configuration.settings.graceMilliseconds) - pullMilliseconds
-    return [pullMilliseconds] + (rest > 0 ? [rest] : [])
+    let rest = min(needed, configuration.settings.graceMilliseconds) - waits.pull
+    return [waits.pull] + (rest > 0 ? [rest] : [])
   }
 
   /// Whether steps take longer than a worker waits for one server. Then a timeout alone does not show that a server
   /// failed.
-  var areStepsSlow: Bool { (stepTimes.median ?? .zero) > .milliseconds(pullMilliseconds) }
+  var areStepsSlow: Bool { (stepTimes.median ?? .zero) > .milliseconds(waits.pull) }
 
   /// Whether another worker may find that `areStepsSlow`.
-  var mayStepsSeemSlow: Bool { (stepTimes.median ?? .zero) * 2 > .milliseconds(pullMilliseconds) }
+  var mayStepsSeemSlow: Bool { (stepTimes.median ?? .zero) * 2 > .milliseconds(waits.pull) }
 }

@@ -1,0 +1,112 @@
+/// How long the nodes of a protocol wait, in milliseconds. The numbers are those of the table of waits in
+/// `Documentation/concepts/protocol.md`. Its last two are in `StallTimeout` and `Lingering`.
+struct Waits {
+  /// A grace period: a fixed time, or a share of the time that the step has taken until the quorum was complete,
+  /// whichever is longer. Peers that always send at the last moment therefore slow a run by a fixed share, on fast and
+  /// slow links alike.
+  struct Grace {
+    var fixed = 0
+    var share: Double?
+    /// Whether a server waits for the sum of both times instead.
+    var isSum = false
+    /// Whether at most the time of the worker's last gradient counts, instead of two usual steps.
+    var isLimitedByGradient = false
+  }
+
+  /// Wait 1: a worker, for the last models of the first step, in which processes start one after the other.
+  var firstModels: Grace
+  /// Wait 2: a worker, for the last models of later steps.
+  var models: Grace
+  /// Wait 2 of a synchronous worker, for one server's model.
+  var pull = 0
+  /// Wait 3: a server, for the last momentums.
+  var momentums: Grace
+  /// Wait 4: the same in the first step.
+  var firstMomentums: Grace
+  /// Wait 5: a server, for the last models of a gather.
+  var gatherModels: Grace
+  /// Wait 6: how much longer the grace period is after a dispute.
+  var dispute = 0
+  /// Wait 7: whether a server fits its grace period to nodes that have begun the step late, such as stragglers.
+  var allowsForLateStarts: Bool
+  /// Wait 8: a server in a gather, for support, before it votes anyway.
+  var support = 0
+  /// Wait 9: a server with n - f votes, for the last votes.
+  var votes = 0
+  /// Wait 10: a server with n - f votes, for the decision.
+  var decision = 0
+  /// Wait 11: the longest time for which a server puts off a fetch.
+  var maxFetchDelay = 0
+  /// Wait 12: a server, for the vectors that it has requested.
+  var fetch = 0
+
+  /// The gather of step 0 has no longer wait, since it comes after those that have given processes time to start.
+  func grace(for kind: VectorKind, at step: Int) -> Grace {
+    switch kind {
+    case .model, .checkpoint: step == 0 ? firstModels : models
+    case .momentum: step == 0 ? firstMomentums : momentums
+    case .gatherModel: gatherModels
+    }
+  }
+}
+
+extension ProtocolConfiguration {
+  /// Servers that have nothing to vote on wait as in the paper's protocol.
+  var waits: Waits { agreesOnInputs ? agreedWaits : kind == .synchronous ? synchronousWaits : paperWaits }
+
+  /// More momentums improve the aggregate, while the models of honest servers are similar, and get a smaller share.
+  private var paperWaits: Waits {
+    Waits(
+      firstModels: .init(fixed: startGraceMilliseconds),
+      models: .init(share: 0.125),
+      momentums: .init(share: settings.graceShare),
+      // The first gradients differ in time as later ones do.
+      firstMomentums: .init(fixed: startGraceMilliseconds, share: settings.graceShare),
+      gatherModels: .init(share: 0.125),
+      allowsForLateStarts: true)
+  }
+
+  private var agreedWaits: Waits {
+    func transfer(of vectors: Int) -> Int { milliseconds(ofVectors: vectors, atBytesPerSecond: 1e6) }
+    let delta = agreementDeltaMilliseconds
+    let servers = quorums.servers
+    let workers = quorums.workers
+    var waits = paperWaits
+    // Servers that agree on inputs have equal models, so a further one is worth little. Attackers can make a worker's
+    // step long while the next is short for the servers, and a share of that step would keep the worker out.
+    waits.models.isLimitedByGradient = true
+    // A worker whose first model is withheld spends wait 1 before it begins its gradient.
+    waits.firstMomentums.isSum = true
+    // Honest servers, and the workers that need their models, can be late by the deadlines of all rounds, and by a
+    // request and its reply.
+    waits.dispute = 2 * servers.byzantine * delta
+    // At 8 Mbit/s, this is enough for a server whose model differs to send it to all others.
+    waits.support = waits.dispute + transfer(of: servers.count)
+    waits.votes = delta
+    waits.decision = waits.dispute + 2 * delta
+    // The momentums of a step.
+    waits.maxFetchDelay = transfer(of: workers.count)
+    // f + 1 copies of the vectors of all Byzantine workers, behind the holder's models for the workers.
+    waits.fetch = waits.decision + transfer(of: workers.byzantine * (servers.byzantine + 1) + workers.count)
+    return waits
+  }
+
+  /// Synchronous runs need larger shares. Servers that miss different momentums get different models, which costs more
+  /// there. So do workers if the median of a quorum may not be that of an honest majority. A quarter is enough for
+  /// other models, and keeps successive waits from growing.
+  private var synchronousWaits: Waits {
+    let delta = settings.deltaMilliseconds
+    let models = Waits.Grace(fixed: delta, share: quorums.hasServerMajority ? 0.25 : 0.5)
+    return Waits(
+      firstModels: .init(fixed: startGraceMilliseconds),
+      models: models,
+      // Waits for f_ps servers and for the rest of a quorum take at most half of Delta together, so that a worker
+      // which waited for silent servers is still in time for the other nodes.
+      pull: max(1, delta / (2 * (quorums.servers.byzantine + 1))),
+      momentums: .init(fixed: delta, share: 1),
+      firstMomentums: .init(fixed: startGraceMilliseconds),
+      gatherModels: models,
+      // All servers must wait equally long.
+      allowsForLateStarts: false)
+  }
+}
