@@ -186,9 +186,9 @@ import Testing
     expect(try attacker.served(6), 0.9 * 0.25 * 10 * 7.25, uphillAt: 6)
   }
 
-  @Test func hashesAreWrong() {
-    let actions = [hash(6, to: workers)] + [vector(.gatherModel, 7, [1, 2, 3], to: [.server(0)])] + otherActions
+  @Test func otherActionsStayUnchanged() {
+    let actions = [vector(.gatherModel, 7, [1, 2, 3], to: [.server(0)])] + otherActions
     let done = outcomes(of: actions, by: "drift").flatMap(\.self)
-    #expect(texts(done) == texts([hash(6, falseHash, to: workers)] + actions.dropFirst()))
+    #expect(texts(done) == texts(actions))
   }
 }

@@ -14,22 +14,20 @@ import Testing
       let isWrong = step == 3 || step == 7
       let actions = [
         vector(step, [1, -2, 0.5], to: allNodes), vector(.gatherModel, step, [4, 0, 8], to: allNodes),
-        hash(step, to: workers),
       ]
       let done = outcomes(of: actions, by: "before-gather", parameters).flatMap(\.self)
       let wrongActions = [
         vector(step, [-scale, 2 * scale, -0.5 * scale], to: allNodes),
         vector(.gatherModel, step, [-4 * scale, -0.0, -8 * scale], to: allNodes),
-        hash(step, falseHash, to: workers),
       ]
       #expect(deliveries(done) == deliveries(isWrong ? wrongActions : actions), "step \(step)")
-      #expect(done.count == 3)
+      #expect(done.count == 2)
     }
   }
 
   /// A single server does not gather.
   @Test func withoutGathersItIsHonest() {
-    let actions = (0..<9).flatMap { [vector($0, [1, 2, 3], to: workers), hash($0, to: workers)] }
+    let actions = (0..<9).map { vector($0, [1, 2, 3], to: workers) }
     let done = outcomes(of: actions, by: "before-gather", on: .server(0), in: synchronous(servers: (1, 0)))
     #expect(deliveries(done.flatMap(\.self)) == deliveries(actions))
   }
@@ -47,23 +45,18 @@ import Testing
     let receivers: [NodeID] = [.worker(0), .server(1), .worker(1), .worker(2), .server(0), .worker(3), .worker(4)]
     let fair: [NodeID] = [.worker(0), .server(1), .worker(2), .server(0), .worker(4)]
     let cheated: [NodeID] = [.worker(1), .worker(3)]
-    let actions = [vector(6, [1, -2, 0.5], to: receivers), hash(6, to: receivers)]
+    let actions = [vector(6, [1, -2, 0.5], to: receivers)]
     let done = outcomes(of: actions, by: "unfair", parameters)
     #expect(
       texts(done[0])
         == texts([vector(6, [1, -2, 0.5], to: fair), vector(6, [-scale, 2 * scale, -0.5 * scale], to: cheated)]))
-    #expect(texts(done[1]) == texts([hash(6, to: fair), hash(6, falseHash, to: cheated)]))
   }
 
   @Test func thereAreNoMessagesWithoutReceivers() {
-    let actions = [[NodeID.worker(2), .server(1)], [.worker(3), .worker(1)]].flatMap {
-      [vector(6, [1, 2, 3], to: $0), hash(6, to: $0)]
-    }
-    let wrongActions = [
-      vector(6, [-2, -4, -6], to: [.worker(3), .worker(1)]), hash(6, falseHash, to: [.worker(3), .worker(1)]),
-    ]
+    let actions = [[NodeID.worker(2), .server(1)], [.worker(3), .worker(1)]].map { vector(6, [1, 2, 3], to: $0) }
+    let wrong = vector(6, [-2, -4, -6], to: [.worker(3), .worker(1)])
     let done = outcomes(of: actions, by: "unfair", ["scale": 2])
-    #expect(texts(done.flatMap(\.self)) == texts(Array(actions[..<2]) + wrongActions))
+    #expect(texts(done.flatMap(\.self)) == texts([actions[0], wrong]))
   }
 
   /// Other servers, and other messages to workers.
@@ -173,33 +166,6 @@ import Testing
 
 /// What other faults do with hashes and pulled models.
 @Suite struct HashFaultTests {
-  @Test(arguments: [
-    "reversed", "sign-flip", "random", "zero", "nan", "infinite", "huge-norm", "bias", "partial-drop", "stale",
-    "frozen", "little-is-enough",
-  ])
-  func forgedVectorsHaveWrongHashes(name: String) {
-    let actions = [0, 5, 5, 8].map { hash($0, to: workers) }
-    let wrongActions = [0, 5, 5, 8].map { hash($0, falseHash, to: workers) }
-    #expect(texts(outcomes(of: actions, by: name).flatMap(\.self)) == texts(wrongActions))
-  }
-
-  @Test func hashesAreWrongOnlyAtTheStepsOfTheFault() {
-    let actions = (3..<8).map { hash($0, to: workers) }
-    let done = outcomes(of: actions, by: "reversed", ["from": 4, "until": 6]).flatMap(\.self)
-    #expect(
-      texts(done) == texts((3..<8).map { hash($0, [4, 5].contains($0) ? falseHash : trueHash, to: workers) }))
-  }
-
-  @Test(arguments: ["late-gather", "slow", "crash", "flood"]) func trueModelsHaveTrueHashes(name: String) {
-    let parameters: [String: Double] = name == "crash" ? ["step": 50] : name == "flood" ? ["copies": 0] : [:]
-    var machine = FaultCatalogue.machine(
-      Clockwork(id: .server(2), script: [[hash(5, to: [.worker(1)])]]),
-      playing: FaultSpecification(name: name, parameters: parameters), in: synchronous(), seed: 1)
-    var done = machine.handle(.timer(.linger))
-    if case .schedule(let timer, _)? = done.first { done = machine.handle(.timer(timer)) }
-    #expect(texts(done) == texts([hash(5, to: [.worker(1)])]))
-  }
-
   /// A tampered hash belongs to no model, or has another step.
   @Test func arbitraryHashes() {
     let done = outcomes(of: Array(repeating: hash(50, to: [.worker(1)]), count: 500), by: "arbitrary", ["share": 1])

@@ -59,9 +59,6 @@ struct CustomAttack: Sendable {
     let attack: CustomAttack
 
     func rewrite(_ action: Action) -> [Action] {
-      if case .send(.hash(let kind, let step, let hash), let receivers) = action {
-        return [.send(.hash(kind, step: step, hash.complement), to: receivers)]
-      }
       guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
       let statistics = attack.setting.configuration.statistics
       let model = vector.dropLast(statistics)

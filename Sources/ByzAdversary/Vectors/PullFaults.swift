@@ -22,8 +22,6 @@ struct Drift: Fault {
       return [action]
     case .send(.vector(.model, let step, let model), let receivers):
       return [.send(.vector(.model, step: step, drifted(model, step)), to: receivers)]
-    case .send(.hash(let kind, let step, let hash), let receivers):
-      return [.send(.hash(kind, step: step, hash.complement), to: receivers)]
     default:
       return [action]
     }
@@ -76,13 +74,8 @@ struct Unfair: Fault {
   let quorums: Quorums
 
   func rewrite(_ action: Action) -> [Action] {
-    guard let (message, receivers) = action.transmission else { return [action] }
-    let bad: Message
-    switch message {
-    case .vector(.model, let step, let model): bad = .vector(.model, step: step, model.scaled(by: factor))
-    case .hash(let kind, let step, let hash): bad = .hash(kind, step: step, hash.complement)
-    default: return [action]
-    }
+    guard case .send(.vector(.model, let step, let model), let receivers) = action else { return [action] }
+    let bad = Message.vector(.model, step: step, model.scaled(by: factor))
     func isDisfavoured(_ node: NodeID) -> Bool { node.role == .worker && (quorums.position(of: node) ?? 0) % 2 == 1 }
     return action.restricted { !isDisfavoured($0) } + Action.send(bad, to: receivers).restricted(to: isDisfavoured)
   }

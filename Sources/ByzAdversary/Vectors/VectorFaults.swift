@@ -9,10 +9,6 @@ protocol VectorFault: Fault {
 
 extension VectorFault {
   mutating func rewrite(_ action: Action) -> [Action] {
-    if case .send(.hash(let kind, let step, let hash), let receivers) = action {
-      // Any false hash will do: workers accept only those that f_ps + 1 servers send.
-      return [.send(.hash(kind, step: step, hash.complement), to: receivers)]
-    }
     guard case .send(.vector(let kind, let step, let vector), let receivers) = action else { return [action] }
     return [.send(.vector(kind, step: step, forged(vector, kind, step: step)), to: receivers)]
   }
