@@ -129,7 +129,8 @@ import Testing
     #expect(refused.status == 64 && refused.errors.contains(message), "\(refused.errors)")
     let result = try sweep(grid("{training.local_learning_rate: [0.1, 0.2]}"), "--set", "training.steps=2")
     #expect(
-      result.status == 0 && result.errors.contains("warning: in 2 of 2 runs training.local_learning_rate has no effect: "),
+      result.status == 0
+        && result.errors.contains("warning: in 2 of 2 runs training.local_learning_rate has no effect: "),
       "\(result.errors)")
   }
 

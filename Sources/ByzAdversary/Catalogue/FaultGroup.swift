@@ -39,8 +39,8 @@ extension FaultCatalogue {
     FaultGroup(
       title: "Attacks of servers on synchronous runs",
       introduction: """
-        In a [synchronous run](../concepts/paper.md#synchronous-runs), a worker takes the model of a single server, and checks it. \
-        These faults test those checks.
+        In a [synchronous run](../concepts/paper.md#synchronous-runs), a worker takes the model of a single server, \
+        and checks it. These faults test those checks.
         """, faults: pulls),
     FaultGroup(
       title: "Attacks that hide among honest workers",

@@ -249,7 +249,7 @@ extension Quorums {
           + "behind\(mode.isSynchronous ? " by more than Delta" : "") and Byzantine ones then stop sending, the run "
           + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")"
           + (mode.isSynchronous && hasServerMajority
-            ? "; attackers can cause that even on a timely network, unless there are \(4 * servers.byzantine + 1) servers"
+            ? "; attackers can cause that even on a timely network, but not with \(4 * servers.byzantine + 1) servers"
             : "")
           + (needsSignatures(in: mode) ? "; quorum.signatures: true prevents that" : ""))
     }

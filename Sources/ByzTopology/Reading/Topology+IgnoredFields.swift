@@ -49,7 +49,9 @@ extension Topology {
   }
 
   private var changedFields: Set<String> {
-    let ofTraining = TrainingParameters.fields.changes(in: training, from: TrainingParameters()).map { "training.\($0)" }
+    let ofTraining = TrainingParameters.fields.changes(in: training, from: TrainingParameters()).map {
+      "training.\($0)"
+    }
     let ofQuorum = ProtocolSettings.fields.changes(in: settings, from: ProtocolSettings()).map { "quorum.\($0)" }
     let workers = quorums.workerIDs.compactMap { nodes[$0] }
     // If a worker has no host, its address says where it runs.
