@@ -3,7 +3,7 @@ import ByzProtocol
 extension TrafficCounters {
   /// Counts a message to one peer.
   public mutating func countSent(_ message: Message, payloadBytes: Int) {
-    let kind = message.kindName
+    let kind = message.traits.name
     let bytes = WireFormat.headerLength + payloadBytes
     sent[kind] = (sent[kind] ?? Sent()) + Sent(messages: 1, bytes: bytes)
   }

@@ -29,9 +29,9 @@ extension Transport {
       let outgoing = try encodings[encoding] ?? encode(envelope, as: encoding, in: slot)
       encodings[encoding] = outgoing
       if let link = links[peer] {
-        try link.send(outgoing, in: slot, atMost: message.maxInSlot)
+        try link.send(outgoing, in: slot, atMost: message.traits.maxInSlot)
       } else {
-        accepted.queues[peer, default: SendQueue()].put(outgoing, in: slot, atMost: message.maxInSlot)
+        accepted.queues[peer, default: SendQueue()].put(outgoing, in: slot, atMost: message.traits.maxInSlot)
         try flush(toAccepted: peer)
       }
     }
@@ -68,7 +68,7 @@ extension Transport {
     let isShared: Bool
   }
 
-  private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Int) throws -> OutgoingMessage {
+  private func encode(_ envelope: Envelope, as encoding: Encoding, in slot: Message.Slot) throws -> OutgoingMessage {
     var codec = codec
     codec.generation = envelope.generation
     let message = envelope.message

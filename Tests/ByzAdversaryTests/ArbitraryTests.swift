@@ -137,7 +137,8 @@ func deliveries(_ actions: [Action]) -> [Delivery] {
     // Any of the 100 steps, not only those nearby.
     #expect(steps.contains { $0 < 10 } && steps.contains { $0 >= 90 })
     #expect(second.contains(.done))
-    #expect(second.allSatisfy { $0.senders.contains(node.role) && $0.receivers.contains(receiver.role) })
+    #expect(second.allSatisfy { $0.traits.senders.contains(node.role) })
+    #expect(second.allSatisfy { $0.traits.receivers.contains(receiver.role) })
   }
 
   @Test func otherActionsStayUnchanged() {

@@ -54,7 +54,7 @@ import Testing
     while !isAnswered {
       try links.poll(atMost: nil) { event in
         guard case .event(.received(let received, _, _)) = event else { return }
-        isAnswered = isAnswered || received.kindName == answer?.kindName
+        isAnswered = isAnswered || received.traits.name == answer?.traits.name
       }
     }
     if case .done = answer { try links.send(.done, to: [.server(0)]) }

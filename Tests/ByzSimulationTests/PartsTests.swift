@@ -133,7 +133,7 @@ import Testing
 
 @Suite struct LinkQueuesTests {
   private var queue = EventQueue<Int>()
-  private var links = LinkQueues<Int>(nodes: 3, capacity: 2)
+  private var links = LinkQueues<Int, Int>(nodes: 3, capacity: 2)
 
   /// Returns the message that is replaced.
   private mutating func send(_ item: Int, over link: (Int, Int) = (0, 1), in slot: Int = 5, atMost maxCount: Int = 1)
@@ -163,7 +163,7 @@ import Testing
       let capacity = generator.index(below: 5)
       let slotCount = 1 + generator.index(below: 4)
       var queue = EventQueue<Int>()
-      var links = LinkQueues<Int>(nodes: 2, capacity: capacity)
+      var links = LinkQueues<Int, Int>(nodes: 2, capacity: capacity)
       var inFlight = 0
       var maxCount = 0
       for now in 0..<500 {

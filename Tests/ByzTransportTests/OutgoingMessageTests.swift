@@ -7,7 +7,7 @@ import Testing
 
 /// Messages that wait for a peer that does not read.
 @Suite struct OutboxTests {
-  private func flushed(_ outbox: inout Outbox<Int, Int>) -> [Int] {
+  private func flushed(_ outbox: inout Outbox<some Equatable, Int>) -> [Int] {
     var items: [Int] = []
     outbox.flush { item, _ in
       items.append(item)
@@ -31,9 +31,9 @@ import Testing
       let statement = Statement(by: .server(1), of: .vector(.model, step: 3 * step), Statement.Hash(SIMD4(1, 0, 0, 0)))
       return Message.statements(.news, [SignedStatement(statement, signature: [])])
     }
-    var outbox = Outbox<Int, Int>()
+    var outbox = Outbox<Message.Slot, Int>()
     for (index, message) in news.enumerated() {
-      outbox.put(index, in: message.slot(retaining: 3), atMost: message.maxInSlot)
+      outbox.put(index, in: message.slot(retaining: 3), atMost: message.traits.maxInSlot)
     }
     #expect(flushed(&outbox) == Array(0..<8))
   }
@@ -55,7 +55,8 @@ import Testing
       [VectorKind.model, .checkpoint].map { Message.forwarded($0, step: 0, vector, of: .server(server)) }
     }
     let others = [
-      Message.done, .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])),
+      Message.done, .ping(step: 0), .pong(step: 0), .left(step: 0), .hash(.model, step: 0, hash),
+      .hash(.gatherModel, step: 0, hash), .counts(MomentumCounts()), .resumption(ResumeVote(saved: [])),
       .arrival(Arrival(.late, quorumMicroseconds: 1)), .generation(GenerationVote(GenerationRecord())),
     ]
     let slots = (proofs + topics + vectors + forwarded + others).map { $0.slot(retaining: 3) }

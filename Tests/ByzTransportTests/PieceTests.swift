@@ -101,7 +101,7 @@ import Testing
       return count
     }
     queue.put(
-      try OutgoingMessage(header: [], payload: SharedBytes(of: Self.numbers), isDivided: true), in: 0, atMost: 1)
+      try OutgoingMessage(header: [], payload: SharedBytes(of: Self.numbers), isDivided: true), in: .vector(.model, step: 0), atMost: 1)
     #expect(try flushed() == Pieces.window && !queue.isReady)
     queue.receiveCredit(upTo: 1_000)
     #expect(try flushed() == Pieces.window)
@@ -116,7 +116,7 @@ import Testing
       quorums: Quorums(servers: (5, 1), workers: (4, 1)), training: TrainingParameters(), settings: ProtocolSettings(),
       rule: MinimumDiameterAveraging(), dimension: 1)
     let codec = Codec(node: .server(0), digest: Array(0..<32), configuration: configuration)
-    queue.put(try OutgoingMessage(message, codec), in: 1, atMost: 1)
+    queue.put(try OutgoingMessage(message, codec), in: message.slot(retaining: 3), atMost: 1)
     #expect(try flushed() == Pieces.window + 10)
   }
 }

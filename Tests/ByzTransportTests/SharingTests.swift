@@ -72,7 +72,7 @@ import Testing
     // It arrived through the file, which is not needed anymore.
     let path = network.vectors(of: worker.id)
     let bytes = try Data(contentsOf: URL(filePath: path))
-    let slot = network.slots.offset(of: momentum(0, 5).slot(retaining: 3))
+    let slot = network.slots.offset(of: try #require(SlotLayout.index(of: momentum(0, 5).slot(retaining: 3))))
     #expect(bytes[slot..<slot + 40_000] == vector(5).withUnsafeBufferPointer { Data(buffer: $0) })
     let file = try #require(FileHandle(forWritingAtPath: path))
     try file.write(contentsOf: Data(repeating: 0xFF, count: bytes.count))
@@ -207,7 +207,7 @@ import Testing
     }
     // No node can send another's vector.
     attacker.send(
-      network.codec(honest.id).header(of: momentum(0, 1)), try network.reference(in: honest.id, slot: 3).bytes)
+      network.codec(honest.id).header(of: momentum(0, 1)), try network.reference(in: honest.id, slot: 1).bytes)
     try expectDropped(201)
     #expect(server.dropped("worker-1", "impostor") == 1)
     #expect(truncate(directory.file(of: .worker(1)), 0) == 0)

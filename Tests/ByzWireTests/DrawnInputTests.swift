@@ -86,7 +86,7 @@ import Testing
   }
 
   private func isOfTheRun(_ message: Message, _ claimed: NodeID) -> Bool {
-    guard configuration.quorums.contains(claimed), message.senders.contains(claimed.role) else { return false }
+    guard configuration.quorums.contains(claimed), message.traits.senders.contains(claimed.role) else { return false }
     switch message {
     case .vector(_, let step, let vector): return (0..<100).contains(step) && vector.count == 6
     case .request(_, let step), .hash(_, let step, _), .left(let step): return (0..<100).contains(step)

@@ -101,7 +101,8 @@ extension SeededGenerator {
 
   /// A node that may send `message`.
   mutating func sender(of message: Message) -> NodeID {
-    let role = message.senders[index(below: message.senders.count)]
+    let senders = Role.allCases.filter(message.traits.senders.contains)
+    let role = senders[index(below: senders.count)]
     return NodeID(role, index(below: role == .server ? 5 : 7))
   }
 }

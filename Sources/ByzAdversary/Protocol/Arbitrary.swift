@@ -105,7 +105,9 @@ struct Arbitrary: Fault {
 
   /// `done`, or a request that a node of this role may send to `receiver`, for a random step.
   private mutating func unasked(for receiver: NodeID) -> Message {
-    let kinds = VectorKind.allCases.filter { $0.sender == receiver.role && $0.receivers.contains(node.role) }
+    let kinds = VectorKind.allCases.filter {
+      $0.sender == receiver.role && Message.request($0, step: 0).traits.senders.contains(node.role)
+    }
     let choice = generator.index(below: kinds.count + 1)
     return choice == kinds.count ? .done : .request(kinds[choice], step: generator.index(below: steps))
   }

@@ -58,22 +58,16 @@ public struct VectorEncoding: Sendable {
 
   /// The size in bytes of the payload of `message` for a node of `role`.
   public func payloadBytes(of message: Message, to role: Role) -> Int {
-    switch message {
-    case .vector(let kind, _, let vector): byteCount(of: kind, to: role, elements: vector.count)
+    let elements = message.vector?.count ?? 0
+    return switch message.traits.size {
+    case .bytes(let count): count
+    case .vector(let kind): byteCount(of: kind, to: role, elements: elements)
     // Servers sign models in the precision that workers get, and forward them unchanged.
-    case .forwarded(let kind, _, let vector, _):
-      byteCount(of: kind, to: kind == .model ? .worker : .server, elements: vector.count)
+    case .signedVector(let kind): byteCount(of: kind, to: kind == .model ? .worker : .server, elements: elements)
     // A Byzantine worker may not have rounded its momentum, and rounding would change the hash.
-    case .input(_, let vector, _):
-      precision == .bfloat16 && vector.count > statistics && vector.isRoundedToHalf(keeping: statistics)
-        ? halvedByteCount(elements: vector.count) : 4 * vector.count
-    case .hash: Statement.Hash.length
-    case .agreement(let message): message.byteCount
-    case .resumption(let vote): vote.bytes.count
-    case .generation: GenerationVote.length
-    case .statements(_, let statements): SignedStatement.length * statements.count
-    case .counts: MomentumCounts.length
-    case .request, .arrival, .ping, .pong, .left, .done: 0
+    case .exactVector:
+      precision == .bfloat16 && elements > statistics && message.vector?.isRoundedToHalf(keeping: statistics) == true
+        ? halvedByteCount(elements: elements) : 4 * elements
     }
   }
 }

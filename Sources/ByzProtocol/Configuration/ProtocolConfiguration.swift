@@ -168,8 +168,9 @@ public struct ProtocolConfiguration: Sendable {
   /// Why `receiver` can never use `message`; nil if it may. This does not check whether a vector is finite, which takes
   /// a pass over it.
   func rejection(of message: Message, from sender: NodeID, to receiver: NodeID) -> Rejection? {
-    guard quorums.contains(sender), sender != receiver, message.senders.contains(sender.role),
-      message.receivers.contains(receiver.role)
+    let traits = message.traits
+    guard quorums.contains(sender), sender != receiver, traits.senders.contains(sender.role),
+      traits.receivers.contains(receiver.role)
     else { return .unexpected }
     if case .hash(let kind, _, _) = message, !takesHashes(of: kind) { return .unexpected }
     if case .request(.model, _) = message, receiver.role == .worker, !areVectorsSigned { return .unexpected }

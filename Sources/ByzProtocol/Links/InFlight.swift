@@ -17,7 +17,7 @@ public struct InFlight: Sendable {
   /// The number of the last vector that this node sent.
   private var last: UInt32 = 0
   /// The last vector sent to each peer, by its `Message.slot` in the send queue.
-  private var sent: [NodeID: [Int: Sent]] = [:]
+  private var sent: [NodeID: [Message.Slot: Sent]] = [:]
   /// The number of the last vector from each peer.
   private var received: [NodeID: UInt32] = [:]
   /// The number of the last vector that each peer has received.
@@ -37,9 +37,6 @@ public struct InFlight: Sendable {
     switch message {
     case .request:
       return receivers.map { ($0, received[$0] ?? 0) }
-    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
-      .done:
-      return receivers.map { ($0, 0) }
     case .vector(_, let step, _), .forwarded(_, let step, _, _):
       let slot = message.slot(retaining: retainedSteps)
       let free = receivers.filter { peer in
@@ -49,6 +46,8 @@ public struct InFlight: Sendable {
       if !free.isEmpty { last = last == .max ? 1 : last + 1 }
       for peer in free { sent[peer, default: [:]][slot] = (step, last) }
       return free.map { ($0, last) }
+    default:
+      return receivers.map { ($0, 0) }
     }
   }
 
@@ -57,9 +56,7 @@ public struct InFlight: Sendable {
     switch message {
     case .vector, .forwarded: endOfVector(number: number, from: peer)
     case .request: acknowledged[peer] = number
-    case .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
-      .done:
-      break
+    default: break
     }
   }
 

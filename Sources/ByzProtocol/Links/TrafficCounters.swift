@@ -57,33 +57,3 @@ public struct TrafficCounters: Codable, Sendable, Equatable {
     address.hasPrefix("::ffff:") ? String(address.dropFirst(7)) : address
   }
 }
-
-extension Message {
-  /// The name under which messages of this kind are counted.
-  public var kindName: String {
-    switch self {
-    // Literals, because composing a name for each message takes long.
-    case .vector(.model, _, _): "model"
-    case .vector(.momentum, _, _): "momentum"
-    case .vector(.gatherModel, _, _): "gatherModel"
-    case .vector(.checkpoint, _, _): "checkpoint"
-    case .forwarded(.checkpoint, _, _, _): "forwardedCheckpoint"
-    case .forwarded: "forwardedModel"
-    case .request(.model, _): "modelRequest"
-    case .request(.momentum, _): "momentumRequest"
-    case .request(.gatherModel, _): "gatherModelRequest"
-    case .request(.checkpoint, _): "checkpointRequest"
-    case .hash: "hash"
-    case .agreement: "agreement"
-    case .input: "input"
-    case .resumption: "resumption"
-    case .generation: "generation"
-    case .statements: "statements"
-    case .counts: "counts"
-    case .ping, .pong: "ping"
-    case .arrival: "arrival"
-    case .left: "left"
-    case .done: "done"
-    }
-  }
-}

@@ -14,14 +14,6 @@ public enum VectorKind: UInt8, CaseIterable, Sendable {
 
   /// The role of the nodes that make such vectors.
   public var sender: Role { self == .momentum ? .worker : .server }
-
-  /// The roles of the nodes that receive such vectors.
-  public var receivers: [Role] {
-    switch self {
-    case .model: [.server, .worker]
-    case .momentum, .gatherModel, .checkpoint: [.server]
-    }
-  }
 }
 
 /// Why a node sends signed statements.
@@ -40,7 +32,7 @@ public enum StatementTopic: UInt8, CaseIterable, Sendable {
   case finalModel = 4
 }
 
-/// A message between nodes.
+/// A message between nodes. `traits` has the sender, receiver, slot and size of each kind.
 ///
 /// Large and rare cases are indirect, here and in `Action`, so that the frequent ones are cheap to copy.
 public enum Message: Hashable, Sendable {
@@ -103,9 +95,7 @@ public enum Message: Hashable, Sendable {
   package var vector: Vector? {
     switch self {
     case .vector(_, _, let vector), .forwarded(_, _, let vector, _), .input(_, let vector, _): vector
-    case .request, .hash, .agreement, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
-      .done:
-      nil
+    default: nil
     }
   }
 
@@ -125,19 +115,7 @@ public enum Message: Hashable, Sendable {
     switch self {
     case .vector(let kind, let step, _), .forwarded(let kind, let step, _, _), .hash(let kind, let step, _):
       .vector(kind, step: step)
-    case .request, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong, .left,
-      .done:
-      nil
-    }
-  }
-
-  /// Whether only nodes of the sender's generation may use the message. Statements name their own generations, and a
-  /// node that has completed the run has done so for good.
-  public var isBoundToGeneration: Bool {
-    switch self {
-    case .generation, .statements, .done: false
-    case .vector, .forwarded, .request, .hash, .agreement, .input, .resumption, .counts, .arrival, .ping, .pong, .left:
-      true
+    default: nil
     }
   }
 
@@ -152,30 +130,5 @@ public enum Message: Hashable, Sendable {
   /// The node that made the message, if `peer` sent it.
   public func author(sentBy peer: NodeID) -> NodeID {
     if case .forwarded(_, _, _, let author) = self { author } else { peer }
-  }
-
-  /// The roles of the nodes that may send this message.
-  public var senders: [Role] {
-    switch self {
-    case .vector(let kind, _, _): [kind.sender]
-    case .forwarded: Role.allCases
-    case .request(let kind, _): kind.receivers
-    case .hash, .agreement, .input, .ping, .pong, .resumption, .counts, .arrival: [.server]
-    case .generation, .statements, .left, .done: Role.allCases
-    }
-  }
-
-  /// The roles of the nodes that may receive this message.
-  public var receivers: [Role] {
-    switch self {
-    case .vector(let kind, _, _): kind.receivers
-    case .forwarded: [.server]
-    case .request(.model, _): Role.allCases
-    case .request(let kind, _): [kind.sender]
-    case .hash(let kind, _, _): [kind == .model ? .worker : .server]
-    case .counts, .arrival: [.worker]
-    case .agreement, .input, .ping, .pong, .resumption: [.server]
-    case .generation, .statements, .left, .done: Role.allCases
-    }
   }
 }

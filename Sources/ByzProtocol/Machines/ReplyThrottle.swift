@@ -40,9 +40,7 @@ struct ReplyThrottle {
       switch message {
       case .vector(let kind, let step, _): grant(kind, step: step, to: peer, at: time)
       case .forwarded(let kind, let step, _, let author): grant(kind, step: step, of: author, to: peer, at: time)
-      case .request, .hash, .agreement, .input, .resumption, .generation, .statements, .counts, .arrival, .ping, .pong,
-        .left, .done:
-        true
+      default: true
       }
     }.map { .send($0, to: [peer]) }
   }

@@ -7,7 +7,7 @@ import ByzProtocol
 struct DuplicateDetector {
   private struct Link {
     /// The last vector in each `Message.slot`.
-    var inFlight: [Int: (step: Int, number: UInt32)] = [:]
+    var inFlight: [Message.Slot: (step: Int, number: UInt32)] = [:]
     var arrived: UInt32 = 0
   }
 

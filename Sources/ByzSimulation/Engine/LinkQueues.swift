@@ -1,12 +1,12 @@
 import ByzProtocol
 
 /// The capacity of each link. Further messages wait in an `Outbox`, as they do in a real node whose socket is full.
-struct LinkQueues<Item> {
+struct LinkQueues<Slot: Equatable, Item> {
   private let nodes: Int
   private let capacity: Int
   private var inFlight: [Int]
   /// The message of a ticket may have arrived already.
-  private var outboxes: [Int: Outbox<Int, EventQueue<Item>.Ticket>] = [:]
+  private var outboxes: [Int: Outbox<Slot, EventQueue<Item>.Ticket>] = [:]
 
   init(nodes: Int, capacity: Int) {
     self.nodes = nodes
@@ -18,7 +18,7 @@ struct LinkQueues<Item> {
   ///
   /// - Returns: the message in `slot` that it replaces, if any. It then arrives at that one's time.
   mutating func send(
-    _ item: Item, from sender: Int, to receiver: Int, in slot: Int, atMost maxCount: Int = 1,
+    _ item: Item, from sender: Int, to receiver: Int, in slot: Slot, atMost maxCount: Int = 1,
     arrivingAt time: VirtualTime,
     in queue: inout EventQueue<Item>
   ) -> Item? {

@@ -57,7 +57,7 @@ extension Simulation {
     let replaced = links.send(
       .delivery(delivery), from: sender, to: receiver,
       in: message.slot(retaining: configuration.settings.retainedSteps),
-      atMost: message.maxInSlot, arrivingAt: arrival, in: &queue)
+      atMost: message.traits.maxInSlot, arrivingAt: arrival, in: &queue)
     if case .delivery(let previous)? = replaced { try lose(previous) }
   }
 

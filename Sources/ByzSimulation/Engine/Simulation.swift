@@ -97,7 +97,7 @@ public final class Simulation {
   var queue = EventQueue<SimulationEvent>()
   var now = VirtualTime.start
   var network: SimulatedNetwork
-  var links: LinkQueues<SimulationEvent>
+  var links: LinkQueues<Message.Slot, SimulationEvent>
   var checker: Checker
   var recovery: RecoveryChecker
   var digest = TraceDigest()

@@ -15,7 +15,7 @@ public struct HostedLinks: Sendable {
 public final class LinkHost {
   /// A slot in the queue to the node, where a newer channel message replaces an older one. See `Message.slot`.
   private enum Slot: Equatable {
-    case message(of: NodeID, Int)
+    case message(of: NodeID, Message.Slot)
     case reconnection(of: NodeID)
     case report, reportReply
     case other(Int)
@@ -147,7 +147,7 @@ public final class LinkHost {
       if case .agreement = message, codec.usesPieces {
         urgent.put(forwarded, in: slot)
       } else {
-        outbox.put(forwarded, in: slot, atMost: message.maxInSlot)
+        outbox.put(forwarded, in: slot, atMost: message.traits.maxInSlot)
       }
     case .status(let status):
       var slot = Slot.other(otherCount)

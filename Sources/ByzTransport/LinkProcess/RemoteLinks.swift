@@ -126,7 +126,7 @@ extension RemoteLinks {
         return disconnect("their process sent an invalid record")
       }
       // The process may have accepted the message before it learned of the node's generation.
-      if message.isBoundToGeneration, channelMessage.generation(codec) != codec.generation {
+      if !message.traits.crossesGenerations, channelMessage.generation(codec) != codec.generation {
         return countDropped(from: sender, Session.ReceiveError.generation.rawValue)
       }
       try handle(.event(.received(message, from: sender, signed: signed)))

@@ -2,9 +2,9 @@ import ByzProtocol
 
 /// The messages that wait for one link, in order. Large vectors leave in `Pieces`, as the peer's credit permits.
 struct SendQueue {
-  private var outbox = Outbox<Int, OutgoingMessage>()
+  private var outbox = Outbox<Message.Slot, OutgoingMessage>()
   /// These overtake the others, also between two pieces.
-  private var urgent = Outbox<Int, OutgoingMessage>()
+  private var urgent = Outbox<Message.Slot, OutgoingMessage>()
   /// The vector that is partly sent. A newer one does not replace it, or none might ever arrive over a slow link.
   private var current: (message: OutgoingMessage, offset: Int)?
   /// The sequence numbers of the last piece that was sent, and of the last that the peer has read.
@@ -18,7 +18,7 @@ struct SendQueue {
     credit != nil || !urgent.isEmpty || (current == nil ? !outbox.isEmpty : sent - credited < Pieces.window)
   }
 
-  mutating func put(_ message: OutgoingMessage, in slot: Int, atMost maxCount: Int) {
+  mutating func put(_ message: OutgoingMessage, in slot: Message.Slot, atMost maxCount: Int) {
     if message.isUrgent {
       urgent.put(message, in: slot, atMost: maxCount)
     } else {

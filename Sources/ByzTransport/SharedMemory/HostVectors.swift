@@ -10,7 +10,7 @@ struct HostVectors {
 
   /// - Parameter directory: where the slots are; nil if there are none.
   init(in directory: SharedDirectory?, _ codec: Codec) {
-    let layout = SlotLayout(dimension: codec.dimension, slotCount: Message.vectorSlots(retaining: codec.retainedSteps))
+    let layout = SlotLayout(dimension: codec.dimension, slotCount: VectorKind.allCases.count * codec.retainedSteps)
     writer = directory.flatMap { SharedVectorWriter(of: codec.node, in: $0, layout: layout) }
     reader = directory.map { SharedVectorReader(in: $0, layout: layout) }
     files = SharedFiles(retaining: codec.retainedSteps)
@@ -18,10 +18,10 @@ struct HostVectors {
   }
 
   /// What tells a node of this host where to copy the vector from; nil if it must go over the socket.
-  mutating func reference(toVectorOf message: Message, byteCount: Int, in slot: Int) -> [UInt8]? {
-    guard case .vector(_, let step, let vector) = message else { return nil }
-    guard VectorStore.takes(byteCount) else { return writer?.reference(to: vector, of: step, in: slot)?.bytes }
-    return vector.file.flatMap { files.reference(to: $0, of: step, in: slot)?.bytes }
+  mutating func reference(toVectorOf message: Message, byteCount: Int, in slot: Message.Slot) -> [UInt8]? {
+    guard case .vector(_, let step, let vector) = message, let index = SlotLayout.index(of: slot) else { return nil }
+    guard VectorStore.takes(byteCount) else { return writer?.reference(to: vector, of: step, in: index)?.bytes }
+    return vector.file.flatMap { files.reference(to: $0, of: step, in: index)?.bytes }
   }
 
   /// Lets vectors of any steps replace those that were sent.

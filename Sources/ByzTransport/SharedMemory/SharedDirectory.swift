@@ -117,6 +117,12 @@ struct SlotLayout {
   private var slotBytes: Int { (serialOffset + MemoryLayout<UInt64>.size + 4095) / 4096 * 4096 }
   var fileBytes: Int { slotCount * slotBytes }
 
+  /// The index in a file of a slot of the send queue; nil unless that is for the sender's own vectors.
+  static func index(of slot: Message.Slot) -> Int? {
+    guard case .vector(let kind, let step) = slot else { return nil }
+    return step * VectorKind.allCases.count + Int(kind.rawValue - 1)
+  }
+
   func offset(of slot: Int) -> Int { slot * slotBytes }
 
   /// The offset of the serial number in its slot: after the vector, aligned.

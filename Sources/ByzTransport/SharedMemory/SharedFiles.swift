@@ -61,7 +61,7 @@ extension FileReference {
 /// Keeps the files that this node has referred to open until peers have had the time to copy them: for R steps.
 struct SharedFiles {
   private let retainedSteps: Int
-  /// By `Message.slot`.
+  /// By `SlotLayout.index`.
   private var slots: [Int: (file: VectorFile, step: Int)] = [:]
 
   init(retaining retainedSteps: Int) { self.retainedSteps = retainedSteps }

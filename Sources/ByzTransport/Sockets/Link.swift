@@ -85,7 +85,7 @@ final class DialedLink {
 
   var hasUnsentMessages: Bool { !isHolding && queue.isReady }
 
-  func send(_ message: OutgoingMessage, in slot: Int, atMost maxCount: Int) throws {
+  func send(_ message: OutgoingMessage, in slot: Message.Slot, atMost maxCount: Int) throws {
     queue.put(message, in: slot, atMost: maxCount)
     try flush()
   }

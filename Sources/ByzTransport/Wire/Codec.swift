@@ -205,7 +205,7 @@ extension Codec {
       return .credit(fields.elements, claimed: claimed)
     }
     let message = try message(fields, payload, owner: owner)
-    guard message.senders.contains(claimed.role) else { throw .sender }
+    guard message.traits.senders.contains(claimed.role) else { throw .sender }
     return .message(message, claimed: claimed)
   }
 

@@ -22,10 +22,7 @@ final class OutgoingMessage {
     for damage in damages { header[damage.byte % header.count] ^= damage.bits }
     let payload = message.payload(byteCount: payloadBytes, keeping: codec.configuration.statistics)
     try self.init(header: header, payload: payload, isDivided: codec.usesPieces && message.vector != nil)
-    switch message {
-    case .agreement, .ping, .pong: isUrgent = true
-    default: break
-    }
+    isUrgent = message.traits.isUrgent
   }
 
   init(header: [UInt8], payload whole: SharedBytes? = nil, isDivided: Bool = false) throws {

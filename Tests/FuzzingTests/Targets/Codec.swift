@@ -34,7 +34,7 @@ extension FuzzTarget {
       try demand(
         claimed == (isVector ? sender : nil),
         "\(message) is of \(sender), but the claimed sender of a vector is \(claimed.map { "\($0)" } ?? "missing")")
-      try demand(message.senders.contains(sender.role), "\(sender) cannot send \(message)")
+      try demand(message.traits.senders.contains(sender.role), "\(sender) cannot send \(message)")
       try demand((message.step ?? 0) < Run.steps, "\(message) is after the last step")
       var writer = codec.with(node: sender)
       writer.generation = codec.generation(in: header)
