@@ -20,8 +20,6 @@ struct ByzantineMachine: Machine {
   var id: NodeID { honest.id }
   var checkpoints: [Checkpoint] { honest.checkpoints }
   var keptVectors: [Message] { honest.keptVectors }
-  var ruleMemory: RuleMemory { honest.ruleMemory }
-  func departure(of peer: NodeID) -> Int? { honest.departure(of: peer) }
   func checkInvariants() -> String? { honest.checkInvariants() }
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     honest.holds(kind, of: step, by: author)

@@ -26,8 +26,6 @@ protocol ScriptedMachine: Machine {}
 extension ScriptedMachine {
   var checkpoints: [Checkpoint] { [] }
   var keptVectors: [Message] { [] }
-  var ruleMemory: RuleMemory { RuleMemory() }
-  func departure(of peer: NodeID) -> Int? { nil }
   func checkInvariants() -> String? { nil }
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
 }

@@ -10,8 +10,6 @@ import Testing
     let id = NodeID.server(0)
     var checkpoints: [Checkpoint] = []
     var keptVectors: [Message] { [] }
-    var ruleMemory: RuleMemory { RuleMemory() }
-    func departure(of peer: NodeID) -> Int? { nil }
     func checkInvariants() -> String? { nil }
     func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool { false }
 

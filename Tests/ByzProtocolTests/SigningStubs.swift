@@ -1,6 +1,6 @@
 import ByzAggregation
 import ByzNumerics
-import ByzProtocol
+@testable import ByzProtocol
 import Synchronization
 
 /// Signs without a key. Every signature except 0 is genuine.
@@ -21,13 +21,14 @@ struct StubSigner: Signer {
 }
 
 /// The machine in a `SigningMachine`: it sends a momentum for each gradient, and rejects each convicted node.
-struct StubMachine: Machine {
+struct StubMachine: TrainingMachine {
   let id: NodeID
   /// The steps whose vectors it keeps.
   var kept: ClosedRange<Int>?
 
   var checkpoints: [Checkpoint] { [] }
   var keptVectors: [Message] { [] }
+  var progress: TrainingProgress { TrainingProgress() }
   var ruleMemory: RuleMemory { RuleMemory() }
   func departure(of peer: NodeID) -> Int? { nil }
   func checkInvariants() -> String? { nil }

@@ -123,7 +123,7 @@ extension Transcript {
       let start: GenerationMachine.Start =
         numbers.isEmpty
         ? .first : .restart(.init(generations: GenerationRecord(entered: numbers[0], ready: numbers[1])))
-      stub = GenerationMachine(stub, configuration, start: start) { _, _ in StubMachine(id: id) }
+      stub = GenerationMachine(StubMachine(id: id), configuration, start: start) { _, _ in StubMachine(id: id) }
       if settings["beginning"] == nil { return stub }
     }
     if let beginning = settings["beginning"].flatMap({ UInt64($0) }) {

@@ -15,8 +15,6 @@ import Testing
     var id: NodeID { machine.id }
     var checkpoints: [Checkpoint] { machine.checkpoints }
     var keptVectors: [Message] { machine.keptVectors }
-    var ruleMemory: RuleMemory { machine.ruleMemory }
-    func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
     func checkInvariants() -> String? { machine.checkInvariants() }
     func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
       machine.holds(kind, of: step, by: author)

@@ -1,4 +1,3 @@
-import ByzAggregation
 import ByzNumerics
 
 /// The state machine of a node: events go in, actions come out.
@@ -41,12 +40,6 @@ public protocol Machine: Sendable {
 
   /// The vectors of other nodes that the machine keeps for servers that fall behind, as it would forward them.
   var keptVectors: [Message] { get }
-
-  /// What the aggregation rule of a server remembers.
-  var ruleMemory: RuleMemory { get }
-
-  /// The step at which `peer` has left the run; nil if it has not, or if this is no server.
-  func departure(of peer: NodeID) -> Int?
 
   /// A violated invariant; nil if all hold. The simulator checks this after every event.
   func checkInvariants() -> String?

@@ -23,21 +23,22 @@ extension ProtocolConfiguration {
       let unused = checkpoints.first?.model ?? Vector(repeating: 0, count: dimension)
       return ServerMachine(id.index, self, model: unused, resuming: checkpoints, inheriting: state)
     }
-    var machine =
+    var trainer =
       try id.role == .server && checkpoints == nil
       ? ServerMachine(id.index, self, model: initialModel(), inheriting: start.state)
       : resumed(checkpoints ?? [], start.state)
     var signing = signing
     let result = signing.flatMap { FinalSignatures(of: id, self, $0).signedCheckpoint(among: checkpoints ?? []) }
-    if var server = machine as? ServerMachine, let model = result?.model {
+    if var server = trainer as? ServerMachine, let model = result?.model {
       server.signedResult = result
-      machine = server
+      trainer = server
       signing?.signedFinalModel = encoding.rounded(model)
     }
+    var machine: any Machine = trainer
     // Fewer servers cannot agree on a generation.
     if quorums.hasServerMajority {
       machine = GenerationMachine(
-        machine, self, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
+        trainer, self, start: start, newest: checkpoints?.max { $0.step < $1.step }, makeMachine: resumed)
     }
     if let signing { machine = SigningMachine(machine, self, signing) }
     return machine

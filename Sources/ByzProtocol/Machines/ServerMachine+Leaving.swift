@@ -47,6 +47,7 @@ extension ServerMachine {
 
   mutating func stop(after role: Role) -> [Action] {
     phase = .lingering
+    progress.stage = .stopped
     return [.notify(.stopped(left: inputs.departures.of(role)))]
       + lingering.begin(saying: .left(step: step), forMilliseconds: inputs.waitPolicy.lingerMilliseconds)
   }

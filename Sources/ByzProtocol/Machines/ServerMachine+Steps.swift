@@ -117,6 +117,7 @@ extension ServerMachine {
 
   mutating func completeStep(with result: Vector, gatheredFrom servers: [NodeID] = []) -> [Action] {
     let next = step + 1
+    progress.step = next
     let update = aggregated.map {
       Report.updated(step: next, parameters: result, contributors: $0, selected: $1, sample: $2)
     }
@@ -126,6 +127,7 @@ extension ServerMachine {
 
   mutating func move(to step: Int, with model: Vector) -> [Action] {
     let model = configuration.resources.sharedModel(model).spilled
+    progress.stage = .training
     self.step = step
     self.model = model
     aggregated?.sample = nil
@@ -140,6 +142,7 @@ extension ServerMachine {
 
   private mutating func linger() -> [Action] {
     phase = .lingering
+    progress.stage = .completed
     forgetOld()
     service.models.keep(model, of: step)
     // Workers get the final model without a request: a slow one may ask only after this server has ended.

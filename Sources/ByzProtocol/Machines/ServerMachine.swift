@@ -11,7 +11,7 @@ import ByzNumerics
 /// to the workers whose turn it is.
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2.
-public struct ServerMachine: Machine {
+public struct ServerMachine: TrainingMachine {
   enum Phase {
     /// Finds out after a restart where the others are, or which checkpoint all can resume from.
     case resuming
@@ -38,6 +38,7 @@ public struct ServerMachine: Machine {
   var phase = Phase.collecting
   /// t, the number of updates made; never decreases.
   var step = 0
+  public internal(set) var progress = TrainingProgress()
   var model: Vector
   var inputs: InputSource
   var service: ModelService

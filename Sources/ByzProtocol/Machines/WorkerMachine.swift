@@ -10,7 +10,7 @@ import ByzNumerics
 ///
 /// Source: El-Mhamdi et al., PODC 2020 (arXiv 1905.03853), section 3.2, Scatter; momentum at the worker after El-Mhamdi
 /// et al., ICLR 2021.
-public struct WorkerMachine: Machine {
+public struct WorkerMachine: TrainingMachine {
   enum Phase {
     /// Waits for a quorum of models of step `models.wanted` or a newer one.
     case collecting
@@ -53,7 +53,8 @@ public struct WorkerMachine: Machine {
   private var divergence: DivergenceDetector
   /// The saved checkpoints that are still ahead of the worker, kept because the servers may jump to their steps.
   private var saved: [Checkpoint]
-  private var nextStep = 0
+  public private(set) var progress = TrainingProgress()
+  private var nextStep: Int { progress.step.map { $0 + 1 } ?? 0 }
   private var momentums: Retention
   /// In a signed run, the inputs of the last median, which the worker forwards to lagging servers.
   private var keptQuorum = KeptQuorum()
@@ -139,7 +140,7 @@ public struct WorkerMachine: Machine {
       workPolicy.keepFullWork()
       return []
     case (.computing(let candidate), .left(let step)) where step == candidate.step:
-      return [.notify(.left(step: step))] + linger(saying: .left(step: step))
+      return [.notify(.left(step: step))] + linger(.stopped, saying: .left(step: step))
     case (.collecting, .start):
       waitPolicy.beginStep(at: now)
       return awaitQuorum() + ask(servers)
@@ -219,7 +220,7 @@ public struct WorkerMachine: Machine {
     case .left(let step):
       departures.note(sender, leftAt: step)
       guard !lingering.hasBegun, departures.areTooMany(of: .server) else { return lingering.release(sender) }
-      return lingering.release(sender) + [.notify(.stopped(left: departures.of(.server)))] + linger()
+      return lingering.release(sender) + [.notify(.stopped(left: departures.of(.server)))] + linger(.stopped)
     case .done:
       return lingering.release(sender)
     }
@@ -235,8 +236,9 @@ public struct WorkerMachine: Machine {
     return [.report(.counted(step: nextStep, [id: median]))]
   }
 
-  private mutating func linger(saying farewell: Message = .done) -> [Action] {
+  private mutating func linger(_ stage: TrainingProgress.Stage, saying farewell: Message = .done) -> [Action] {
     phase = .lingering
+    progress.stage = stage
     return lingering.begin(saying: farewell, forMilliseconds: waitPolicy.lingerMilliseconds)
   }
 
@@ -338,7 +340,7 @@ extension WorkerMachine {
     if configuration.areVectorsSigned { keptQuorum.keep(vectors, of: step) }
     models.inbox.want(step + 1)
     if step == configuration.training.steps {
-      return [.notify(.finalModel(parameters, contributors: contributors))] + linger()
+      return [.notify(.finalModel(parameters, contributors: contributors))] + linger(.completed)
     }
     return compute(
       Candidate(
@@ -429,7 +431,7 @@ extension WorkerMachine {
       return [.diverge(step: step)]
     }
     if isFinite { filters.setReference(candidate, gradient: gradient, momentum: momentum) } else { filters.forget() }
-    nextStep = step + 1
+    progress.step = step
     momentums.keep(momentum, of: step)
     momentums.advance(to: step)
     replies.forget(before: step - configuration.settings.retainedSteps + 1)

@@ -69,18 +69,12 @@ struct Completion {
 
   mutating func noteProgress() { idleWaits = 0 }
 
-  /// Records that `machine` says in `actions` that it takes no further step, and returns what must precede them. Others
-  /// end when a server says that it is done, so its model must be on its disk by then.
-  mutating func noteFarewell(of machine: any Machine, in actions: [Action], _ state: inout CrossGenerationState)
-    -> [Action]
-  {
+  /// Records that `machine` takes no further step, and returns what must precede its farewell. Others end when a server
+  /// says that it is done, so its model must be on its disk by then.
+  mutating func noteEnd(of machine: any TrainingMachine, _ state: inout CrossGenerationState) -> [Action] {
     stage = .lingering
+    guard machine.progress.stage == .completed else { return [] }
     let last = Array(machine.checkpoints.suffix(1))
-    let hasReachedLastStep =
-      id.role == .worker
-      ? actions.contains { if case .notify(.finalModel) = $0 { true } else { false } }
-      : last.first?.step == configuration.training.steps
-    guard hasReachedLastStep else { return [] }
     state.result = last
     state.finished.insert(id)
     guard id.role == .server else { return [] }

@@ -1,5 +1,3 @@
-import ByzAggregation
-
 /// Wraps a node's machine, so that the run continues however many nodes restart. The wrapped machine knows nothing of
 /// generations.
 ///
@@ -31,7 +29,7 @@ public struct GenerationMachine: Machine {
   }
 
   /// Makes the machine of a new generation, which resumes from the given checkpoints.
-  public typealias Factory = @Sendable ([Checkpoint], CrossGenerationState) -> any Machine
+  public typealias Factory = @Sendable ([Checkpoint], CrossGenerationState) -> any TrainingMachine
 
   /// Whether the node has lost something that this generation may need.
   private enum Standing: Equatable {
@@ -68,7 +66,7 @@ public struct GenerationMachine: Machine {
   private var now = Duration.zero
 
   // These begin anew in each generation.
-  private var machine: any Machine
+  private var machine: any TrainingMachine
   private var standing: Standing
   private var voting = Voting.dormant
   private var writesForPeer: [NodeID: Int] = [:]
@@ -77,7 +75,7 @@ public struct GenerationMachine: Machine {
   ///
   /// - Parameter newest: the node's newest checkpoint.
   public init(
-    _ machine: some Machine, _ configuration: ProtocolConfiguration, start: Start, newest: Checkpoint? = nil,
+    _ machine: some TrainingMachine, _ configuration: ProtocolConfiguration, start: Start, newest: Checkpoint? = nil,
     makeMachine: @escaping Factory
   ) {
     let id = machine.id
@@ -110,10 +108,6 @@ public struct GenerationMachine: Machine {
   }
 
   public var keptVectors: [Message] { machine.keptVectors }
-
-  public var ruleMemory: RuleMemory { machine.ruleMemory }
-
-  public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
 
   /// - Invariant: the node says of generations only what it has promised on its disk.
   /// - Invariant: a node that claims a restart repeats its vote.
@@ -162,28 +156,22 @@ public struct GenerationMachine: Machine {
 
   /// Passes `event` to the machine, and follows its progress.
   private mutating func process(_ event: Event) -> [Action] {
+    let previous = machine.progress
     let actions = machine.handle(event, at: now)
-    var hasProgressed = false
-    var preceding: [Action] = []
-    for action in actions {
-      switch action {
-      case .report(.updated(let step, _, _, _, _)), .report(.adopted(let step, _, _)),
-        .report(.estimated(let step, _, _, _, _)):
-        stallTimeout.reach(step, at: now)
-        hasProgressed = true
-      case .report(.resumed):
-        stallTimeout.restart(at: now)
-        hasProgressed = true
-      case .warn(.waits):
-        // Without a claim no server would complain, and this generation would never end.
-        preceding += claimRestart()
-      case .send(let message, _) where message.committedStep != nil:
-        if case .uncertain = standing { standing = .intact }
-      case .send(let message, _) where message.isFarewell && completion.stage == .training:
-        preceding += completion.noteFarewell(of: machine, in: actions, &state)
-      default: break
-      }
+    let progress = machine.progress
+    if case .uncertain = standing {
+      for case .send(let message, _) in actions where message.committedStep != nil { standing = .intact }
     }
+    var preceding: [Action] =
+      switch progress.stage {
+      case previous.stage, .training: []
+      // Without a claim no server would complain, and this generation would never end.
+      case .unableToResume: claimRestart()
+      case .stopped, .completed: completion.noteEnd(of: machine, &state)
+      }
+    if progress.resumedStep != previous.resumedStep { stallTimeout.restart(at: now) }
+    if let step = progress.step, step != previous.step { stallTimeout.reach(step, at: now) }
+    let hasProgressed = progress.step != previous.step || progress.resumedStep != previous.resumedStep
     if hasProgressed { completion.noteProgress() }
     if hasProgressed, voting == .complaining {
       voting = .watching

@@ -66,6 +66,7 @@ extension ServerMachine {
     let (median, contributors) = catchUp.adopt(newest)
     let report = Report.adopted(step: newest, parameters: median, contributors: contributors)
     keepGatherModels(before: newest)
+    progress.step = newest
     let actions = move(to: newest, with: median)
     catchUp.fillGaps(in: &service, upTo: step)
     return [.report(report)] + actions

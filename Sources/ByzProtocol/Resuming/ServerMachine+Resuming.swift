@@ -16,6 +16,7 @@ extension ServerMachine {
     guard resumption.retry(isWaiting: isResuming) else { return [] }
     if isResuming { inputs.wait.requestCount += 1 }
     let warning = isResuming ? resumption.warningOfWait.map { [Action.warn($0)] } : nil
+    if warning != nil { progress.stage = .unableToResume }
     return negotiateResumption() + (warning ?? [])
       + [.schedule(.resume, afterMilliseconds: configuration.settings.retryMilliseconds)] + resumeFromAgreedStep()
   }
@@ -68,6 +69,7 @@ extension ServerMachine {
     // The rule's other state stays, like that of a server that catches up.
     ruleMemory.saved = checkpoint.aggregate
     aggregated = nil
+    progress.resumedStep = checkpoint.step
     if let signed = resumption.signedCheckpoints(of: checkpoint.step, at: id) { catchUp.keptQuorum = signed }
     let warning = resumption.noteResuming(from: checkpoint.step)
     return [.report(.resumed(step: checkpoint.step, parameters: model))] + warning

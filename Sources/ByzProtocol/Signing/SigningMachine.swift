@@ -58,10 +58,6 @@ public struct SigningMachine: Machine {
 
   public var keptVectors: [Message] { machine.keptVectors }
 
-  public var ruleMemory: RuleMemory { machine.ruleMemory }
-
-  public func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
-
   public func checkInvariants() -> String? { signingGuard.checkInvariants() ?? machine.checkInvariants() }
 
   public mutating func handle(_ event: Event, at time: Duration) -> [Action] {

@@ -45,8 +45,6 @@ struct BuggyMachine: Machine {
   var id: NodeID { machine.id }
   var checkpoints: [Checkpoint] { machine.checkpoints }
   var keptVectors: [Message] { machine.keptVectors }
-  var ruleMemory: RuleMemory { machine.ruleMemory }
-  func departure(of peer: NodeID) -> Int? { machine.departure(of: peer) }
   func checkInvariants() -> String? { machine.checkInvariants() }
   func holds(_ kind: VectorKind, of step: Int, by author: NodeID) -> Bool {
     machine.holds(kind, of: step, by: author)

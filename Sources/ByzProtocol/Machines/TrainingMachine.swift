@@ -1,0 +1,32 @@
+import ByzAggregation
+
+/// The innermost machine of a node, which trains during one generation. `GenerationMachine` follows its state.
+public protocol TrainingMachine: Machine {
+  var progress: TrainingProgress { get }
+
+  /// What the aggregation rule of a server remembers.
+  var ruleMemory: RuleMemory { get }
+
+  /// The step at which `peer` has left the run; nil if it has not, or if this is no server.
+  func departure(of peer: NodeID) -> Int?
+}
+
+/// How far a `TrainingMachine` has come.
+public struct TrainingProgress: Sendable {
+  enum Stage {
+    /// The machine takes steps, or finds out where to resume.
+    case training
+    /// A server has tried everything to resume, and still waits.
+    case unableToResume
+    /// The machine takes no further step, since it or too many of its peers have left.
+    case stopped
+    /// The machine has the final model.
+    case completed
+  }
+
+  var stage = Stage.training
+  /// The step of the newest model that a server has computed or adopted, or at which a worker has computed a gradient.
+  var step: Int?
+  /// The step of the checkpoint from which a server last resumed.
+  var resumedStep: Int?
+}
