@@ -18,9 +18,6 @@ let package = Package(
   products: [
     .executable(name: "byzsgd", targets: ["byzsgd"]),
     .library(name: "ByzAggregation", targets: ["ByzAggregation", "ByzNumerics", "ByzText"]),
-    .library(name: "ByzProtocol", targets: ["ByzProtocol"]),
-    .library(name: "ByzAdversary", targets: ["ByzAdversary"]),
-    .library(name: "ByzWorkload", targets: ["ByzWorkload"]),
     // libbyzsgd-rules.so, which the Python package calls.
     .library(name: "byzsgd-rules", type: .dynamic, targets: ["ByzLibrary"]),
   ],
@@ -276,9 +273,6 @@ let unoptimized = [
   "ByzSwarm", "ByzSweep", "ByzCommandLine", "byzsgd",
 ]
 
-/// SwiftPM rejects a dependency on a version whose targets have unsafe flags.
-let isDependency = Context.packageDirectory.split(separator: "/").dropLast().last == "checkouts"
-
 /// SwiftPM passes `-g` after a target's flags, and the compiler's frontend gets its own flags later still. A debug
 /// build keeps all debug information.
 func debugInformation(_ flag: String) -> SwiftSetting {
@@ -296,7 +290,7 @@ let noOptimization: [SwiftSetting] = [.unsafeFlags(["-Onone"])]
 /// One compiler process for a target needs the least CPU time.
 let singleProcess = SwiftSetting.unsafeFlags(["-no-emit-module-separately-wmo"], .when(configuration: .release))
 
-for target in package.targets where target.type != .system && !isDependency {
+for target in package.targets where target.type != .system {
   if target.type == .test {
     // The naive versions of the rules would run for longer than it takes to optimize them.
     target.swiftSettings = target.name == "ByzAggregationTests" ? optimization : noOptimization
