@@ -140,7 +140,7 @@ let package = Package(
       dependencies: [
         "ByzAdversary", "ByzCommandLine", "ByzFields", "ByzKeys", "ByzLaunch", "ByzNode", "ByzNumerics", "ByzPOSIX",
         "ByzProtocol", "ByzPython", "ByzRecord", "ByzReport", "ByzSimulation", "ByzSweep", "ByzSystem", "ByzText",
-        "ByzTopology", "ByzWeb", "ByzWorkload", argumentParser, logging,
+        "ByzTopology", "ByzTransport", "ByzWeb", "ByzWorkload", argumentParser, logging,
       ]),
     .executableTarget(
       name: "byzsgd-bench",

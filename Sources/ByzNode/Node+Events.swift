@@ -45,7 +45,7 @@ extension Node {
       logger.error(
         "\(name) runs another topology: digest \(theirs.hexadecimal) there, \(topology.digestText) here")
     case .differingVersion(let name, let theirs):
-      logger.error("\(name) \(WireFormat.mismatch(with: theirs)): install the same version of byzsgd on all hosts")
+      logger.error("\(name) \(WireFormat.mismatch(with: theirs)): byzsgd --version must print the same on all hosts")
     case .rejected(let key, let owner, let address):
       let reason = owner.map { "\($0) does not connect to \(id)" } ?? "no node of this topology has it"
       logger.warning("rejected a connection from \(address) with the key \(key): \(reason)")

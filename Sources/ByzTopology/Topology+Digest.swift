@@ -35,6 +35,9 @@ package func sha256(ofFileAt path: String) throws(Failure) -> [UInt8] {
 }
 
 extension Topology {
+  /// Raise it whenever the same file gets another digest or other terms, as with a new shared field or default.
+  public static let formatVersion = 3
+
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
   ///
@@ -57,7 +60,8 @@ extension Topology {
   /// The text that `digest` hashes: a line for each value. Numbers have the fewest digits that restore the same bits,
   /// on every platform.
   var digestInput: String {
-    var lines = ["byzsgd topology 2", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
+    var lines =
+      ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
     if initialModel != nil { lines.append("initial model") }
     lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
     lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]

@@ -1,8 +1,11 @@
 import ArgumentParser
 import ByzCommandLine
+import ByzLaunch
 import ByzRecord
 import ByzSystem
 import ByzText
+import ByzTopology
+import ByzTransport
 
 @main
 struct ByzSGD: ParsableCommand {
@@ -15,7 +18,14 @@ struct ByzSGD: ParsableCommand {
 
         byzsgd launch topologies/mnist.yaml
       """,
-    version: Version.current,
+    version: """
+      \(Version.current)
+      These must be equal on all hosts of a run:
+        wire format \(WireFormat.version)
+        topology format \(Topology.formatVersion)
+        host protocol \(HostFrame.version)
+        checkpoint format \(FileFormat.version)
+      """,
     groupedSubcommands: [
       CommandGroup(
         name: "Preparation",

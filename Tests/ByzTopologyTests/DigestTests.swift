@@ -70,7 +70,7 @@ import Testing
     let topology = try Examples.read(Examples.documented, set: ["training.cooldown_steps=0"])
     #expect(
       topology.digestInput == """
-        byzsgd topology 2
+        byzsgd topology 3
         run id ''
         seed 1
         model mlp 79510

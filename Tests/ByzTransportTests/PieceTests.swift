@@ -101,7 +101,8 @@ import Testing
       return count
     }
     queue.put(
-      try OutgoingMessage(header: [], payload: SharedBytes(of: Self.numbers), isDivided: true), in: .vector(.model, step: 0), atMost: 1)
+      try OutgoingMessage(header: [], payload: SharedBytes(of: Self.numbers), isDivided: true),
+      in: .vector(.model, step: 0), atMost: 1)
     #expect(try flushed() == Pieces.window && !queue.isReady)
     queue.receiveCredit(upTo: 1_000)
     #expect(try flushed() == Pieces.window)

@@ -64,7 +64,7 @@ struct Hosts {
   static func host(of node: String) -> String { names[(Int(node.split(separator: "-")[1]) ?? 0) % names.count] }
 
   /// A host's first line, which has the version of its protocol.
-  static let greeting = "byzsgd host 3"
+  static let greeting = "byzsgd host 4"
 
   /// A shell command that prints the greeting, and a frame with this `header` of less than 256 bytes.
   static func saying(_ header: String) -> String {

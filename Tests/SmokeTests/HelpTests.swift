@@ -54,10 +54,12 @@ import Testing
     #expect(result.errors.contains("did you mean '\(nearest)'?"))
   }
 
-  /// The section of unreleased changes has no number.
-  @Test func theVersionIsThatOfTheChangelog() throws {
-    let version = try #require(try Repository.text(of: "CHANGELOG.md").firstMatch(of: #/\n## \[(\d[^\]]*)\] - /#)).1
-    #expect(try Program.run("--version").output == "\(version)\n")
+  @Test func theVersionListsWhatMustBeEqualBetweenHosts() throws {
+    let output = try Program.run("--version").output
+    #expect(output.hasPrefix(try Repository.text(of: "Sources/Python/byzsgd/VERSION")))
+    for format in ["wire format", "topology format", "host protocol", "checkpoint format"] {
+      #expect(output.contains(try Regex("\(format) [0-9]+")))
+    }
   }
 
   @Test(arguments: [("fetch", "collect --kubernetes"), ("page", "report --page")])

@@ -137,7 +137,9 @@ public struct Session: Sendable {
     let signed = envelope.signed
     inFlight.receive(message, number: envelope.number, from: peer)
     let isInherited = if case .forwarded = message { envelope.generation < generation } else { false }
-    if !message.traits.crossesGenerations, envelope.generation != generation, !isInherited { return .failure(.generation) }
+    if !message.traits.crossesGenerations, envelope.generation != generation, !isInherited {
+      return .failure(.generation)
+    }
     if let signer, case .vector(let kind, _)? = message.subject {
       // A forwarding node rounds the vector. If that changed the vector, its signature would be invalid, and the honest
       // forwarder would seem faulty.

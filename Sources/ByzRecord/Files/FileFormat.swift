@@ -8,7 +8,7 @@ import Foundation
 /// What no version may change: a checkpoint or best model keeps the beginning of its name and the header of a
 /// safetensors file, whose metadata have the version under `key`. A program state of another version than 1 has it in a
 /// file of that name. Files without a version have version 1.
-enum FileFormat {
+package enum FileFormat {
   struct Unusable: NodeError, CustomStringConvertible {
     let path: String
     let theirs: String
@@ -21,7 +21,7 @@ enum FileFormat {
     }
   }
 
-  static let version = "1"
+  package static let version = "1"
   static let key = "format_version"
 
   /// - Parameter theirs: the version of the file at `path`; nil if it has none.

@@ -7,10 +7,10 @@ import Foundation
 ///     length of the header: 4 bytes | length of the payload: 4 bytes | header | payload | line feed
 ///
 /// Lengths are little-endian. Without the line feed, srun may hold back a frame.
-enum HostFrame {
+package enum HostFrame {
   /// Raise it with each change of `HostRequest`, `HostEvent`, `HostOrder` or the names of a node's files: a host may
   /// have its own installation.
-  static let version = 3
+  package static let version = 4
   /// Precedes the first frame. Login shells may print text before it.
   static let greeting = "\(greetingPrefix)\(version)\n"
   fileprivate static let greetingPrefix = "\nbyzsgd host "
@@ -99,7 +99,7 @@ struct HostFrameReader<Header: Decodable> {
         throw Failure(
           description:
             "it uses version \(version) of the host protocol, and this command version \(HostFrame.version): install "
-            + "the same version of byzsgd on all hosts")
+            + "a byzsgd whose --version prints the same on all hosts")
       }
       start = end
       awaitsGreeting = false
