@@ -16,7 +16,7 @@ import Foundation
 ///
 /// | command | calls | which checks |
 /// | --- | --- | --- |
-/// | `launch --site`, `resume`, `node`, `verdict` | `admit` | keys, terms, paths, sandbox |
+/// | `launch --site`, `resume`, `node`; `export` and `evaluate` for a site's run | `admit` | keys, terms, paths, sandbox |
 /// | `manifests` | `termsForPods` | keys, terms |
 /// | all that also work before sites have agreed, such as `try` | `confine` | paths, sandbox |
 package struct Admission {
@@ -60,13 +60,15 @@ package struct Admission {
   /// - Parameters:
   ///   - continued: the directory of a run that may go on with the terms that it had.
   ///   - advice: what else to do after a new comparison of the terms, as a sentence without its full stop.
+  ///   - data: the directories that the program reads; by default, those of `nodes`.
   /// - Returns: nil if the keys are those of one person.
   @discardableResult package func admit(
-    _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?
+    _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?,
+    reading data: [String]? = nil
   ) throws -> Terms? {
     let terms = try terms(of: topology, for: nodes, by: consent, continuing: continued, advice: advice)
     let permitted = try checkingUsage { try consent.permit(topology, for: nodes, from: path) }
-    try confine(permitted, for: nodes, as: terms?.program)
+    try confine(permitted, for: nodes, reading: data, as: terms?.program)
     return terms
   }
 

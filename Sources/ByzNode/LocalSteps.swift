@@ -9,7 +9,7 @@ extension GradientPlan {
   /// - Parameters:
   ///   - state: the directory in which the user's program keeps the worker's state; nil for none.
   ///   - common: examples that workers of this process share.
-  ///   - staysAtSite: whether the results serve only the site's verdict. They have no noise, and must not be sent.
+  ///   - staysAtSite: whether the results serve only a site's evaluation. They have no noise, and must not be sent.
   ///   - privateStart: whether a private worker has spent on this run before.
   ///   - output: where a Flower app leaves its results; nil to discard them.
   package static func source(

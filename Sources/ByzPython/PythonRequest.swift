@@ -45,7 +45,7 @@ struct PythonRequest: Encodable {
   var publicPath: String?
   /// For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
   var examplesPerRound, maxTrainCalls: Int?
-  /// True if the work serves only the site's verdict. A script must then not replace the files of the federated run.
+  /// True if the work serves only a site's evaluation. A script must then not replace the files of the federated run.
   var staysAtSite: Bool?
   /// The node's data directory, or the file or directory of a model.
   var path: String?

@@ -9,6 +9,7 @@ package enum Vocabulary: String {
     case .command:
       [
         "fetch": "it is now 'byzsgd collect --kubernetes'", "page": "it is now 'byzsgd report --page'",
+        "verdict": "save the model with 'byzsgd export', and judge it with 'byzsgd evaluate --require'",
         "bench": "the summary of 'byzsgd launch' has a run's speed. For comparisons, run "
           + "'scripts/build' in a clone of the project, and then '.build/release/byzsgd-bench --help'",
       ]

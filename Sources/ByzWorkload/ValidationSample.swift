@@ -18,14 +18,10 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   public var classes: [Int]?
   /// By class: the examples on which the model is right. Only for too many classes to have their recalls as metrics.
   public var recognised: [Int]?
-  /// The share of the most frequent class among the targets. Only a classifier without recalls has it.
-  public var majority: Double?
   /// Nil unless an example can have several labels, for each of which the model has an output.
   public var labels: [Label]?
   /// The standard error of the mean loss; nil if the losses of single examples are unknown.
   public var error: Double?
-  /// The loss of always predicting the mean target; nil if it is unknown.
-  public var baseline: Double?
   /// The number of examples whose loss is infinite or NaN; nil if there are none.
   public var overflows: Int?
 
@@ -33,23 +29,21 @@ public struct ValidationSample: Codable, Equatable, Sendable {
   private static let maxClasses = 100_000
 
   /// A sample of which only `examples` must be known.
-  public init(examples: Int, classes: [Int]? = nil, error: Double? = nil, baseline: Double? = nil) {
+  public init(examples: Int, classes: [Int]? = nil, error: Double? = nil) {
     self.examples = examples
     self.classes = classes
     self.error = error
-    self.baseline = baseline
   }
 
   /// Whether a validation can have these numbers. They may come from a user's program, or from an attacker's file.
   package var isPossible: Bool {
     let counts = classes ?? []
     let labels = labels ?? []
-    guard labels.count <= Evaluation.maxMetrics, labels.allSatisfy({ $0.isPossible(among: examples) }),
-      0...1 ~= majority ?? 0
+    guard labels.count <= Evaluation.maxMetrics, labels.allSatisfy({ $0.isPossible(among: examples) })
     else { return false }
     return 1...1 << 48 ~= examples && counts.count <= Self.maxClasses
       && recognised?.count ?? counts.count == counts.count
       && (counts + [overflows ?? 0]).allSatisfy { 0...examples ~= $0 }
-      && [error, baseline].allSatisfy { 0..<1e150 ~= $0 ?? 0 }
+      && 0..<1e150 ~= error ?? 0
   }
 }

@@ -165,7 +165,7 @@ public struct WorkloadRun: Sendable {
   public var isReproducible = false
   /// The worker's differential privacy settings; nil without privacy.
   package var privacy: PrivateRun?
-  /// Whether gradients are used only for the site's verdict, and never sent. If so, a ledger's limit does not apply.
+  /// Whether gradients are used only for a site's evaluation, and never sent. If so, a ledger's limit does not apply.
   package var staysAtSite = false
   /// How long a program may take for a step before it is restarted; nil for no limit.
   package var stepLimitMilliseconds: Int?
@@ -367,7 +367,7 @@ public struct Evaluation: Equatable, Sendable {
   public let metrics: [String: Double]
   /// New warnings from the user's program, for example about an omitted metric.
   public var warnings: [String] = []
-  /// Sample statistics for a site's verdict; nil if the user's program provides none. Servers do not record them.
+  /// Sample statistics for confidence intervals; nil if the user's program provides none. Servers do not record them.
   public var sample: ValidationSample?
 
   /// The name of the metric for a targeted `Poison`: the fraction of attacked test examples that are classified as the

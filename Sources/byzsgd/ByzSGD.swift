@@ -38,7 +38,7 @@ struct ByzSGD: ParsableCommand {
       CommandGroup(
         name: "Result",
         subcommands: [
-          ReportCommand.self, VerdictCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
+          ReportCommand.self, EvaluateCommand.self, ExportCommand.self, VerifyCommand.self,
         ]),
       CommandGroup(
         name: "Deployment",

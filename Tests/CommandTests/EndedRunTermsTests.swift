@@ -31,13 +31,15 @@ import Testing
     try #require(keys.status == 0, "\(keys.errors)")
   }
 
-  @Test func aRunKeepsItsTermsForRestartsAndForTheVerdict() throws {
+  @Test func aRunKeepsItsTermsForRestartsAndForItsModel() throws {
     try root.write(
       """
       import byzsgd, numpy as np
       for task in byzsgd.tasks({"w": np.ones(1)}):
           if task.worker:
               task.gradient["w"] = 1
+              if task.validates:
+                  task.validated(1)
           task.answer(1)
       """, to: "program/model.py")
     try writeTopology(model: "{python: program/model.py}", servers: 1)
@@ -49,16 +51,20 @@ import Testing
     }
 
     let added = try root.write("pass\n", to: "program/added.py")
-    let verdict = try start("verdict", "--site", "beta").wait()
-    #expect(verdict.status == 64)
-    #expect(verdict.errors.contains("now: file \"added.py\""))
-    #expect(try start("verdict", "--keys", root["nowhere"]).wait().errors.contains("has no key of your site"))
+    let evaluate = ["evaluate", root["run"], root["program/model.py"]]
+    let export = ["export", root["run"], root["model.safetensors"], root["program/model.py"]]
+    for command in [evaluate + ["--topology", topology, "--site", "beta"], evaluate, export] {
+      let refused = try Running(command).wait()
+      #expect(refused.status == 64)
+      #expect(refused.errors.contains("now: file \"added.py\""), "\(refused)")
+    }
+    #expect(try Running(evaluate + ["--keys", root["nowhere"]]).wait().errors.contains("has no key of your site"))
 
     // The site compares the terms of its next run.
     try showTerms()
     unlink(added)
     #expect(try start("node", "worker-0", "--resume").wait().status == 0)
     #expect(try start("node", "worker-0").wait().errors.contains("the terms are not those"))
-    #expect(try start("verdict").wait().status == 6)
+    #expect(try Running(evaluate).wait().status == 0)
   }
 }

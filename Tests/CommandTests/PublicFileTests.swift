@@ -41,8 +41,7 @@ import Testing
       """, to: "t.yaml")
     let joint = try Program.run("simulate", topology, "--run-directory", root["run"])
     try #require(joint.status == 0, "\(joint)")
-    try root.write("alpha", to: "run/site")
-    let result = try Program.run("verdict", topology, "--run-directory", root["run"], "--compare-alone")
+    let result = try Program.run("evaluate", root["run"], root["program/main.py"], "--site", "alpha", "--compare-alone")
     #expect(result.output.contains(#/accuracy +0\.000.* 1\.000/#), "\(result)")
   }
 }

@@ -140,8 +140,8 @@ import Testing
     #expect(
       result.errors == "byzsgd: \(directory.path) is not a run directory: there is no topology.yaml in it. "
         + "Name the directory that the run was written to. If its nodes were started by hand, first run byzsgd "
-        + "collect TOPOLOGY DIRECTORY, or for the nodes of one site byzsgd verdict TOPOLOGY --site SITE "
-        + "--run-directory DIRECTORY\n")
+        + "collect TOPOLOGY DIRECTORY, or for the nodes of one site pass --topology TOPOLOGY --site SITE "
+        + "to byzsgd export or evaluate\n")
   }
 
   @Test func wrongUsage() throws {

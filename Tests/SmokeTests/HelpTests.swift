@@ -25,7 +25,7 @@ import Testing
     let groups = [
       "PREPARATION SUBCOMMANDS:": ["try", "init", "describe", "check", "schema"],
       "TRAINING SUBCOMMANDS:": ["launch", "status", "inject", "resume", "follow"],
-      "RESULT SUBCOMMANDS:": ["report", "verdict", "evaluate", "export", "verify"],
+      "RESULT SUBCOMMANDS:": ["report", "evaluate", "export", "verify"],
       "DEPLOYMENT SUBCOMMANDS:": ["keys", "ledger", "node", "manifests", "pack", "collect"],
       "STUDY SUBCOMMANDS:": ["simulate", "faults", "attack", "sweep"],
     ]
@@ -67,6 +67,10 @@ import Testing
     let result = try Program.run(name)
     #expect(result.status == 64)
     #expect(result.errors == "byzsgd: there is no command '\(name)'; it is now 'byzsgd \(successor)'\n")
+  }
+
+  @Test func theRetiredVerdictNamesBothSuccessors() throws {
+    #expect(try Program.run("verdict").errors.contains(#/byzsgd export.*byzsgd evaluate --require/#))
   }
 
   @Test func theRetiredBenchmarksNameTheirProgram() throws {

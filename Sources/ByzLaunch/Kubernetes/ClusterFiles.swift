@@ -23,11 +23,11 @@ package final class ClusterFiles {
 
   package var isInterrupted: Bool { interruption.isRaised }
 
-  /// - Parameters:
-  ///   - namespace: nil for that of kubectl's context.
-  ///   - ownFiles: private files that are copied, too, since the copy stays at the site.
+  /// - Parameter namespace: nil for that of kubectl's context.
   /// - Throws: if kubectl fails, or finds no claim of the run.
-  package init(of topology: Topology, namespace: String?, including ownFiles: [NodeFile] = []) throws {
+  package init(of topology: Topology, namespace: String?) throws {
+    // A worker's models are private, but the copy stays at its site.
+    let ownFiles = [NodeFile.finalModel, .ownBest]
     withheld = NodeFile.all.filter { $0.audience == .host }.map(\.name).filter { !ownFiles.map(\.name).contains($0) }
     self.topology = topology
     names = KubernetesNames(run: topology.name)

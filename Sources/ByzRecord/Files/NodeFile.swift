@@ -75,8 +75,6 @@ package struct NodeFile: Sendable {
   package static let summary = NodeFile(name: "summary.json", audience: .partners) { _ in 1 << 20 }
   /// The `NodeSummary.PrivatePart`.
   package static let privateSummary = NodeFile(name: "private-summary.json", audience: .owner) { _ in 1 << 20 }
-  /// A worker's `LocalResults`.
-  package static let localResults = NodeFile(name: "verdict.json") { _ in 4 * Validation.maxBytes }
   /// The terms that a site's node runs. A certificate needs them.
   package static let terms = NodeFile(name: "terms.txt", audience: .partners) { _ in 16 << 20 }
   /// A `NodeExit`, written by the process that watches the node.
@@ -98,7 +96,7 @@ package struct NodeFile: Sendable {
   /// All kinds, in the order in which files are copied: later files show that earlier ones are complete.
   package static let all = [
     metrics, recent, log, events, validation, checkpoint, best, finalModel, ownBest, programState, output, generations,
-    localResults, terms, evidence, signatures, privateSummary, summary, lock, heartbeat, exitStatus,
+    terms, evidence, signatures, privateSummary, summary, lock, heartbeat, exitStatus,
   ]
 }
 

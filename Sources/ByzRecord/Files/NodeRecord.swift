@@ -301,7 +301,7 @@ package final class NodeRecord {
   /// Records the evaluation of the model of `step` on a worker's validation data.
   package func note(validation result: Evaluation, step: Int) {
     var sample = result.sample
-    // Drop the long per-class lists before the last step, since only the verdict needs them.
+    // Drop the long per-class lists before the last step, since only `byzsgd evaluate` needs them.
     if step < topology.training.steps, sample?.recognised.take() != nil { sample?.classes = nil }
     omittedValidation = .evaluated(
       step: step, accuracy: result.accuracy, loss: result.loss, metrics: result.metrics, sample: sample)

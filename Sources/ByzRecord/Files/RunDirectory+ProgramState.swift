@@ -30,6 +30,12 @@ extension RunDirectory {
       log: hasOwnLog ? Self.absolute(log(of: worker)) : nil)
   }
 
+  /// Whether the program of `worker` has saved a state here, which has its local layers. See `state_files.py`.
+  package func hasSavedState(of worker: NodeID) -> Bool {
+    let files = (try? FileManager.default.contentsOfDirectory(atPath: programState(of: worker))) ?? []
+    return files.contains { ["state-", "recent-", "final-"].contains(where: $0.hasPrefix) }
+  }
+
   /// Whether the program has run under terms or in a sandbox, so that later commands must use one, too.
   package func hasProposedProgram(in topology: Topology) -> Bool {
     access("\(path)/sandboxed", F_OK) == 0 || topology.quorums.nodeIDs.contains { terms(of: $0, in: topology) != nil }

@@ -42,11 +42,6 @@ extension RunDirectory {
     modelFiles([.checkpoint], in: topology).filter { $0.value.count >= topology.modelsNeeded }.keys.max()
   }
 
-  /// A server that has a checkpoint of the highest step; nil if none has any.
-  package func serverWithNewestModel(in topology: Topology) -> NodeID? {
-    modelFiles([.checkpoint], in: topology).max { $0.key < $1.key }?.value.first?.server
-  }
-
   /// Whether the file at `path`, which the host of `server` has sent, is usable. If not, the reason is kept for the
   /// error of `medianModel(in:)`.
   package func admitModel(at path: String, _ kind: NodeFile, of server: NodeID, in topology: Topology) -> Bool {

@@ -45,36 +45,41 @@ extension RunDirectory {
     }
     problems.append(
       "\(path) has no model of \(Self.list(nodes)). A worker gets one at the end of the run, and keeps it on its host. "
-        + "collect leaves it out, so use byzsgd verdict on that host, or with --kubernetes. "
+        + "So export it on that host, or after byzsgd collect --kubernetes. "
         + "If the run is still going on, restart a stopped worker with byzsgd node --resume. "
         + "If it has missed the end, ask the other sites for their servers' directories, and export the result of "
         + "byzsgd collect")
     throw RunDirectoryFailure(description: problems.joined(separator: "\n"))
   }
 
-  /// As `lastModel(of:in:)`, for a verdict.
-  ///
-  /// - Throws: unless `nodes` have ended, and one of them has the model after the last step of this `topology`.
-  package func finalModel(ofEnded nodes: [NodeID], in topology: Topology) throws -> OwnModel {
+  /// - Throws: unless `nodes` have run here, have ended, and have no result of another topology.
+  package func checkEnded(_ nodes: [NodeID], in topology: Topology) throws {
     func failure(_ reason: String) -> RunDirectoryFailure {
       RunDirectoryFailure(description: "\(Self.shown(path)): \(reason)")
     }
     if nodes.allSatisfy({ names(of: $0).isEmpty }) {
-      throw failure("no file of \(Self.list(nodes)) can be read here; name their directory with --run-directory")
+      throw failure("no file of \(Self.list(nodes)) can be read here; name the run directory of these nodes")
     }
     if let node = nodes.first(where: { lock(of: $0).isHeld }) {
       throw failure("\(node) still runs; wait until it has ended, or stop it if it has missed the end of the run")
     }
     if let node = nodes.first(where: { hasResultOfOtherTopology($0, than: topology) }) {
-      throw failure("\(node) has completed a run of another topology; name the one that it ran, with the same --set")
+      throw failure("\(node) has completed a run of another topology; name the one that it ran with --topology")
     }
-    let model = try lastModel(of: nodes, in: topology)
-    guard model.step == topology.training.steps else {
-      throw failure(
-        "the newest model of your nodes is that of step \(model.step) of \(topology.training.steps); a verdict needs "
-          + "the final one, so let them complete the run")
+  }
+
+  /// What `workers` have measured of `model` at the end of the run, without those that never validate.
+  ///
+  /// - Returns: nil if one of them has ended with another model, or has validated only an earlier one. That says
+  ///   nothing about the final model: attackers can wait for the last steps.
+  package func finalValidations(of model: Vector, by workers: [NodeID], in topology: Topology) -> [NodeID: Validation]? {
+    let hash = topology.hash(ofModel: model)
+    var results: [NodeID: Validation] = [:]
+    for worker in workers {
+      guard let own = try? finalModel(of: worker, in: topology), topology.hash(ofModel: own) == hash else { return nil }
+      results[worker] = lastValidation(of: worker, in: topology)?.ofOwnData
     }
-    return model
+    return results.values.allSatisfy { $0.step == topology.training.steps } ? results : nil
   }
 
   /// The model that was best on the validation data of the one worker among `nodes` that has such data.

@@ -61,8 +61,6 @@ enum Style {
     .figures{display:grid;gap:1.2rem;grid-template-columns:repeat(auto-fit,minmax(min(100%,26rem),1fr));margin:1.2rem 0}
     figure{margin:0;padding:.8rem;border:1px solid var(--rule);border-radius:.5rem;break-inside:avoid}
     figcaption{color:var(--faint);font-size:.85rem;margin-top:.4rem}
-    .verdict{border-left:.3rem solid var(--faint);padding-left:1rem;align-items:start}.poor{border-color:var(--c5)}
-    .poor h1{color:var(--c5)}.verdict table{margin:.8rem 0;font-size:.85rem}
     #incidents{max-width:75rem}#incidents table{margin:.6rem 0;font-size:.9rem}
     #timeline{overflow-x:auto}#timeline svg{min-width:44rem}
     .notes{color:var(--faint);font-size:.85rem}

@@ -38,8 +38,6 @@ public struct ReportPage {
   /// The run that the page describes in detail; nil if it only compares runs.
   private var subject: RunHistory? { (runs.count == 1 && sweep == nil) || baseline != nil ? runs[0] : nil }
 
-  private var verdict: SiteVerdict? { subject.flatMap { SiteVerdict($0) } }
-
   /// The runs with curves, as many as the figures can show.
   private var shown: [RunHistory] {
     if runs.count == 1 { return runs }
@@ -59,7 +57,7 @@ public struct ReportPage {
     // A metric's name may contain any printable character.
     let usual = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
     let timeline = subject.flatMap { Timeline($0.diagnosis(), isLive: $0.summary == nil)?.figure }
-    return ((verdict?.figures ?? []) + figures + [timeline].compactMap(\.self)).flatMap {
+    return (figures + [timeline].compactMap(\.self)).flatMap {
       figure -> [(name: String, content: String)] in
       let name = figure.id.addingPercentEncoding(withAllowedCharacters: usual) ?? "figure"
       return [("\(name).svg", figure.file)] + (figure.csv.map { [("\(name).csv", $0)] } ?? [])
@@ -106,7 +104,7 @@ public struct ReportPage {
       RunOverview(run: $0, diagnosis: findings?.diagnosis, baseline: baseline, figure: figures.popFirst())
     }
     let first = sweep?.markup ?? overview?.markup ?? comparison
-    var fragments = [Fragment(id: "result", content: "\(verdict?.markup ?? "")\(first)")]
+    var fragments = [Fragment(id: "result", content: first)]
     func add(_ id: String, _ heading: Markup, _ paragraphs: [Markup]) {
       if paragraphs.isEmpty { return }
       fragments.append(

@@ -31,7 +31,7 @@ extension RunSummary {
     lines += incidentLines
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
     if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
-    lines += validationLines(in: topology) + outageLines + recoveryLines
+    lines += validationLines + outageLines + recoveryLines
     lines += convictionLines
     lines += shortened(fallbackLines) + agreementLines.groupingSimilar + [waitLine(in: topology)].compactMap(\.self)
     if let best, best.step != steps {
@@ -162,7 +162,7 @@ extension RunSummary {
     workers.compactMap { worker in worker.validation?.ofOwnData.map { (worker.id, $0) } }
   }
 
-  private func validationLines(in topology: Topology?) -> [String] {
+  private var validationLines: [String] {
     var shown = validations
     if shown.isEmpty { return [] }
     var heading = "the global model on each site's own data:"
@@ -173,13 +173,7 @@ extension RunSummary {
     let rows = shown.map { worker, result in
       [worker, "step \(result.step)", result.site ?? "", result.text(naming: classes ?? [])]
     }
-    // One site's directory has a verdict, which also knows the result of training alone.
-    let judged = validations.filter { site == nil && $0.result.isPossible && $0.result.step == steps }
-    let names = ClassNames(in: topology)
-    let findings = judged.compactMap { worker, result in
-      ModelChecks(global: result, names: names).findings.first.map { "the model is poor for \(worker): it \($0)" }
-    }
-    return [heading] + TextTable(rows).lines + findings.groupingSimilar.limited(to: Self.maxEntries).map { "  \($0)" }
+    return [heading] + TextTable(rows).lines
   }
 
   private var incidentLines: [String] {
@@ -244,7 +238,7 @@ extension Validation {
   fileprivate var quality: (Double, Double) { (accuracy ?? 1, -(loss ?? .infinity)) }
 
   package func text(naming classes: [String]) -> String {
-    // Of equally low recalls, this shows the one that a verdict shows.
+    // Of equally low recalls, this shows the one with the most examples.
     let lowest = lowestRecall.map { ClassRecall.name(of: $0.label) }
     let shown = metrics.filter { lowest == nil || $0.key == lowest || !ClassRecall.isName($0.key) }
     return Evaluation.texts(accuracy: accuracy, loss: loss, metrics: shown, naming: classes).joined(separator: ", ")

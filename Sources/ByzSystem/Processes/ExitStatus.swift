@@ -8,10 +8,11 @@ public enum ExitStatus {
   public static let stopped: Int32 = 3
   /// A node cannot continue this run: it has diverged, or has spent its privacy budget.
   public static let unrecoverable: Int32 = 4
-  /// `verdict` or `evaluate` has found the model poor.
-  public static let poorModel: Int32 = 5
-  /// A verdict has no requirement, or cannot tell whether one holds.
-  public static let notJudged: Int32 = 6
+  /// The model clearly fails a requirement of `evaluate`. No command that runs nodes judges a model: supervisors would
+  /// restart them, and peers would see that.
+  public static let requirementFailed: Int32 = 5
+  /// `evaluate` cannot tell whether a requirement holds.
+  public static let requirementUndecided: Int32 = 6
   /// `verify` has found a valid certificate, but also tensors that it does not cover.
   public static let partlyCertified: Int32 = 7
   /// Wrong usage, or a topology that cannot be run.

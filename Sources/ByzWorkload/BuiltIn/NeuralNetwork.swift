@@ -224,7 +224,7 @@ public enum NamedDataset: String, CaseIterable, Sendable {
       "partition": DataPartition.schema,
       "validation": .number(in: .belowOne).described(
         "The part of its share of a built-in data set that each worker holds out for its "
-          + "[verdict](../guides/verdict.md), such as 0.1. It follows from the seed, which all nodes know, so it "
+          + "[validation](../guides/evaluation.md), such as 0.1. It follows from the seed, which all nodes know, so it "
           + "serves experiments only. All nodes must agree on it.", defaultValue: .number(0)),
     ])
   }

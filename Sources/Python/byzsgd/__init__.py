@@ -120,8 +120,8 @@ def train(
             need it.
         validate: A function like `data` that returns the site's own validation set, or None. The worker measures the
             global model on it every `training.evaluate_every` steps, and writes the results to `validation.jsonl` in
-            its directory. The site's verdict needs them. A private worker does not validate during the run; see
-            Documentation/guides/verdict.md.
+            its directory. `byzsgd evaluate` shows them. A private worker does not validate during the run; see
+            Documentation/guides/evaluation.md.
         backdoor: Your own trigger for experiments with the fault `backdoor`. `backdoor(inputs, targets, target)` gets
             copies of a batch's tensors and the class that the attacker wants. It returns `(inputs, targets)` in the
             same shapes, with every example changed. `inputs` is a tuple if an example has several. For the default

@@ -153,18 +153,12 @@ struct RunLaunch {
     if hasLostNodes || [.interrupted, .stopped].contains(summary.outcome) {
       display.show("to continue: \(continuation(of: topology, in: directory))")
     }
-    if directory.site != nil, summary.outcome == .completed {
-      SiteMeasurement(
-        topology: topology, directory: directory, nodes: directory.ownNodes(in: topology), display: display
-      )
-      .complete(comparesAlone: options.verdict.compareAlone)
-    }
     let status = try options.terminal.report(summary, directory)
     if directory.site != nil, summary.outcome == .failed,
       directory.ownNodes(in: topology).contains(where: { directory.hasCompleted($0, in: topology) })
     {
       let run = RunDirectory.shown(directory.path).shellQuoted
-      note("A node of this site has the final model. To judge it: byzsgd verdict TOPOLOGY --run-directory \(run)")
+      note("A node of this site has the final model. To save it: byzsgd export \(run) model.safetensors")
     }
     if options.suggestNext, summary.outcome == .completed, !options.terminal.quiet { suggestNext(after: directory) }
     return status

@@ -12,11 +12,6 @@ enum OptionHeading {
 
 /// The options of `launch` and `resume`.
 struct LaunchOptions: ParsableArguments {
-  struct Verdict: ParsableArguments {
-    @Flag(help: "After the run, train a baseline on this site's data alone, and compare with it in the verdict.")
-    var compareAlone = false
-  }
-
   struct Monitoring: ParsableArguments {
     @Option(
       help: """
@@ -32,7 +27,6 @@ struct LaunchOptions: ParsableArguments {
   @OptionGroup(title: OptionHeading.output) var views: ViewOptions
   @OptionGroup(title: OptionHeading.output) var monitoring: Monitoring
   @OptionGroup(title: OptionHeading.hosts) var hosts: HostOptions
-  @OptionGroup(title: OptionHeading.site) var verdict: Verdict
 
   @Flag(help: "Do not restart nodes that were killed.")
   var noRestart = false
@@ -41,10 +35,15 @@ struct LaunchOptions: ParsableArguments {
   @Flag(help: .private)
   var suggestNext = false
 
+  /// Accepted only to name its replacement.
+  @Flag(help: .private)
+  var compareAlone = false
+
   /// The values of `--set`, and what follows `--`.
   var assignments: [String] { overrides.fields.assignments + arguments.assignments }
 
   func validate() throws {
+    if compareAlone { throw ValidationError("--compare-alone is now an option of byzsgd evaluate") }
     guard hosts.detach else { return }
     if terminal.json {
       throw ValidationError("--json cannot be combined with --detach; pass it to byzsgd follow")

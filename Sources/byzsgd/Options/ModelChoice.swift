@@ -1,67 +1,87 @@
 import ArgumentParser
 import ByzCommandLine
-import ByzNumerics
 import ByzProtocol
 import ByzRecord
+import ByzReport
 import ByzText
 import ByzTopology
 
 /// Which model of a run directory `export` and `evaluate` take.
 struct ModelChoice: ParsableArguments {
-  struct Model {
-    let parameters: Vector
-    let step: Int
-    /// Where it comes from, as in `the median of 5 servers' models after step 100`.
-    let origin: String
-  }
-
   @Flag(help: "Use the best model according to training.best_by, instead of the last.")
   var best = false
 
   @Option(help: ArgumentHelp("Trust a single node, such as worker-2, and use its model.", valueName: "id"))
   var node: String?
 
+  @Option(help: "Use only the nodes at this site or host. Default: the site that the run directory records.")
+  var site: String?
+
+  @Option(
+    name: .customLong("topology"),
+    help: ArgumentHelp("The topology with which you have started a site's nodes by hand.", valueName: "file"),
+    completion: .file(extensions: ["yaml", "yml"]))
+  var topologyPath: String?
+
+  @Option(
+    help: "The directory of your site's keys and terms. Default: that of the run, or keys beside --topology.",
+    completion: .directory)
+  var keys: String?
+
+  /// Whether there is an option that means nothing for an exported file.
+  var needsRun: Bool { best || site != nil || topologyPath != nil || keys != nil }
+
+  /// Reads the model of the run at `path`, and prints why it may not be the wanted one. Executes no code.
+  func model(inRun path: String) throws -> ChosenModel {
+    try checkingUsage {
+      let directory = RunDirectory(path: RunDirectory.absolute(path))
+      let site = site ?? directory.site
+      try require(site != nil || topologyPath == nil && keys == nil, "--topology and --keys need --site")
+      let topology = try topologyPath.map(readTopology) ?? directory.readTopology()
+      guard let nodes = try trustedNodes(ofSite: site, in: topology) else {
+        return try medianModel(in: directory, of: topology)
+      }
+      guard topologyPath != nil, let site else { return try ownModel(of: nodes, at: site, in: directory, of: topology) }
+      try directory.checkEnded(topology.nodes(ofSite: site), in: topology)
+      let model = try ownModel(of: nodes, at: site, in: directory, of: topology)
+      try directory.adopt(asOfSite: site, in: topology)
+      return model
+    }
+  }
+
+  func admission(for model: ChosenModel, _ sandbox: SandboxOptions) throws -> Admission {
+    try Admission(topologyPath ?? model.directory.topology, sandbox, site: model.site, keys: keys, run: model.directory)
+  }
+
+  private func readTopology(at path: String) throws -> Topology {
+    let topology = try TopologyFile(path: path).read()
+    try require(topology.isDescribed, "\(path): \(topology.programField): \(TopologyReport.howToDescribe(path))")
+    return topology
+  }
+
   /// The node of `--node`, or else those of `site`; nil if no node is trusted.
   func trustedNodes(ofSite site: String?, in topology: Topology) throws -> [NodeID]? {
-    let own = try checkingUsage { try topology.nodes(ofSite: site) }
+    let own = try topology.nodes(ofSite: site)
     guard let node else { return site == nil ? nil : own }
     let known = own.map(\.description).joined(separator: ", ")
     return [try unwrap(own.first { $0.description == node }, "--node \(node.shown()): must be one of \(known)")]
   }
 
-  /// Reads the model, and prints why it may not be the wanted one.
-  func model(in directory: RunDirectory, of topology: Topology) throws -> Model {
-    let nodes = try trustedNodes(ofSite: directory.site, in: topology)
-    return try checkingUsage {
-      try nodes.map { try ownModel(of: $0, in: directory, of: topology) } ?? medianModel(in: directory, of: topology)
-    }
-  }
-
-  /// Repeats the verdicts that call the run's final model poor.
-  func warnIfPoor(in directory: RunDirectory, of topology: Topology) {
-    warn(directory.poorVerdicts(of: directory.ownNodes(in: topology), in: topology))
-  }
-
-  private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> Model {
+  private func medianModel(in directory: RunDirectory, of topology: Topology) throws -> ChosenModel {
     let found = best ? try directory.bestModel(in: topology) : nil
     let model = try found?.model ?? directory.medianModel(in: topology)
     warn(found?.warnings ?? [])
     warn(directory.collectionWarnings(in: topology, lastModelAt: found?.ranked == nil ? model.step : nil))
     let measured = found?.ranked.map { ", where they measured \($0.valueText.sanitized)" } ?? ""
-    return Model(
-      parameters: model.parameters, step: model.step,
+    return ChosenModel(
+      directory: directory, topology: topology, parameters: model.parameters, step: model.step,
       origin: "the median of \(model.servers.count) servers' models after step \(model.step)\(measured)")
   }
 
-  private func ownModel(of nodes: [NodeID], in directory: RunDirectory, of topology: Topology) throws -> Model {
+  private func ownModel(
+    of nodes: [NodeID], at site: String?, in directory: RunDirectory, of topology: Topology
+  ) throws -> ChosenModel {
     let model = try best ? directory.bestModel(of: nodes, in: topology) : directory.lastModel(of: nodes, in: topology)
-    return Model(model, ofSite: directory.site, in: topology)
-  }
-}
-
-extension ModelChoice.Model {
-  /// Prints why `model` may not be the wanted one.
-  init(_ model: OwnModel, ofSite site: String?, in topology: Topology) {
     warn(model.warnings)
     let isWorker = model.node.role == .worker
     if isWorker, topology.training.precision == .bfloat16 {
@@ -70,8 +90,9 @@ extension ModelChoice.Model {
     let view = site.map { "the view of site \($0.shown()): " } ?? ""
     let source = isWorker ? "the model that \(model.node) got from a quorum of servers" : "the model of \(model.node)"
     let measured = model.ranked.map { ", where it measured \($0.valueText.sanitized) on its validation data" } ?? ""
-    self.init(
-      parameters: model.parameters, step: model.step, origin: "\(view)\(source) after step \(model.step)\(measured)")
+    return ChosenModel(
+      directory: directory, topology: topology, parameters: model.parameters, step: model.step,
+      origin: "\(view)\(source) after step \(model.step)\(measured)", site: site, trustedNodes: nodes)
   }
 }
 

@@ -10,13 +10,14 @@ import Foundation
 
 /// Writes a model of a run. It executes nothing unless it gets a `program`.
 struct ModelExport {
-  let model: ModelChoice.Model
-  let directory: RunDirectory
-  let topology: Topology
+  let model: ChosenModel
   /// The Python program that the user has named, which adds frozen and tied tensors.
   var program: (path: String, admission: Admission)?
   /// The worker whose local tensors the program adds.
   var localWorker: NodeID?
+
+  private var directory: RunDirectory { model.directory }
+  private var topology: Topology { model.topology }
 
   /// Writes a safetensors file, and returns the lines that describe it.
   func write(toFile path: String) throws -> String {
@@ -91,29 +92,7 @@ struct ModelExport {
   private func startProgram() throws -> PythonModel {
     let (path, admission) = try unwrap(program, "name the Python program of this model")
     // A script may load its data before it has made its model.
-    let data = topology.programData(of: directory.ownNodes(in: topology)).filter(isDirectory)
-    return try model.program(at: path, of: localWorker, in: topology, reading: data, admission)
-  }
-}
-
-extension ModelChoice.Model {
-  /// The run's Python model with the program that the user has named, as `node` runs it.
-  ///
-  /// - Throws: `UsageFailure` if there is none, or this model was trained with different frozen tensors.
-  func program(
-    at path: String?, of node: NodeID? = nil, in topology: Topology, reading data: [String], _ admission: Admission
-  ) throws -> PythonModel {
-    let path = try unwrap(
-      path, "name the \(topology.isFlowerApp ? "directory of the Flower app" : "Python program") of this model")
-    let own = try unwrap(topology.model(of: node).python, "\(path): the model of this run is not a Python model")
-    let program = ProgramSource(named: RunDirectory.absolute(path))
-    let wanted = own.isFlowerApp ? "the directory of its Flower app" : "the file of its Python program"
-    try require(program.isFlowerApp == own.isFlowerApp, "\(path): this run needs \(wanted)")
-    announceArguments(of: [topology]) { _ in node.map { [$0] } ?? [] }
-    let permitted = topology.computing(with: own.running(permitted: program.path)).with { $0.faults = [:] }
-    try admission.confine(permitted, for: topology.quorums.workerIDs, reading: data)
-    let running = permitted.model(of: node).python ?? own
-    try checkingUsage { try topology.computing(with: running).checkFrozenTensors(of: parameters) }
-    return running
+    let data = try topology.programData(of: topology.nodes(ofSite: model.site)).filter(isDirectory)
+    return try model.program(at: path, of: localWorker, reading: data, admission)
   }
 }

@@ -46,11 +46,6 @@ struct TerminalOptions: ParsableArguments {
 
   func report(_ summary: RunSummary, _ directory: RunDirectory) throws -> Int32 {
     try summary.print(asJSON: json, directory: directory)
-    if directory.site != nil,
-      let verdict = SiteVerdict(of: try directory.readTopology(), in: directory, summary: summary)
-    {
-      if json { note(verdict.text) } else { try StandardOutput.write(Data("\n\(verdict.text)\n".utf8)) }
-    }
     return summary.outcome.exitStatus
   }
 }
@@ -64,14 +59,4 @@ struct LauncherOption: ParsableArguments {
   var launchedBy: Int32?
 
   func endWithParent() { if let launchedBy { dieWithParent(launchedBy) } }
-}
-
-struct RequirementOption: ParsableArguments {
-  @Option(
-    name: .customLong("require"),
-    help: ArgumentHelp(
-      "A requirement for the model: a bound on accuracy, loss, recall[CLASS], recall[*] or a metric of the program, as "
-        + "in 'recall[ill]>=0.8'. Repeatable.", valueName: "bound"),
-    transform: { try Requirement($0) })
-  var requirements: [Requirement] = []
 }

@@ -49,7 +49,7 @@ def test_plain_averaging_gives_the_model_of_flower(project, command, library, st
         for name in expected:
             np.testing.assert_allclose(model[name], expected[name], rtol=0, atol=1e-5, err_msg=name)
             assert model[name].dtype == expected[name].dtype
-    # Without the library's help, a verdict would know only the number of examples.
+    # Without the library's help, a site would know only the number of examples.
     assert ("classes" in project.summary()["workers"][0]["validation"]["sample"]) == (library != "arrays")
 
 
@@ -300,7 +300,7 @@ workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
     project.byzsgd("keys", "run.yaml", "--site", "alpha")
 
 
-def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
+def test_a_site_compares_the_apps_files_and_judges_the_model(project):
     agree_on_terms(project, library="arrays")
     assert "after 2 steps alone" in project.byzsgd("try", "run.yaml", "--site", "alpha", "--set", "training.steps=2")
     # No import statement names this module.
@@ -311,10 +311,9 @@ def test_a_site_compares_the_apps_files_and_gets_a_verdict(project):
     module.write_text(source)
     changed = "--set", "model.run_config.rounds=4"
     assert "rounds=4" in project.run("launch", "--site", "alpha", *changed, status=64)
-    printed = project.run("launch", "--site", "alpha", "--compare-alone")
-    assert "training alone" in printed
-    assert "model hash" in project.byzsgd("verdict", "run.yaml", "--run-directory", "run", status=6)
-    project.run("verdict", "--require", "accuracy>=0.8")
+    project.run("launch", "--site", "alpha")
+    assert "training alone" in project.byzsgd("evaluate", "run", "app", "--compare-alone")
+    project.byzsgd("evaluate", "run", "--require", "accuracy>=0.8")
     assert project.rounds() == [1, 2, 3]
 
 

@@ -100,7 +100,8 @@ workers: {{byzantine: 0, nodes: [{{id: worker-0, site: alpha}}]}}
     project.write(nodes, model=KINDS[kind])
     project.byzsgd("describe", "run.yaml", "--code", "app")
     project.byzsgd("keys", "run.yaml", "--site", "alpha", "--code", "app")
-    project.run("launch", "--site", "alpha", "--compare-alone", "--code", "app")
+    project.run("launch", "--site", "alpha", "--code", "app")
+    project.byzsgd("evaluate", "run", "app", "--compare-alone")
     # Only with four calls in each round.
     np.testing.assert_allclose(project.model()["weight"], [1, 2, 3, 4], atol=0.03)
 

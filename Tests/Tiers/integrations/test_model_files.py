@@ -188,7 +188,7 @@ def test_a_model_passes_from_a_file_through_a_run_to_another_site():
     os.remove("first.safetensors")
     pathlib.Path("proposal.yaml").write_text(topology + "security: curve\n")
     evaluated = command("evaluate whole.safetensors proposal.yaml --code program.py --json")
-    verdict, _ = json.JSONDecoder().raw_decode(evaluated)
-    assert verdict["measurements"][0]["global"]["accuracy"] > 0.95
-    assert [verdict["model_hash"], verdict["hash_of_all_tensors"]] == printed_hashes(whole)
+    results, _ = json.JSONDecoder().raw_decode(evaluated)
+    assert results["measurements"][0]["global"]["accuracy"] > 0.95
+    assert [results["model_hash"], results["hash_of_all_tensors"]] == printed_hashes(whole)
     assert printed_hashes(evaluated) == printed_hashes(whole)

@@ -571,13 +571,14 @@ def agreed_site(site, tmp_path):
     return site
 
 
-def test_a_private_site_gets_its_verdict_and_keeps_it_out_of_the_files_of_its_nodes(agreed_site):
+def test_a_private_site_measures_the_model_and_stores_no_result(agreed_site):
     agreed_site("try site.yaml --site own")
     assert "gradients" not in agreed_site("ledger scans")
-    assert "4000 examples of worker-0" in agreed_site("launch site.yaml --site own --run-directory run")
+    agreed_site("launch site.yaml --site own --run-directory run")
+    assert "4000 validation examples of worker-0" in agreed_site("evaluate run own/program.py")
     assert "3 gradients" in agreed_site("ledger scans")
     files = [path for path in Path("run").rglob("*.*") if path.is_file()]
-    assert [str(path) for path in files if b"recall" in path.read_bytes()] == ["run/nodes/worker-0/verdict.json"]
+    assert [str(path) for path in files if b"recall" in path.read_bytes()] == []
 
 
 def test_the_limit_holds_in_the_sandbox(agreed_site):

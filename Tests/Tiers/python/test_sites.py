@@ -159,7 +159,7 @@ def test_every_command_that_finds_the_keys_uses_the_sandbox(site):
         "evaluate run program/model.py",
         "evaluate model.safetensors topology.yaml",
         "evaluate model.safetensors program/model.py --data data",
-        "verdict topology.yaml --run-directory run --compare-alone --data data --require loss<1",
+        "evaluate run program/model.py --compare-alone --data data --require loss<1",
     ]:
         site(command)
     assert "has no PyTorch module" in site("export run more.safetensors program/model.py", 1)
@@ -171,6 +171,7 @@ def test_a_rule_runs_in_the_sandbox(site):
     site.write("program/rule.py", f"{check}\ndef first(vectors): return vectors[0]\n")
     site.edit("steps: 4", "steps: 4, aggregation: 'python:program/rule.py:first'")
     site.launch()
+    site("evaluate run program/model.py")
 
 
 def test_nodes_run_a_copy_without_compiled_modules(site):
@@ -305,15 +306,13 @@ def test_vectors_on_the_disk_reach_the_sandbox(site):
     site.launch()
 
 
-def test_a_verdict_accepts_only_what_the_site_requires(site):
+def test_only_requirements_judge_a_model(site):
     site.launch()
-    verdict = "verdict topology.yaml --run-directory run"
-    assert "never recognises class 10 (30 examples)" in site(verdict, 5)
-    assert "recall of class 32 is 0.000" in site(f"{verdict} --require recall[32]>=0.5", 5)
-    assert "more examples are needed" in site(f"{verdict} --require recall[3]>=0.9", 6)
-    assert "meets the requirements" in site(f"{verdict} --require recall[3]>=0.5")
-    assert "from 0 to 1" in site(f"{verdict} --require accuracy>=90", 64)
-    assert "POOR" in site("evaluate run program/model.py")
+    assert re.search("recall of class 10 +0.000", site("evaluate run"))
+    assert "recall of class 32 is 0.000" in site("evaluate run --require recall[32]>=0.5", 5)
+    assert "more examples are needed" in site("evaluate run --require recall[3]>=0.9", 6)
+    assert "recall[3]>=0.5: met" in site("evaluate run --require recall[3]>=0.5")
+    assert "from 0 to 1" in site("evaluate run --require accuracy>=90", 64)
     site("evaluate run program/model.py --require recall[*]>=0.5", 5)
 
 

@@ -1,4 +1,4 @@
-"""What a worker reports of its validation data, for the site's verdict."""
+"""What a worker reports of its validation data, for `byzsgd evaluate`."""
 
 import numpy as np
 import pytest
@@ -72,9 +72,8 @@ def test_each_kind_of_program_reports_counts_recalls_and_the_error_of_the_loss(k
     assert result["sample"]["error"] == pytest.approx(LOSSES.std(ddof=1) / np.sqrt(8))
 
 
-def test_a_regression_reports_the_loss_of_guessing():
+def test_a_regression_has_no_accuracy():
     result = validated(trained(functional.mse_loss, np.float32(TARGETS)[:, None], outputs=1), [1, 0, 0])
-    assert result["sample"]["baseline"] == pytest.approx(np.var(TARGETS))
     assert result["accuracy"] is None
 
 
@@ -178,7 +177,7 @@ def test_many_classes_are_counted_unless_they_are_tokens():
     sample = validation([0, 0, 99, 0], [99, 99, 99, 0], loss=1)["sample"]
     assert sample["classes"] == [1, *[0] * 98, 3]
     assert sample["recognised"] == [1, *[0] * 98, 1]
-    assert validation([[0, 0], [0, 0]], [[99, 99], [99, 0]], loss=1)["sample"] == {"examples": 2, "majority": 0.75}
+    assert validation([[0, 0], [0, 0]], [[99, 99], [99, 0]], loss=1)["sample"] == {"examples": 2}
 
 
 @pytest.mark.parametrize("uses_copy", [False, True])

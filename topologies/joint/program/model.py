@@ -7,7 +7,7 @@ import numpy as np
 import byzsgd
 
 COLUMNS = ["age", "pressure", "marker"]
-# Each hospital keeps this many patients for its verdict, and as many for its servers, whose metrics partners may see.
+# Each hospital keeps this many patients for validation, and as many for its servers, whose metrics partners may see.
 HELD_OUT = 400
 
 

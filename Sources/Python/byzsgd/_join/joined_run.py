@@ -187,7 +187,7 @@ class JoinedRun:
             path: The path that the script would use without a run, such as `best.pt`.
 
         Returns:
-            A path such as `best-worker-3.pt`, or `best-worker-3-alone.pt` while the site trains alone for its verdict.
+            A path such as `best-worker-3.pt`, or `best-worker-3-alone.pt` while the site trains alone for comparison.
             Outside of a run, the result is `path`.
         """
         if not self.loop:

@@ -42,7 +42,7 @@ class Loop:
         loaders: The results of `run.loader` whose positions are saved.
         global_model: The model of the last exchange.
         steps_alone: How many steps the script takes without a run, if its framework says so; otherwise None.
-        stays_at_site: Whether the site trains alone for its verdict.
+        stays_at_site: Whether the site trains alone for comparison.
     """
 
     def __init__(

@@ -65,7 +65,7 @@ class ServerTest:
         self._copies: list[tuple[torch.nn.Module, torch.nn.Module]] | None = None
 
     def measure(self, has_sample: bool) -> dict[str, Any]:
-        """Tests the network's current model, and returns the result for the node. A verdict needs its sample."""
+        """Tests the network's current model, and returns the result for the node. A site needs its sample."""
         if self._copies is None and self._fingerprints() != self._initial:
             return self._measure_and_find_copies(has_sample)
         for copy, original in self._copies or ():

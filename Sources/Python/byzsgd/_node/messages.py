@@ -81,7 +81,7 @@ class EvaluationRequest:
     batch: int
     # The attack whose success is to be measured.
     poison: Poison | None = None
-    # Whether the result serves a verdict, which needs its sample.
+    # Whether the result serves `byzsgd evaluate`, which needs its sample.
     stays_at_site: bool = False
 
 
@@ -116,7 +116,7 @@ class GradientRequest:
     # For equal work: the number of examples within which a Flower app repeats its training, and how often at most.
     examples_per_round: int | None = None
     max_train_calls: int = 1
-    # Whether the work serves only the site's verdict, after the federated run.
+    # Whether the work serves only `byzsgd evaluate`, after the federated run.
     stays_at_site: bool = False
     # Whether the node only wants `steps_alone` of the answer, and sends the result nowhere.
     measures_length: bool = False

@@ -11,10 +11,10 @@ import numpy as np
 from .._errors import warn
 from .metrics import MAX_METRICS, measurement
 
-# The recalls of more classes are no metrics. Only the verdict gets them, and only if an example has a single target.
+# The recalls of more classes are no metrics. They are only counted, and only if an example has a single target.
 MAX_CLASSES = 32
 MAX_COUNTED_CLASSES = 100_000
-# A model with more outputs for yes or no, such as one for each pixel, is judged by its loss.
+# A model with more outputs for yes or no, such as one for each pixel, has only a loss.
 MAX_LABELS = 64
 
 
@@ -25,12 +25,10 @@ class Sample:
 
     Attributes:
         examples: The number of rows, which the caller counts.
-        baseline: The loss of always predicting the mean target; None if it is unknown.
     """
 
     def __init__(self) -> None:
         self.examples = 0
-        self.baseline: float | None = None
         self._right = 0
         self._counted = 0
         self._classes = 0
@@ -99,7 +97,6 @@ class Sample:
             sample["overflows"] = min(overflows, self.examples)
         if (own := self.loss()) and self.explains_loss(measured["loss"]):
             sample["error"] = own[1]
-            sample["baseline"] = self.baseline
         counts = self._by_class[: self._classes].tolist() if self._classes <= MAX_CLASSES else []
         recalls = {f"recall_of_class_{label}": right / total for label, (right, total, _) in enumerate(counts) if total}
         metrics = {**recalls, **measured["metrics"]}
@@ -112,8 +109,6 @@ class Sample:
         if "classes" not in sample and 0 < self._counted <= self.examples and self._classes <= MAX_COUNTED_CLASSES:
             sample["classes"] = [self._frequencies[label] for label in range(self._classes)]
             sample["recognised"] = [self._recognised[label] for label in range(self._classes)]
-        if self._counted and "classes" not in sample:
-            sample["majority"] = max(self._frequencies.values()) / self._counted
         # With more rows than examples, the loss has got parts of examples, which are not independent.
         if 0 < self._labels <= MAX_LABELS and self._label_examples.max() <= self.examples:
             sample["labels"] = [

@@ -169,7 +169,7 @@ class GradientTask:
             loss: The mean loss.
             accuracy: From 0 to 1. By default, it follows from `predictions` and `targets`.
             predictions: The number of the predicted class for each example, of shape (examples,). Together with
-                `targets`, it gives the site's verdict its recalls and sampling errors. If an example can have several
+                `targets`, it gives `byzsgd evaluate` its recalls and sampling errors. If an example can have several
                 labels, pass an array of booleans of shape (examples, labels).
             targets: The number of the true class for each example, in the same shape.
             losses: The loss of each example, in the same shape. The sampling error of `loss` follows from it.

@@ -19,8 +19,8 @@ struct CollectCommand: Command {
       taken from the directory. Nodes that are missing or did not reach the last step count as lost.
 
       With --kubernetes, kubectl copies the files from your nodes' PersistentVolumeClaims, during or after the run. \
-      For a node that is not running, it starts a temporary pod. The copy includes your nodes' logs, so keep it \
-      private.
+      For a node that is not running, it starts a temporary pod. The copy includes your nodes' logs and models, so \
+      keep it private. If the cluster has only your site's nodes, export and evaluate treat it as that site's run.
 
       Exit status: as for launch; with --kubernetes, 0 if all nodes were copied.
       """)
@@ -86,15 +86,15 @@ struct CollectCommand: Command {
     try directory.write(topology)
     for failure in failures { note(failure) }
     let shown = RunDirectory.shown(directory.path)
-    let newest = directory.serverWithNewestModel(in: topology).map {
-      "for the newest model of your servers: byzsgd export \(shown.shellQuoted) model.safetensors --node \($0)"
-    }
-    let median = directory.newestCommonStep(in: topology).map {
-      "the model of step \($0) is there: byzsgd export \(shown.shellQuoted) model.safetensors"
+    let all = topology.quorums.nodeIDs
+    let sites = Set(cluster.nodes.map { topology.nodes[$0]?.resolvedSite })
+    if sites.count == 1, case let site?? = sites.first, try topology.nodes(ofSite: site) != all {
+      try directory.mark(asOfSite: site)
     }
     let count = cluster.nodes.count - failures.count
     let status = try finish(
-      printing: "\(shown): the files of \(count) nodes; \(median ?? newest ?? "they have no server's model")\n")
+      printing: "\(shown): the files of \(count) nodes; for their newest model: byzsgd export \(shown.shellQuoted) "
+        + "model.safetensors\n")
     return failures.isEmpty ? status : ExitStatus.failed
   }
 }

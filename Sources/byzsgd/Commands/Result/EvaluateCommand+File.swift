@@ -1,6 +1,7 @@
 import ByzCommandLine
 import ByzFields
 import ByzNumerics
+import ByzProtocol
 import ByzPython
 import ByzRecord
 import ByzText
@@ -10,7 +11,9 @@ import ByzWorkload
 extension EvaluateCommand {
   /// Reads the exported file, and starts the program with the file's seed, names, and frozen and local tensors.
   func readFile() throws -> (file: ExportedFile, parameters: Vector, topology: Topology) {
-    try require(!choice.best, "--best: \(model) has only one model; leave the option out")
+    try require(
+      !choice.needsRun && !compareAlone,
+      "\(model) is a file; --best, --site, --topology, --keys and --compare-alone need a run directory")
     return try checkingUsage {
       let file = try ExportedFile(path: model)
       guard let program else {
@@ -33,6 +36,9 @@ extension EvaluateCommand {
     }
   }
 
+  /// The node of `--node`, whose data are meant; nil without that option.
+  func ownNodes(in topology: Topology) throws -> [NodeID]? { try choice.trustedNodes(ofSite: nil, in: topology) }
+
   /// The topology in the file `path`, or one with a single worker for the program `path`.
   private func topology(at path: String, seed: UInt64) throws -> Topology {
     // No node runs, so a proposal needs no keys.
@@ -51,8 +57,9 @@ extension EvaluateCommand {
     try consent.checkNeed(in: [topology], from: path)
     // Of all code that the topology names, only the program runs.
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
-    try admission(at: isApp ? program.path : path).confine(
-      honest, for: topology.quorums.workerIDs, reading: programData(in: honest, ofSite: nil))
+    var admission = try Admission(isApp ? program.path : path, code.sandbox)
+    admission.namedPaths = [dataPath, topology.initialModel].compactMap(\.self)
+    try admission.confine(honest, for: topology.quorums.workerIDs, reading: programData(in: honest, of: ownNodes(in: honest)))
     // A user who evaluates a file has often received its program, and may not have asked for a sandbox.
     for module in try honest.model.python.map({ try PythonNeeds.modules(of: $0.source) }) ?? []
     where module.hasSuffix(".py") {

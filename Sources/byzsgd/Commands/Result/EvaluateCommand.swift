@@ -1,17 +1,17 @@
 import ArgumentParser
 import ByzCommandLine
 import ByzFields
-import ByzLaunch
-import ByzNode
-import ByzNumerics
 import ByzProtocol
 import ByzPython
 import ByzRecord
+import ByzReport
 import ByzSystem
 import ByzText
 import ByzTopology
 import ByzWorkload
 import Foundation
+
+extension ModelMeasurement.DataKind: EnumerableFlag {}
 
 struct EvaluateCommand: Command {
   static let configuration = CommandConfiguration(
@@ -28,7 +28,15 @@ struct EvaluateCommand: Command {
       A whole run is evaluated on the test data. One site's run, one node's model and an exported Python model are \
       evaluated on the validation data. If only one kind of data exists, it is used.
 
-      Exit status: 0 if the model was evaluated; 1 or 64 after an error. With --require, as for byzsgd verdict.
+      For one site's run, you can leave the program out to get what your workers measured of the final model:
+
+        byzsgd evaluate runs/joint --require 'recall[ill]>=0.8'
+
+      A program that you name there runs in its sandbox, and only under the terms that you compared with the other \
+      sites. If you have started your site's nodes by hand, add --topology and --site.
+
+      Exit status: 0 if the model was measured and meets all requirements, allowing for sampling error; 5 if it \
+      clearly fails one; 6 if one is undecided; 1 or 64 after an error. Without --require, nothing is judged.
       """)
 
   @Argument(help: "The run directory, or a file that export wrote.", completion: .file())
@@ -42,17 +50,23 @@ struct EvaluateCommand: Command {
   @Option(help: "The data directory. Default: the one that the run used.", completion: .directory)
   var data: String?
 
-  enum DataKind: EnumerableFlag {
-    case test, validation
-  }
-
   @Flag(help: "Evaluate only on this kind of data.")
-  var kind: DataKind?
+  var kind: ModelMeasurement.DataKind?
 
-  @Flag(help: "Print the result and its verdict as JSON.")
+  @Option(
+    name: .customLong("require"),
+    help: ArgumentHelp(
+      "A requirement for the model: a bound on accuracy, loss, recall[CLASS], recall[*] or a metric of the program, as "
+        + "in 'recall[ill]>=0.8'. Repeatable.", valueName: "bound"),
+    transform: { try Requirement($0) })
+  var requirements: [Requirement] = []
+
+  @Flag(help: "Repeat the training with only your site's workers, and measure that model, too.")
+  var compareAlone = false
+
+  @Flag(help: "Print the results as JSON.")
   var json = false
 
-  @OptionGroup var needs: RequirementOption
   @OptionGroup var choice: ModelChoice
   @OptionGroup var code: CodeOption
 
@@ -63,16 +77,11 @@ struct EvaluateCommand: Command {
 
   private var isFile: Bool { access(model, F_OK) == 0 ? !isDirectory(model) : model.hasSuffix(".safetensors") }
 
-  /// - Parameter path: the topology, or the program if there is none.
-  func admission(at path: String, run: RunDirectory? = nil) throws -> Admission {
-    var admission = try Admission(path, code.sandbox, run: run)
-    admission.namedPaths = [data, isFile ? model : nil].compactMap { $0.map(RunDirectory.absolute) }
-    return admission
-  }
+  var dataPath: String? { data.map(RunDirectory.absolute) }
 
   /// `topology` with the directory of `--data` for all nodes.
   func withNamedData(_ topology: Topology) -> Topology {
-    guard let path = data.map(RunDirectory.absolute) else { return topology }
+    guard let path = dataPath else { return topology }
     return topology.with {
       for node in topology.quorums.nodeIDs { $0.nodes[node]?.dataPath = path }
       guard var model = topology.model.python else { return }
@@ -81,100 +90,115 @@ struct EvaluateCommand: Command {
     }
   }
 
-  /// The data directories that `measure` may read.
-  func programData(in topology: Topology, ofSite site: String?) throws -> [String] {
-    if let own = try choice.trustedNodes(ofSite: site, in: topology) { return topology.programData(of: own) }
+  /// The data directories that a `ModelEvaluator` may read.
+  func programData(in topology: Topology, of own: [NodeID]?) -> [String] {
+    if let own { return topology.programData(of: own) }
     // A topology whose nodes all name their own data need not have a common directory.
     let common = topology.nodes.values.contains { $0.dataPath == nil } ? topology.commonDataPath : nil
     return topology.programData(of: [topology.quorums.workerIDs[0]]) + [common].compactMap(\.self)
   }
 
   private func evaluateRun() throws -> Int32 {
-    let directory = RunDirectory(path: RunDirectory.absolute(model))
-    var topology = try withNamedData(checkingUsage { try directory.readTopology() })
-    let found = try choice.model(in: directory, of: topology)
     try require(code.files.isEmpty, "--code: name the program after the run directory instead")
+    var found = try choice.model(inRun: model)
+    try require(
+      !compareAlone || found.trustedNodes != nil && kind != .test,
+      "--compare-alone needs one site's validation data; name the site with --site, and leave out --test")
+    // Partners must not see how long a measurement takes, and it uses the state of the worker's program.
+    if let site = found.site { try found.directory.checkEnded(found.topology.nodes(ofSite: site), in: found.topology) }
+    let hash = found.topology.hash(ofModel: found.parameters)
+    found.topology = withNamedData(found.topology)
+    let results = try Results(measurements: recordedMeasurements(of: found) ?? measure(found), modelHash: hash)
+    return try report(results, of: "step \(found.step)", in: found.topology, "\(found.origin)\nmodel hash: \(hash)\n")
+  }
+
+  /// What the user's workers have measured of this model; nil unless that answers the command.
+  private func recordedMeasurements(of found: ChosenModel) -> [ModelMeasurement]? {
+    let workers = found.trustedNodes?.filter { $0.role == .worker } ?? []
+    guard program == nil, data == nil, kind != .test, !compareAlone,
+      let results = found.directory.finalValidations(of: found.parameters, by: workers, in: found.topology),
+      !results.isEmpty
+    else { return nil }
+    for worker in workers where results[worker] == nil { note("note: \(worker) has validated nothing") }
+    return workers.compactMap { worker in results[worker].map { ModelMeasurement($0, on: .validation, of: worker) } }
+  }
+
+  private func measure(_ found: ChosenModel) throws -> [ModelMeasurement] {
+    var topology = found.topology
     if topology.model.python != nil || program != nil {
-      let data = try programData(in: topology, ofSite: directory.site)
-      let admission = try admission(at: directory.topology, run: directory)
-      topology = topology.computing(with: try found.program(at: program, in: topology, reading: data, admission))
+      var admission = try choice.admission(for: found, code.sandbox)
+      admission.namedPaths = [dataPath].compactMap(\.self)
+      let data = programData(in: topology, of: found.trustedNodes)
+      topology = topology.computing(with: try found.program(at: program, reading: data, admission))
     }
-    let isOwn = directory.site != nil || choice.node != nil
-    var result = try measure(found.parameters, in: topology, at: isOwn ? directory : nil)
-    let saved = result.worker.map { directory.finalResults(of: $0, in: topology) }
-    if saved?.namedData == data.map(RunDirectory.absolute) { result.alone = saved?.alone }
-    result.lacksLocalLayers = topology.hasLocalLayers && result.worker.map(directory.hasSavedState) != true
-    let hash = topology.hash(ofModel: found.parameters)
-    let details = "\(found.origin)\nmodel hash: \(hash)\n"
-    return try report(result, in: topology, step: found.step, details: details, hash: hash)
+    let evaluator = ModelEvaluator(
+      parameters: found.parameters, step: found.step, topology: topology, dataPath: dataPath,
+      ownNodes: found.trustedNodes, directory: found.trustedNodes == nil ? nil : found.directory)
+    // A site asks how good the model is on its own data.
+    let measurements = try evaluator.measure(on: kinds(validationFirst: found.trustedNodes != nil))
+    if measurements.contains(where: { $0.worker.map(found.directory.hasSavedState) != true }) {
+      warnOfUntrainedLayers(in: topology)
+    }
+    return try compareAlone ? evaluator.addingTrainingAlone(to: measurements, Display(isQuiet: json)) : measurements
   }
 
   private func evaluateFile() throws -> Int32 {
     let (file, parameters, topology) = try readFile()
-    var result = try measure(parameters, in: topology, at: nil)
-    result.lacksLocalLayers = topology.hasLocalLayers && file.lacksLocalTensors
-    return try report(
-      result, in: topology, step: nil, details: file.text(), hash: file.modelHash(),
-      hashOfAllTensors: file.hashOfAllTensors())
+    let own = try ownNodes(in: topology)
+    let evaluator = ModelEvaluator(
+      parameters: parameters, step: 0, topology: topology, dataPath: dataPath, ownNodes: own, directory: nil)
+    let results = try Results(
+      measurements: evaluator.measure(on: kinds(validationFirst: own != nil || topology.model.python != nil)),
+      modelHash: file.modelHash(), hashOfAllTensors: file.hashOfAllTensors())
+    if file.lacksLocalTensors { warnOfUntrainedLayers(in: topology) }
+    return try report(results, of: model, in: topology, file.text())
   }
 
-  /// The result on the first kind of data that gives one.
+  private func kinds(validationFirst: Bool) -> [ModelMeasurement.DataKind] {
+    kind.map { [$0] } ?? (validationFirst ? [.validation, .test] : [.test, .validation])
+  }
+
+  private func warnOfUntrainedLayers(in topology: Topology) {
+    guard topology.hasLocalLayers else { return }
+    note(
+      "warning: the model was measured with untrained local layers. Evaluate a launched run with --node on the host of "
+        + "a worker that has validation data, or a file of byzsgd export RUN FILE PROGRAM --local")
+  }
+
+  /// What `--json` prints. Documentation/guides/evaluation.md describes the fields.
+  private struct Results: Encodable {
+    var measurements: [ModelMeasurement]
+    let modelHash: String
+    /// Only for a file with added tensors, for which `modelHash` does not vouch.
+    var hashOfAllTensors: String?
+    /// The worst of all requirements on all data; nil without requirements.
+    var outcome: Requirement.Outcome?
+  }
+
+  /// Applies the requirements, prints the results, and returns the exit status.
   ///
-  /// - Parameter site: the directory of `launch --site`, whose nodes say where the data are.
-  private func measure(_ parameters: Vector, in topology: Topology, at site: RunDirectory?) throws -> Measurement {
-    try require(data == nil || !(topology.model is AnalyticProblem), "--data: this model needs no data")
-    let own = try choice.trustedNodes(ofSite: site?.site, in: topology)
-    let server = own?.first { $0.role == .server }
-    let worker = (own ?? topology.quorums.workerIDs).first { $0.role == .worker }
-    func tested() throws -> Measurement? {
-      guard kind != .validation, let result = try test(parameters, at: server ?? own?.first, in: topology) else {
-        return nil
+  /// - Parameter origin: the lines that describe the model.
+  private func report(_ measured: Results, of subject: String, in topology: Topology, _ origin: String) throws -> Int32 {
+    let names = ClassNames(in: topology)
+    var results = measured
+    for (index, measurement) in measured.measurements.enumerated() {
+      results.measurements[index].requirements = requirements.map { $0.judge(measurement.global, names) }
+    }
+    results.outcome = .worst(of: results.measurements.flatMap(\.requirements).map(\.outcome))
+    if json {
+      note(origin)
+      try StandardOutput.write(JSON.text(of: results))
+    } else {
+      let lines = results.measurements.flatMap {
+        ["\(subject): \($0.headline(naming: topology.classNames))"] + $0.details(names)
       }
-      return Measurement(result: result, data: result.sample.map { "\($0.examples) test examples" })
+      let text = lines.map { "\($0.sanitized(atMost: 4_000))\n" }.joined() + origin
+      try StandardOutput.write(Data(text.utf8))
     }
-    func validated() throws -> Measurement? {
-      guard kind != .test, let worker, let result = try validate(parameters, at: worker, in: topology, site) else {
-        return nil
-      }
-      let examples = result.sample.map { "\($0.examples) validation examples" } ?? "validation data"
-      if own == nil { return Measurement(result: result, data: examples) }
-      return Measurement(result: result, data: "\(examples) of \(worker)", worker: worker)
-    }
-    // A site asks how good the model is on its own data.
-    let result =
-      try own != nil || (isFile && topology.model.python != nil) ? validated() ?? tested() : tested() ?? validated()
-    return try unwrap(
-      result,
-      "there are no \(kind.map { "\($0)" } ?? "test or validation") data, or they give no finite result. "
-        + "A program passes test= or validate= to byzsgd.train or byzsgd.join; "
-        + "a built-in data set has data.validation")
-  }
-
-  private func test(_ parameters: Vector, at node: NodeID?, in topology: Topology) throws -> Evaluation? {
-    var run = WorkloadRun(
-      seed: topology.seed, workers: topology.quorums.workers.indexLimit, batch: topology.training.batch,
-      dataPath: data.map(RunDirectory.absolute) ?? node.flatMap { topology.nodes[$0]?.dataPath })
-    run.staysAtSite = true
-    run.targetedPoison = topology.targetedPoison
-    let evaluator = try checkingUsage { try topology.model(of: node).evaluator(in: run) }
-    let result = try evaluator.evaluate(parameters)
-    return result.isEmpty ? nil : result
-  }
-
-  private func validate(
-    _ parameters: Vector, at worker: NodeID, in topology: Topology, _ site: RunDirectory?
-  ) throws -> Evaluation? {
-    // The state has the worker's local layers.
-    let state = try topology.model.python == nil ? nil : site?.makeProgramState(of: worker, isKept: true)
-    let source = try checkingUsage {
-      try GradientPlan.source(of: worker, in: topology, keepingIn: state, staysAtSite: true)
-    }
-    do {
-      return try source.finish(with: parameters)
-    } catch  where topology.model.loop.outlivesTraining {
-      throw Failure(
-        description: "\(error.inWords)\nA script validates at its first step. If you have no training data, let your "
-          + "validation data stand in for them, or pass --test to use the script's test=")
+    return switch results.outcome {
+    case nil, .met: ExitStatus.completed
+    case .failed: ExitStatus.requirementFailed
+    case .undecided: ExitStatus.requirementUndecided
     }
   }
 }

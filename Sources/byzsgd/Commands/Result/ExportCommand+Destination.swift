@@ -21,7 +21,8 @@ extension ExportCommand {
   private var refusal: String {
     let stem = file.fileExtension.isEmpty ? "model" : String(file.dropLast(file.fileExtension.count + 1))
     let exported = "\(stem).safetensors"
-    let options = (choice.best ? ["--best"] : []) + (choice.node.map { ["--node", $0] } ?? [])
+    let values = [("--node", choice.node), ("--site", choice.site), ("--topology", choice.topologyPath)]
+    let options = (choice.best ? ["--best"] : []) + values.flatMap { name, value in value.map { [name, $0] } ?? [] }
     let arguments = ([run.run, exported] + options).map(\.shellQuoted).joined(separator: " ")
     let advice = """
       \(file): export writes only safetensors, so the name must end in .safetensors:

@@ -38,7 +38,7 @@ struct ExportCommand: Command {
       Since no single server is trusted, each parameter is the median of the servers' values. If f servers may be \
       Byzantine, this needs checkpoints of the same step from 2f + 1 servers. It also works during a run. After launch \
       --site, you get your own worker's final model, or else your server's newest one, and --best selects by your \
-      validation data.
+      validation data. If you have started your site's nodes by hand, add --topology and --site.
 
       The command prints a hash of the model. Equal hashes show that two sites have the same model. Different hashes \
       do not imply an attack, since honest sites can end with slightly different models. If the run used signatures \
@@ -61,22 +61,21 @@ struct ExportCommand: Command {
 
   func perform() throws -> Int32 {
     try checkDestination()
-    let (directory, topology) = try run.read()
-    try require(
-      program == nil || !topology.isFlowerApp,
-      "a Flower app has nothing to add to its arrays; use: byzsgd export \(run.run.shellQuoted) NAME.safetensors")
+    let directory = RunDirectory(path: RunDirectory.absolute(run.run))
     if directory.hasLaunchRecord && !directory.isFetched {
       note(
         "note: the hosts may have a newer model than this directory; launch fetches it while it runs, and so does: "
           + "byzsgd follow \(run.run.shellQuoted)")
     }
-    let model = try choice.model(in: directory, of: topology)
+    let model = try choice.model(inRun: run.run)
+    try require(
+      program == nil || !model.topology.isFlowerApp,
+      "a Flower app has nothing to add to its arrays; use: byzsgd export \(run.run.shellQuoted) NAME.safetensors")
     try require(model.step > 0, "\(run.run) has only the untrained model of step 0; see its logs, and resume the run")
-    defer { choice.warnIfPoor(in: directory, of: topology) }
-    var export = ModelExport(model: model, directory: directory, topology: topology)
-    export.program = try program.map { try ($0, Admission(directory.topology, sandbox, run: directory)) }
+    var export = ModelExport(model: model)
+    export.program = try program.map { try ($0, choice.admission(for: model, sandbox)) }
     if local {
-      let nodes = try choice.trustedNodes(ofSite: directory.site, in: topology) ?? topology.quorums.nodeIDs
+      let nodes = model.trustedNodes ?? model.topology.quorums.nodeIDs
       let workers = nodes.filter { $0.role == .worker }
       try require(workers.count == 1, "--local: each worker has its own local layers; name yours with --node")
       export.localWorker = workers[0]

@@ -24,7 +24,7 @@ struct LaunchCommand: Command {
 
       With --site, only your organisation's nodes run, on this host. The run directory defaults to runs/NAME. First \
       exchange keys with the other sites (byzsgd keys --site). The summary and the exit status then cover only your \
-      nodes, and a verdict says how good the model is on your validation data.
+      nodes. Afterwards, byzsgd evaluate measures the model on your validation data.
 
       Exit status: 0 if the run completed, even if it lost as many nodes as may be Byzantine; 1 if it failed or the \
       model diverged; 64 for wrong usage or an invalid topology; 130 after an interrupt.
@@ -57,7 +57,6 @@ struct LaunchCommand: Command {
     if site != nil && over != nil {
       throw ValidationError("--site cannot be combined with --over; run it on the host of the site's nodes")
     }
-    if site == nil && options.verdict.compareAlone { throw ValidationError("--compare-alone needs --site") }
     try options.hosts.check(over: over)
   }
 

@@ -63,7 +63,6 @@ struct StoppedRun {
   /// - Parameter path: the topology with which the run continues; nil for its own.
   func resume(with path: String?, _ options: LaunchOptions) throws -> Int32 {
     try checkingUsage { try options.hosts.check(over: record?.shell) }
-    try require(!options.verdict.compareAlone || directory.site != nil, "--compare-alone needs a run of launch --site")
     let overrides = options.overrides
     let wanted =
       try path.map(overrides.read)
@@ -74,7 +73,6 @@ struct StoppedRun {
     // The model of a new topology may be unknown until its program has run.
     if wanted.isDescribed { try checkContinuation(with: wanted) }
     if let summary = try completedSummary(for: wanted, options) {
-      try require(!options.verdict.compareAlone, "the run is over; use byzsgd verdict TOPOLOGY --compare-alone")
       return try options.terminal.report(summary, directory)
     }
     var launch = options

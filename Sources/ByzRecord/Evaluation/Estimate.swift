@@ -13,7 +13,7 @@ package struct Estimate: Equatable {
   }
 
   /// So many standard errors make an interval of 95 %, which is the one that is shown.
-  static let shownErrors = 1.96
+  private static let shownErrors = 1.96
 
   /// - Parameters:
   ///   - share: from 0 to 1.
@@ -45,17 +45,9 @@ package struct Estimate: Equatable {
     }
   }
 
-  /// Whether this is below `other` by more than `margin`, and the intervals of the two do not overlap.
-  func isClearlyBelow(_ other: Estimate, margin: Double) -> Bool {
-    guard let own = interval, let others = other.interval else { return false }
-    return own.upperBound < others.lowerBound && other.value - value > margin
-  }
-
-  package var valueText: String { text(of: value) }
-
   /// For example `0.264 (0.227 to 0.304)`.
   package var text: String {
-    valueText + (interval.map { " (\(text(of: $0.lowerBound)) to \(text(of: $0.upperBound)))" } ?? "")
+    text(of: value) + (interval.map { " (\(text(of: $0.lowerBound)) to \(text(of: $0.upperBound)))" } ?? "")
   }
 
   private func text(of number: Double) -> String {
@@ -73,7 +65,11 @@ extension Validation {
 
   package var accuracyEstimate: Estimate? { accuracy.map { Estimate(share: $0, of: sample?.examples) } }
 
-  package var lossEstimate: Estimate? { loss.map { Estimate(mean: $0, standardError: sample?.error) } }
+  /// Infinite if the loss of any example is not finite, even if the program has left those out of its mean.
+  package var lossEstimate: Estimate? {
+    if sample?.overflows ?? 0 > 0 { return Estimate(mean: .infinity, standardError: nil) }
+    return loss.map { Estimate(mean: $0, standardError: sample?.error) }
+  }
 
   /// In the order of the classes.
   package var recalls: [Recall] {
@@ -86,19 +82,11 @@ extension Validation {
     }
   }
 
-  /// Of the examples without the label `index` as class 0, and of those with it as class 1.
-  func recalls(ofLabel index: Int) -> [Recall] {
-    guard let labels = sample?.labels, labels.indices.contains(index) else { return [] }
-    return zip(labels[index].right, labels[index].examples).enumerated().compactMap { label, counts in
-      let (right, examples) = counts
-      guard examples > 0 else { return nil }
-      let estimate = Estimate(share: Double(right) / Double(examples), of: examples)
-      return Recall(label: label, examples: examples, estimate: estimate)
-    }
-  }
-
   /// The share of the examples with the label `index` in which the model finds it; nil if there are none.
-  package func recall(ofLabel index: Int) -> Estimate? { recalls(ofLabel: index).first { $0.label == 1 }?.estimate }
+  package func recall(ofLabel index: Int) -> Estimate? {
+    guard let label = sample?.labels?.dropFirst(index).first, label.examples[1] > 0 else { return nil }
+    return Estimate(share: Double(label.right[1]) / Double(label.examples[1]), of: label.examples[1])
+  }
 
   /// Of several equally low ones, that with the most examples.
   package var lowestRecall: Recall? {

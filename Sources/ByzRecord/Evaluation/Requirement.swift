@@ -5,6 +5,28 @@ import Foundation
 
 /// What a site needs of a model, such as `recall[ill]>=0.8`: a metric, a comparison and a bound.
 package struct Requirement: Sendable {
+  /// The raw value is the name in JSON.
+  package enum Outcome: String, Encodable {
+    /// It holds in the whole confidence interval of its metric.
+    case met
+    /// It holds nowhere in that interval.
+    case failed
+    /// It holds in a part of the interval, or the metric was not measured.
+    case undecided
+
+    /// Nil if there are no `outcomes`.
+    package static func worst(of outcomes: [Outcome]) -> Outcome? {
+      [.failed, .undecided, .met].first(where: outcomes.contains)
+    }
+  }
+
+  package struct Judgement: Encodable {
+    package let requirement: String
+    package let outcome: Outcome
+    /// What was measured, as in `the accuracy is 0.264 (0.227 to 0.304)`.
+    package let reason: String
+  }
+
   private let text: String
   private let metric: String
   private let comparison: String
@@ -32,30 +54,31 @@ package struct Requirement: Sendable {
     return comparison.hasPrefix(">") ? value > bound : value < bound
   }
 
-  /// Whether the requirement holds in the whole range of its metric, in none of it, or in a part.
-  func judge(_ result: Validation, _ names: ClassNames) -> Judgement {
+  /// With `recall[*]`, the class with the worst outcome decides.
+  package func judge(_ result: Validation, _ names: ClassNames) -> Judgement {
     let judgements = estimates(in: result, names).map { name, estimate in
-      guard let estimate else { return Judgement(.notJudged, "was not measured for \(text): there is no \(name)") }
+      guard let estimate else { return judgement(.undecided, "there is no \(name)") }
       let range = estimate.interval ?? estimate.value...estimate.value
-      let measured = "\(text): its \(name) is \(estimate.text)"
+      let measured = "the \(name) is \(estimate.text)"
       return switch [range.lowerBound, range.upperBound].count(where: holds) {
-      case 2: Judgement(.accepted, "meets \(measured)")
-      case 0: Judgement(.poor, "fails \(measured)")
-      default: Judgement(.notJudged, "may or may not meet \(measured), so more examples are needed")
+      case 2: judgement(.met, measured)
+      case 0: judgement(.failed, measured)
+      default: judgement(.undecided, "\(measured), so more examples are needed")
       }
     }
-    let worst = VerdictOutcome.worst(of: judgements.map(\.outcome))
-    return judgements.first { $0.outcome == worst } ?? Judgement(.notJudged, "was not measured for \(text)")
+    let worst = Outcome.worst(of: judgements.map(\.outcome))
+    return judgements.first { $0.outcome == worst } ?? judgement(.undecided, "it was not measured")
+  }
+
+  private func judgement(_ outcome: Outcome, _ reason: String) -> Judgement {
+    Judgement(requirement: text, outcome: outcome, reason: reason)
   }
 
   /// What is compared with the bound, the lowest first. Nil stands for something that was not measured.
   private func estimates(in result: Validation, _ names: ClassNames) -> [(name: String, estimate: Estimate?)] {
     if let className { return Self.recalls(of: className, in: result, names) }
     if metric == "accuracy" { return [(metric, result.accuracyEstimate)] }
-    if metric == "loss" {
-      let isInfinite = result.sample?.overflows ?? 0 > 0
-      return [(metric, isInfinite ? Estimate(mean: .infinity, standardError: nil) : result.lossEstimate)]
-    }
+    if metric == "loss" { return [(metric, result.lossEstimate)] }
     return [("metric '\(metric.shown())'", result.metrics[metric].map { Estimate(mean: $0, standardError: nil) })]
   }
 
