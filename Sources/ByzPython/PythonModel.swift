@@ -46,14 +46,6 @@ public struct PythonModel: Hashable, Sendable {
     return program.obeysPrivacy ? self : withNewProcess()
   }
 
-  /// The same model with the program that the user has named on the command line, and has thereby permitted.
-  ///
-  /// - Parameter path: an absolute path.
-  package func running(permitted path: String) -> PythonModel {
-    PermittedCode.add([path])
-    return running(path)
-  }
-
   /// The same model, whose program is started with `options`. It keeps its process if they are the present ones.
   package func started(with options: ProgramOptions) -> PythonModel {
     var model = self
