@@ -16,7 +16,7 @@ import Foundation
 ///
 /// | command | calls | which checks |
 /// | --- | --- | --- |
-/// | `launch --site`, `resume`, `node`; `export` and `evaluate` for a site's run | `admit` | keys, terms, paths, sandbox |
+/// | `launch --site`, `resume`, `node`; at a site `export`, `evaluate` | `admit` | keys, terms, paths, sandbox |
 /// | `manifests` | `termsForPods` | keys, terms |
 /// | all that also work before sites have agreed, such as `try` | `confine` | paths, sandbox |
 package struct Admission {

@@ -72,7 +72,8 @@ extension RunDirectory {
   ///
   /// - Returns: nil if one of them has ended with another model, or has validated only an earlier one. That says
   ///   nothing about the final model: attackers can wait for the last steps.
-  package func finalValidations(of model: Vector, by workers: [NodeID], in topology: Topology) -> [NodeID: Validation]? {
+  package func finalValidations(of model: Vector, by workers: [NodeID], in topology: Topology) -> [NodeID: Validation]?
+  {
     let hash = topology.hash(ofModel: model)
     var results: [NodeID: Validation] = [:]
     for worker in workers {

@@ -30,7 +30,9 @@ extension TryCommand {
     let results =
       try workers.isEmpty ? [:] : TrainingAlone(proposal.with { $0.setSteps(steps) }, workers: workers).run()
     let lines = workers.map { worker in
-      guard let result = results[worker] else { return "\(worker) has no validation data, so it cannot measure the model\n" }
+      guard let result = results[worker] else {
+        return "\(worker) has no validation data, so it cannot measure the model\n"
+      }
       let data = result.sample.map { "\($0.examples) validation examples" } ?? "its validation data"
       return "\(worker) after \(steps) steps alone: \(result.text(naming: proposal.classNames)), on \(data)\n"
     }

@@ -59,7 +59,8 @@ extension EvaluateCommand {
     let honest = try consent.permit(topology.with { $0.faults = [:] }, for: topology.quorums.workerIDs, from: path)
     var admission = try Admission(isApp ? program.path : path, code.sandbox)
     admission.namedPaths = [dataPath, topology.initialModel].compactMap(\.self)
-    try admission.confine(honest, for: topology.quorums.workerIDs, reading: programData(in: honest, of: ownNodes(in: honest)))
+    try admission.confine(
+      honest, for: topology.quorums.workerIDs, reading: programData(in: honest, of: ownNodes(in: honest)))
     // A user who evaluates a file has often received its program, and may not have asked for a sandbox.
     for module in try honest.model.python.map({ try PythonNeeds.modules(of: $0.source) }) ?? []
     where module.hasSuffix(".py") {

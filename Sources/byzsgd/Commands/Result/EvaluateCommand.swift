@@ -178,7 +178,8 @@ struct EvaluateCommand: Command {
   /// Applies the requirements, prints the results, and returns the exit status.
   ///
   /// - Parameter origin: the lines that describe the model.
-  private func report(_ measured: Results, of subject: String, in topology: Topology, _ origin: String) throws -> Int32 {
+  private func report(_ measured: Results, of subject: String, in topology: Topology, _ origin: String) throws -> Int32
+  {
     let names = ClassNames(in: topology)
     var results = measured
     for (index, measurement) in measured.measurements.enumerated() {
