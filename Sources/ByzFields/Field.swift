@@ -21,7 +21,7 @@ package struct Field {
     self.isParentInvalid = isParentInvalid
   }
 
-  package func report(_ message: String) { problems.add(line(message)) }
+  package func report(_ message: String) { problems.add(line(message), message: message) }
 
   /// Reports that the field violates a condition on several fields.
   package func reportViolation(_ sentence: String) { problems.add(line(sentence), violation: sentence) }

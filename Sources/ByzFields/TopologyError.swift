@@ -10,11 +10,21 @@ public struct TopologyError: Error, Hashable, Sendable {
   /// The violated inequalities of the protocol and conditions of the rule, a sentence each, if there are no other
   /// errors: every field is valid alone, but not their combination. Else empty.
   public let violations: [String]
+  /// The problems of single fields, without file, line and field.
+  package let messages: [String]
 
-  package init(problems: [String], violations: [String] = []) {
+  package init(problems: [String], violations: [String] = [], messages: [String] = []) {
     self.problems = problems
     self.violations = violations
+    self.messages = messages
   }
+
+  /// `messages` only repeats parts of the problems.
+  public static func == (left: Self, right: Self) -> Bool {
+    left.problems == right.problems && left.violations == right.violations
+  }
+
+  public func hash(into hasher: inout Hasher) { hasher.combine(problems) }
 }
 
 extension TopologyError: CustomStringConvertible {
@@ -46,6 +56,7 @@ package struct Origin: Hashable {
 package final class Problems {
   package private(set) var lines: [String] = []
   private var violations: [String] = []
+  private var messages: [String] = []
 
   private let fields: () -> [String]
 
@@ -67,11 +78,17 @@ package final class Problems {
     if let violation { violations.append(violation) }
   }
 
+  /// - Parameter message: `line` without file, line and field.
+  func add(_ line: String, message: String) {
+    lines.append(line)
+    messages.append(message)
+  }
+
   package func add(_ error: TopologyError) { lines += error.problems }
 
   package func throwIfAny() throws(TopologyError) {
     guard lines.isEmpty else {
-      throw TopologyError(problems: lines, violations: violations.count == lines.count ? violations : [])
+      throw TopologyError(problems: lines, violations: violations.count == lines.count ? violations : [], messages: messages)
     }
   }
 }

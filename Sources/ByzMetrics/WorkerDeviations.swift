@@ -17,6 +17,12 @@ public struct Deviation: Codable, Equatable, Sendable {
     self.cosine = cosine
   }
 
+  /// The median of each number; nil without deviations.
+  package init?(medianOf all: [Deviation]) {
+    guard let distance = median(of: all.map(\.distance)), let cosine = median(of: all.map(\.cosine)) else { return nil }
+    self.init(distance: distance, cosine: cosine)
+  }
+
   /// Greater distances are recorded as this one. The usual distance can be 0.
   fileprivate static let maxDistance = 1e6
 

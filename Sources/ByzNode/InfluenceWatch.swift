@@ -25,11 +25,16 @@ struct InfluenceWatch {
     let steps = counts.steps - start.steps
     guard steps >= length else { return nil }
     self.start = counts
-    guard let finding = Underuse(of: worker, from: start, to: counts) else { return nil }
+    guard let finding = counts.finding(about: worker, since: start) else { return nil }
     length *= 2
-    return finding.logLine(steps: steps)
+    return "over the last \(steps) steps, \(finding.sentence); \(Finding.reference)"
   }
 
   /// A summary of the run for the log; nil if servers have sent no counts.
-  var conclusion: String? { latest.steps > 0 ? latest.sentence(about: worker) : nil }
+  var conclusion: String? {
+    guard latest.steps > 0 else { return nil }
+    func share(_ count: Int) -> String { percent(Double(count) / Double(latest.steps)) }
+    return "in \(latest.steps) counted steps, the work of \(worker) was in time in \(share(latest.inTime)), and was "
+      + "used in \(share(latest.used)) (the median worker's in \(share(latest.medianUsed)))"
+  }
 }

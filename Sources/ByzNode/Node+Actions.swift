@@ -67,7 +67,7 @@ extension Node {
     case .reject(let sender, let reason):
       links.countDropped(from: sender, reason.rawValue)
     case .diverge(let step):
-      lifecycle.fail(topology.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
+      lifecycle.fail(NodeOutcome.divergence(of: id.role, at: step), as: .diverged, status: ExitStatus.unrecoverable)
     case .finish:
       // The node may have completed the run in an earlier generation.
       if case .running = lifecycle { record.noteFinalModel() }

@@ -169,7 +169,7 @@ public final class SimulatedRun {
   private func nodeOutcome(of node: NodeID) -> NodeOutcome.State {
     switch (ends[node], notices[node]) {
     case (.crashed, _), (.silenced, _): .lost(failures[node])
-    case (.diverged, _): .diverged(topology.divergence(of: node.role, at: records[node]?.step ?? 0))
+    case (.diverged, _): .diverged(NodeOutcome.divergence(of: node.role, at: records[node]?.step ?? 0))
     case (_, .left): .left(notices[node]?.description)
     // Nothing ends a stall in a simulation.
     case (_, .stopped), (_, .stalled): .stopped(notices[node]?.description)

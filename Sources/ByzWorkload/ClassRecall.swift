@@ -21,15 +21,6 @@ package struct ClassRecall: Equatable {
     all(in: metrics).min { ($0.value, $0.label) < ($1.value, $1.label) }
   }
 
-  /// The class that a model gives for nearly all examples; nil if there is none, or the examples have no other class.
-  package static func onlyAnswer(in metrics: [String: Double]) -> Int? {
-    let tolerance = 0.01
-    let recalls = all(in: metrics)
-    let recognised = recalls.filter { $0.value > tolerance }
-    guard recalls.count > 1, recognised.count == 1, recognised[0].value >= 1 - tolerance else { return nil }
-    return recognised[0].label
-  }
-
   /// For example `lowest recall 0.9312 (class 'ill')`.
   func text(naming classes: [String]) -> String {
     "lowest recall \(String(format: "%.4f", value)) (\(Self.className(of: label, among: classes)))"

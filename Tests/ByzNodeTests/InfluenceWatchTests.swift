@@ -1,4 +1,5 @@
 import ByzProtocol
+import ByzRecord
 import Testing
 
 @testable import ByzNode
@@ -31,8 +32,8 @@ import Testing
     #expect(found.map(\.step) == [110, 310, 710, 1510])
     #expect(
       found.first?.text
-        == "worker-2 arrived in time in 2 % of the last 100 steps: it needs 240 ms for a step, and servers wait for "
-        + "9.9 ms")
+        == "over the last 100 steps, worker-2 arrived in time in 2 % of the steps; it needs 240 ms for a step, and "
+        + "servers wait for 9.9 ms; \(Finding.reference)")
     #expect(
       watch.conclusion
         == "in 2000 counted steps, the work of worker-2 was in time in 2 %, and was used in 1 % (the median worker's "
@@ -42,8 +43,8 @@ import Testing
   @Test mutating func oneWhoseDataDifferIsToldToo() {
     let found = warnings(upTo: 110) { Self.counts($0, inTime: $0, used: 0, usual: $0 / 2) }
     let expected =
-      "worker-2 arrived in time in 100 % of the last 100 steps, and the rule used it in 0 % of these, but the median "
-      + "worker in 50 %: its momentums differ from the others', as they do if a site has other data, or far more"
+      "over the last 100 steps, worker-2 counted little: used in 0 % (the median worker: used in 50 %); "
+      + Finding.reference
     #expect(found.map(\.text) == [expected])
   }
 

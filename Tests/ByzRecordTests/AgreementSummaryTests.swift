@@ -80,7 +80,7 @@ import Testing
     let summary = try summarize(unequal: 0) { $0 == 4 ? lies : [] }
     let expected = [
       "the honest servers held the same model in all 10 steps",
-      "server-4 gave up 1 of its agreements, since votes or vectors did not reach it in time",
+      "server-4 (once) gave up more agreements than most servers",
     ]
     #expect(summary.agreement?.sentences(after: 10) == expected)
     #expect(summary.agreement?.counterSentences == [])

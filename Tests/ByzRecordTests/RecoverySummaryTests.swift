@@ -59,7 +59,7 @@ import Testing
     for text in [summary.text(directory: directory).unwrapped, page] {
       #expect(
         text.contains(
-          "1 followed a stall at step 4; a restart was claimed by worker-3, worker-0 (only according to server-4)")
+          "1 began at step 4; a restart was claimed by worker-3, worker-0 (only according to server-4)")
           == (count > 0))
     }
   }

@@ -337,7 +337,7 @@ import Testing
     #expect(run.workers.map(\.nonfinite) == [nil, 2, nil, 2])
     let text = run.text(directory: directory)
     #expect(
-      text.contains("worker-1: the loss or the gradient was not finite in 2 steps") && !text.contains("worker-3: the"))
+      text.contains("worker-1: the loss or the gradient was not finite in 2 of") && !text.contains("worker-3: the"))
     let lines = try String(contentsOfFile: directory.metrics(of: .worker(1)), encoding: .utf8)
     #expect(lines.contains("\"nonfinite\":1}") && lines.contains("\"step\":1,\"loss\":null"))
   }
@@ -358,7 +358,7 @@ import Testing
       #expect(worker.unusableExamples == 5 && worker.resets == 2 * (step + 1) && worker.nonfinite == step + 1)
     }
     #expect(
-      try directory.summarize(topology).text(directory: directory).contains("worker-1: its optimizer was reset 4"))
+      try directory.summarize(topology).text(directory: directory).contains("worker-1: its optimizer was reset in 4"))
     let warnings = try directory.summarize(topology).warnings.filter { $0.hasPrefix("the program of worker-1: a") }
     #expect(warnings.count == 1 && !warnings[0].contains("\u{1B}"))
   }

@@ -61,18 +61,11 @@ import Testing
 
   @Test func attackersStandOutAndThoseTheyAccuseDoNot() throws {
     let history = try TemporaryRunDirectory.withAttackers().history()
-    let outliers = try #require(RunFindings(of: history).outliers)
-    #expect(outliers.workers.map(\.worker) == [.worker(6)])
-    #expect(outliers.servers.map { $0.id } == [NodeID.server(4)])
-    let text = outliers.paragraphs().joined(separator: " ")
-    #expect(
-      text.contains(
-        "server-4 sent models far from the others: they differ from the median model by 7.5 times its norm"))
-    #expect(
-      text.contains(
-        "worker-6 arrived in time in 100 % of the steps, and the rule used it in 0 % of these, but the median worker "
-          + "in 80 %: its momentums differ from the others'."
-      ))
+    let expected = [
+      "the models of server-4 differ from the median model by 7.5 times its norm",
+      "worker-6 counted little: used in 0 % (the median worker: used in 80 %)",
+    ]
+    #expect(history.nodeFindings(workers: []).map(\.sentence) == expected)
   }
 
   /// The mean of these distances overflows: half of them are far away on one side, half on the other.
@@ -89,8 +82,7 @@ import Testing
       try fixture.write(text: lines.joined(), of: attacker)
     }
     let history = try fixture.history()
-    let outliers = try #require(RunFindings(of: history).outliers)
-    #expect(outliers.servers.map { $0.id } == [NodeID.server(4)])
+    #expect(history.nodeFindings(workers: []).map(\.node) == [.server(4), .worker(6)])
   }
 
   @Test func falseNumbersDoNotFlattenCurves() throws {

@@ -62,11 +62,11 @@ import Testing
     for index in 0..<300 { run.summary.workers[index].nonfinite = index + 2 }
     let text = run.text
     let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-    #expect(run.summary.warnings.count > 100)
+    #expect(run.summary.findings.count > 100)
     #expect(lines.count <= 24, "\(text)")
     #expect(lines.dropLast().allSatisfy { $0.count <= 100 }, "\(text)")
     #expect(text.unwrapped.contains("each of worker-0 to 299: the loss or the gradient was not finite in 2 to 301"))
-    #expect(text.unwrapped.contains("warning: each of worker-0, 9, 18, 27, "))
+    #expect(text.unwrapped.contains(" more, about worker-27, 36, "))
   }
 
   @Test func manyLongFaultsDoNotHideALostWorker() throws {
@@ -102,10 +102,15 @@ import Testing
     #expect(try Run(rule: "median", faults: "worker-5: reversed").text.contains("the rule uses all workers, but"))
   }
 
-  @Test func noNodeHidesTheNumbersOrTheNameOfAnother() {
-    let similar = ["worker-0: 0.0 % are bad", "worker-0: 100 % are bad", "worker-9: 95 % are bad"]
-    #expect(similar.groupingSimilar == ["each of worker-0, 9: 0.0 to 100 % are bad"])
-    #expect(similar.limited(to: 1) == [similar[0], "summary.json has 2 more, among them about worker-0, 9"])
+  @Test func similarSentencesKeepTheirOwnNumbers() throws {
+    var run = try Run()
+    run.summary.warnings = [0, 4, 9].map { "the program of worker-1: class \($0) has no examples" }
+    for warning in run.summary.warnings { #expect(run.text.contains(warning)) }
+  }
+
+  @Test func noNodeHidesTheNameOfAnother() {
+    let lines = ["first", "second", "third"].limited(to: 1, about: [.worker(0), .worker(1), .worker(9)])
+    #expect(lines == ["first", "summary.json has 2 more, about worker-1, 9"])
   }
 
   @Test func ofManySitesTheWorstAreShown() throws {

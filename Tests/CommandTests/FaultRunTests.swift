@@ -63,8 +63,8 @@ import Testing
     let summary = try files.summary()
     #expect(summary.outcome == .completed && summary.steps == 60)
     // By chance, a worker may be late on a busy host, or get little weight in a model with so few parameters.
-    let warnings = summary.warnings.filter { !$0.contains(" arrived in time in ") && !$0.contains("only the data of") }
-    #expect(warnings.isEmpty, "\(warnings)")
+    #expect(summary.unexpectedFindings.allSatisfy { $0.node?.role == .worker })
+    #expect(summary.warnings == [])
     // The initial loss is about 5.
     #expect((summary.loss ?? 9) < 0.1)
   }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import CommandSupport
 
-/// Runs that end with a bad model, and succeed once the advice in their warning is followed.
+/// Runs that end with a bad model, and succeed once the remedy for their finding is applied.
 @Suite struct HarmAdviceTests {
   private let directory = TemporaryDirectory()
 
@@ -24,13 +24,13 @@ import Testing
       servers: {count: 1}
       workers: {count: 1}
       """, to: "t.yaml")
-    let warning = try #require(summary(of: command, topology, in: "first").uselessModelWarning)
-    let advice = try #require(warning.firstMatch(of: #/--set ([^)]+)/#)).1
-    #expect(try summary(of: command, topology, "--set", "\(advice)", in: "second").uselessModelWarning == nil)
+    let first = try summary(of: command, topology, in: "first")
+    #expect(first.findings.first?.sentence.hasPrefix("the test loss rose") == true)
+    #expect(try summary(of: command, topology, "--set", "training.learning_rate=0.6", in: "second").findings == [])
   }
 
   /// Each of four shops has ten customers of its own, and each customer always gives the same rating.
-  private func writeRecommender(with argument: Substring = "") throws {
+  private func writeRecommender(with argument: String = "") throws {
     try directory.write(
       """
       import byzsgd, torch
@@ -64,7 +64,8 @@ import Testing
     try writeRecommender()
     let common = try summary(of: "simulate", topology, in: "common")
     #expect(common.workers.allSatisfy { $0.validation?.loss ?? 0 > 0.9 })
-    try writeRecommender(with: #require(common.warnings.joined().firstMatch(of: #/local="[^"]+"/#)).0)
+    #expect(common.findings.contains { $0.sentence.contains("updates of customers.weight") })
+    try writeRecommender(with: "local='customers.weight'")
     let local = try summary(of: "simulate", topology, in: "local")
     #expect(local.workers.allSatisfy { $0.validation?.loss ?? 1 < 0.05 })
     let validations = try String(contentsOfFile: directory["local/nodes/worker-0/validation.jsonl"], encoding: .utf8)

@@ -105,7 +105,7 @@ import Testing
   @Test func aLossFarAboveTheInitialOneFailsATry() throws {
     let result = try run("try", program, "--run-directory", files.path, "--set", "training.steps=10", "--", "--rise")
     #expect(result.status == 1 && !result.output.contains("export"), "\(result)")
-    #expect(result.errors.contains("try --set training.learning_rate=0.05"), "\(result)")
-    #expect(try files.summary().warnings.contains { $0.hasPrefix("the model is useless: the loss rose from 1 to ") })
+    #expect(result.errors.contains(" loss rose from 1 to "), "\(result)")
+    #expect(try files.summary().findings.contains { $0.isExplodedLoss })
   }
 }

@@ -33,10 +33,8 @@ import Testing
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     // With so few parameters, the rule may by chance give a punctual worker little weight, which is a warning, too.
-    let warnings = summary.warnings.filter { $0.hasPrefix("worker-") && !$0.contains(", and the rule ") }
-    try #require(warnings.count == 1, "\(summary.warnings)")
-    #expect(warnings[0].hasPrefix("worker-2 "))
-    #expect(warnings[0].contains(" ms for a step, and servers wait for "))
+    let late = summary.findings.filter { if case .lateWorker = $0 { true } else { false } }
+    #expect(late.map(\.node) == [.worker(2)])
     #expect(result.output.contains("warning: worker-2 arrived in time in "))
     #expect(try Program.run("report", files.path, "--output", "\(directory.path)/report.html").status == 0)
     let page = try String(contentsOfFile: "\(directory.path)/report.html", encoding: .utf8)
@@ -46,12 +44,12 @@ import Testing
     #expect(momentums.late > 0 && momentums.inTime < momentums.steps / 2, "\(momentums)")
     #expect(momentums.neededMicroseconds > 200_000 && momentums.allowedMicroseconds < 200_000, "\(momentums)")
     let log = files.log(of: "worker-2")
-    #expect(log.contains(" steps: it needs 2"), "\(log)")
+    #expect(log.contains(" steps; it needs 2"), "\(log)")
     #expect(log.contains("counted steps, the work of worker-2 was in time in "), "\(log)")
     // Workers that are in time are not told that they are late. By chance, the rule may leave one out for a while.
     let other = files.log(of: "worker-0")
     #expect(other.contains("counted steps, the work of worker-0 was in time in "), "\(other)")
-    #expect(!other.contains("steps: it needs"), "\(other)")
+    #expect(!other.contains("steps; it needs"), "\(other)")
     #expect(!other.contains("steps: nothing arrived"), "\(other)")
   }
 }

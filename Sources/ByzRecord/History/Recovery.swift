@@ -63,7 +63,7 @@ public struct Recovery: Codable, Equatable, Sendable {
       + "\(repeatedSteps) repeated step\(repeatedSteps == 1 ? "" : "s")"
   }
 
-  /// For each of the last generations, a text such as `generation 1 followed a stall at step 40; a restart was claimed
+  /// For each of the last generations, a text such as `generation 1 began at step 40; a restart was claimed
   /// by worker-5`.
   package var details: [String] {
     lastGenerations.suffix(Self.maxShownGenerations).map { generation in
@@ -71,7 +71,7 @@ public struct Recovery: Codable, Equatable, Sendable {
         "\(node) (only according to \(servers.joined(separator: " and ")))"
       }
       let claimants = shortList(generation.claimedBy + unconfirmed)
-      return "generation \(generation.number) followed a stall at step \(generation.step)"
+      return "generation \(generation.number) began at step \(generation.step)"
         + (claimants.isEmpty ? "" : "; a restart was claimed by \(claimants)")
     }
   }
@@ -86,7 +86,6 @@ public struct Recovery: Codable, Equatable, Sendable {
       frequent.isEmpty
       ? "The servers differ on which nodes claimed restarts"
       : "Restarts were claimed most often by \(frequent.joined(separator: ", "))"
-    return "the run paused and began a new generation \(generations) times. \(who). Such a node may keep crashing, "
-      + "be a server that cannot resume while others are away, or be an attacker that slows the run down"
+    return "the run paused and began a new generation \(generations) times. \(who)"
   }
 }

@@ -127,17 +127,13 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
     equalSteps = compared.dropLast(modelSpread ?? 0 > 0 ? 1 : 0).count { Set($0).count == 1 }
   }
 
-  /// How many failures of `server` its incidents can explain.
-  private static func effects(of incidents: [Period], on server: String) -> Int {
-    minRecurrences * (NodeID(server).flatMap { incidents.absences[$0]?.count } ?? 0)
-  }
-
-  /// A sentence for each finding, without a full stop.
+  /// How well the agreement has held, in sentences without a full stop.
   ///
-  /// - Parameters:
-  ///   - steps: how many steps the run has made.
-  ///   - incidents: those of the run, which explain some failures.
-  package func sentences(after steps: Int, incidents: [Period] = []) -> [String] {
+  /// - Parameter steps: how many steps the run has made.
+  package func sentences(after steps: Int) -> [String] {
+    func list(_ counts: [String: Int]) -> String {
+      shortList(counts.sorted { $0.key < $1.key }.map { "\($0) (\($1 == 1 ? "once" : "\($1) times"))" })
+    }
     var sentences: [String] = []
     if comparedSteps > 0 {
       let share = equalSteps == comparedSteps ? "all" : "\(equalSteps) of"
@@ -145,18 +141,8 @@ public struct AgreementSummary: Codable, Equatable, Sendable {
       sentences.append("the honest servers held the same model in \(share) \(comparedSteps) \(noun)")
     }
     if counts.failed > 0 { sentences.append("they gave up \(counts.failed) of their agreements on inputs") }
-    for (server, count) in failures.sorted(by: { $0.key < $1.key })
-    where count > Self.effects(of: incidents, on: server) {
-      sentences.append("\(server) gave up \(count) of its agreements, since votes or vectors did not reach it in time")
-    }
-    for (server, count) in adoptions.sorted(by: { $0.key < $1.key }) {
-      let advice =
-        count < Self.minRecurrences + Self.effects(of: incidents, on: server)
-        ? "" : "; if it is far away, raise quorum.retained_steps"
-      sentences.append(
-        "\(server) fell behind \(count == 1 ? "once" : "\(count) times"), and copied the others' model; "
-          + "it then counts as faulty until the servers reset the rule's memory\(advice)")
-    }
+    if !failures.isEmpty { sentences.append("\(list(failures)) gave up more agreements than most servers") }
+    if !adoptions.isEmpty { sentences.append("\(list(adoptions)) fell behind, and copied the others' model") }
     return sentences
   }
 

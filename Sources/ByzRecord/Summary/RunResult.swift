@@ -25,6 +25,12 @@ package struct NodeOutcome: Hashable, Sendable {
   /// How many characters of a reason are shown. The error of a program has its advice at the end.
   package static let maxReasonLength = 1_000
 
+  /// The reason of a node that has diverged.
+  package static func divergence(of role: Role, at step: Int) -> String {
+    let what = role == .server ? "its model became" : "most of its recent gradients were"
+    return "\(what) non-finite at step \(step); \(Finding.reference)"
+  }
+
   package var state: State
   package var restarts = 0
   /// Whether the node itself reports an error.

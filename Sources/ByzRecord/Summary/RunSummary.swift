@@ -71,8 +71,10 @@ public struct RunSummary: Codable, Sendable {
   public var outcome: Outcome
   /// Why the run did not complete, in sentences.
   public var reasons: [String]
-  /// Missing protection, ignored fields, faults beyond the bounds, signs of harm, and underused workers, in sentences.
+  /// Missing protection, ignored fields, faults beyond the bounds, and the warnings of programs, in sentences.
   public var warnings: [String]
+  /// Unusual measurements of the model and of the nodes, including those with an injected fault.
+  public var findings: [Finding] = []
   /// The step of the slowest honest server that was not lost; if the run did not complete, the median, since some
   /// servers may have been restarting.
   public var steps: Int
@@ -105,8 +107,6 @@ public struct RunSummary: Codable, Sendable {
   public var agreement: AgreementSummary? = nil
   /// For each node, the seconds that servers waited for it after most others had answered; nil if they never did.
   public var waited: [String: Double]? = nil
-  /// For each worker, a server whose model it rarely used although most workers did; nil if there is no such pair.
-  public var missedServers: [String: String]? = nil
   public var servers: [Node]
   public var workers: [Node]
   /// Nodes that did not reach the end.
@@ -289,25 +289,16 @@ struct SummaryBuilder {
     let workerNodes = zip(topology.quorums.workerIDs, history.momentumShares).map { id, share in
       var worker = node(id, summaries[id], history, arrived: share?.arrived, selected: share?.used)
       worker.weight = median(of: servers.compactMap { $0.weights?["\(id)"] })
-      let deviations = servers.compactMap { $0.deviations?["\(id)"] }
-      if let distance = median(of: deviations.map(\.distance)), let cosine = median(of: deviations.map(\.cosine)) {
-        worker.deviation = Deviation(distance: distance, cosine: cosine)
-      }
+      worker.deviation = Deviation(medianOf: servers.compactMap { $0.deviations?["\(id)"] })
       worker.trainingExamples = summaries[id]?.trainingExamples
       return worker
     }
-    let harm = HarmWarnings(run: history, servers: servers, lost: result.lost)
-    let useless = UselessModel(in: history, servers: servers).warning
     let incidents = history.diagnosis(with: Sight(isRunOver: true)).incidents
-    let outliers = Outliers(
-      of: history, summaries: workerNodes, lost: result.lost, incidents: incidents,
-      isModelUseless: useless != nil)
     let recovery = Recovery(of: history)
     let modelSpread = directory.modelSpread(of: finished, in: topology)
     let agreement = AgreementSummary(of: history, servers: servers, workers: workers, modelSpread: modelSpread)
     let warnings: [[String]] = [
-      [useless].compactMap(\.self), topology.warnings, harm.sentences,
-      SiteSizes(of: workerNodes, in: topology)?.warnings ?? [], outliers?.warnings ?? [],
+      topology.warnings,
       [recovery?.warning, agreement?.warning(after: steps, in: topology, incidents: incidents)].compactMap(
         \.self),
       directory.collectionWarnings(in: topology),
@@ -316,13 +307,13 @@ struct SummaryBuilder {
     ]
     return RunSummary(
       name: topology.name, outcome: result.outcome, reasons: result.reasons, warnings: warnings.flatMap(\.self),
+      findings: history.modelFindings(servers: servers) + history.nodeFindings(workers: workerNodes),
       steps: steps, seconds: seconds, timedSteps: typical.flatMap { stepsSinceRestart(of: $0, history) },
       stepsPerSecond: stepsPerSecond.flatMap { $0.isFinite && $0 >= 0 ? $0 : nil },
       secondsToFirstStep: launchedAt.flatMap { start in firstSteps(of: servers).max().map { $0 - start } },
       accuracy: median(of: servers.compactMap(\.accuracy)),
       bestAccuracy: median(of: servers.compactMap(\.bestAccuracy)), loss: median(of: servers.compactMap(\.loss)),
       metrics: metrics(of: servers), modelSpread: modelSpread, agreement: agreement, waited: waits(of: servers),
-      missedServers: missedServers(of: workers),
       servers: serverNodes.filter(isOwn), workers: workerNodes.filter(isOwn),
       lost: result.lost.sorted().map(\.description), recovery: recovery,
       incidents: incidents.isEmpty ? nil : Self.lastOfEachNode(in: incidents),
@@ -344,16 +335,6 @@ struct SummaryBuilder {
       }
     }
     return waits.isEmpty ? nil : waits
-  }
-
-  private func missedServers(of workers: [NodeSummary]) -> [String: String]? {
-    var missed: [String: String] = [:]
-    for server in topology.quorums.serverIDs.map(\.description) {
-      let shares = workers.compactMap { worker in worker.arrived.map { (worker: worker.id, share: $0[server] ?? 0) } }
-      guard median(of: shares.map(\.share)) ?? 0 > 0.5 else { continue }
-      for (worker, share) in shares where share < 0.1 { missed[worker] = server }
-    }
-    return missed.isEmpty ? nil : missed
   }
 
   /// The nodes' own summaries, completed with the work of earlier processes from `history`.

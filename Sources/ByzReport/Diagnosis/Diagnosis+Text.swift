@@ -1,5 +1,6 @@
 import ByzProtocol
 import ByzRecord
+import ByzText
 import ByzTopology
 
 extension Diagnosis {
@@ -48,12 +49,12 @@ extension Diagnosis {
 
   /// What the records cannot tell, a sentence each.
   var caveats: [String] {
-    let clocks = clockOffsets.sorted { $0.key < $1.key }.map { node, seconds in
-      "the clock of \(node) is about \(durationText(abs(seconds))) \(seconds > 0 ? "ahead" : "behind"); "
-        + "its times are corrected"
+    let offsets = clockOffsets.sorted { $0.key < $1.key }.map { node, seconds in
+      "that of \(node) is about \(durationText(abs(seconds))) \(seconds > 0 ? "ahead" : "behind")"
     }
+    let clocks = offsets.isEmpty ? [] : ["times are corrected for clocks that differ: \(shortList(offsets))"]
     let isPartial = !unrecorded.isEmpty && !leaders.isEmpty
-    return (isPartial ? [caveat(aboutUnrecorded: unrecorded)] : []) + clocks.groupingSimilar
+    return (isPartial ? [caveat(aboutUnrecorded: unrecorded)] : []) + clocks
   }
 }
 

@@ -99,9 +99,9 @@ public struct ReportPage {
 
   var fragments: [Fragment] {
     var figures = figures[...]
-    let findings = subject.map(RunFindings.init)
+    let diagnosis = subject?.diagnosis()
     let overview = subject.map {
-      RunOverview(run: $0, diagnosis: findings?.diagnosis, baseline: baseline, figure: figures.popFirst())
+      RunOverview(run: $0, diagnosis: diagnosis, baseline: baseline, figure: figures.popFirst())
     }
     let first = sweep?.markup ?? overview?.markup ?? comparison
     var fragments = [Fragment(id: "result", content: first)]
@@ -111,9 +111,9 @@ public struct ReportPage {
         Fragment(id: id, content: "<h2>\(heading)</h2>\(paragraphs.map { text -> Markup in "<p>\(text)</p>" })"))
     }
     add("view", "One site's view", runs.compactMap(\.site).map { "\(viewSentence(of: $0))" })
-    if let run = subject, let findings {
-      add("warnings", "Warnings", findings.warnings.map { "\($0.asSentence)" })
-      let timeline = Timeline(findings.diagnosis, isLive: run.summary == nil)
+    if let run = subject, let diagnosis {
+      add("warnings", "Warnings", warnings(of: run).map { "\($0.asSentence)" })
+      let timeline = Timeline(diagnosis, isLive: run.summary == nil)
       if let timeline { fragments.append(Fragment(id: "incidents", content: timeline.markup)) }
       let convictions: [Markup] = run.convictions.map { "<strong>\($0.sentence).</strong> \($0.whereProven)" }
       add("convicted", "Nodes that equivocated", convictions)
@@ -121,15 +121,13 @@ public struct ReportPage {
         "After step \($0.step): \($0.changes.joined(separator: "; "))."
       }
       add("members", "Changes of the members", changes)
-      if let recovery = findings.recovery {
+      if let recovery = Recovery(of: run) {
         let meaning =
-          "When a run stalls after a restart, all nodes continue from their checkpoints in a new generation."
+          "In a new generation, all nodes continue from their checkpoints."
         let details = recovery.details.map { text -> Markup in "\(text.asSentence)" }
         add("restarts", "Restarts", ["<strong>\(recovery.headline).</strong> \(meaning)"] + details)
       }
-      add(
-        "outliers", "Nodes that stand out",
-        (findings.outliers?.paragraphs(hasTimeline: timeline != nil) ?? []).map { "\($0)" })
+      add("outliers", "Nodes that stand out", outliers(of: run).map { "\($0.asSentence)" })
     }
     let problems = runs.flatMap { run in run.problems { run.name + $0.dropFirst(run.directory.path.count) } }
     add("unread", "Files that were not read", problems.map { "\($0)" })
@@ -145,6 +143,25 @@ public struct ReportPage {
   }
 
   // MARK: - One run
+
+  private func warnings(of run: RunHistory) -> [String] {
+    let ofModel = (run.summary?.findings ?? []).filter { $0.node == nil }.map(\.sentence)
+    // The summary may be from a partner who has removed the warnings about the topology.
+    let ofTopology = run.topology.warnings
+    let others = (run.summary?.warnings ?? []).filter { !ofTopology.contains($0) }
+    return (ofModel.isEmpty ? [] : ofModel + [Finding.reference]) + ofTopology + others
+  }
+
+  /// These come from the nodes' records, so that an unfinished run has them, too.
+  private func outliers(of run: RunHistory) -> [String] {
+    guard run.step > 0 else { return [] }
+    let findings = run.nodeFindings(workers: run.summary?.workers ?? [])
+    let sentences = findings.map(\.sentence).limited(to: 20, about: findings.compactMap(\.node))
+    return sentences + [
+      findings.isEmpty ? "no node stands out by its vectors" : Finding.reference,
+      "an attacker that stays close to the honest nodes may not stand out, and can make honest ones do so",
+    ]
+  }
 
   private func siteTable(_ summary: RunSummary) -> Markup {
     let rows = summary.validations.map { worker, result -> Markup in

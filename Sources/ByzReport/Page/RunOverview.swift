@@ -13,7 +13,7 @@ struct RunOverview {
   let figure: Figure?
 
   var markup: Markup {
-    let sentences = run.summary?.reasons.groupingSimilar ?? [diagnosis?.holdUp].compactMap(\.self)
+    let sentences = run.summary?.reasons.limited(to: 10) ?? [diagnosis?.holdUp].compactMap(\.self)
     let reasons = sentences.map { reason -> Markup in "<p>\(reason.asSentence)</p>" }
     return """
       <div class="figures overview"><div><h1>\(run.topology.name)</h1><p class="lead">\(result)</p>\(reasons)\
@@ -23,12 +23,8 @@ struct RunOverview {
 
   private var result: String {
     guard let summary = run.summary else { return "Step \(run.step) of \(run.topology.training.steps)." }
-    return [summary.resultSentence, baseline?.summary.map(comparison)].compactMap(\.self).joined(separator: " ")
-  }
-
-  private func comparison(with baseline: RunSummary) -> String {
-    let sentence = baseline.resultSentence
-    return "Without the attack, \(sentence.prefix(1).lowercased())\(sentence.dropFirst())"
+    let comparison = baseline?.summary.map { " Without the attack, \($0.resultClause)." }
+    return summary.resultClause.asSentence + (comparison ?? "")
   }
 
   private var injectedCount: Int { diagnosis?.incidents.count(where: \.isInjected) ?? 0 }
@@ -62,8 +58,9 @@ struct RunOverview {
 extension RunHistory {
   /// A line for each injected fault, with its nodes.
   var faultsMarkup: Markup {
-    var lines = topology.nodesByFault(among: topology.faults.keys).map { fault, nodes -> Markup in
-      "<div><strong>\(fault)</strong>: \(nodeRanges(nodes))</div>"
+    let groups = topology.faults.sorted { $0.key < $1.key }.grouped(by: \.value.description)
+    var lines = groups.map { group -> Markup in
+      "<div><strong>\(group[0].value.description)</strong>: \(nodeRanges(group.map(\.key)))</div>"
     }
     if summary?.traceDigest != nil, topology.schedule.adversary != nil {
       lines.append("<div>an adversary in the simulated network</div>")
@@ -74,14 +71,14 @@ extension RunHistory {
 
 extension RunSummary {
   /// How good the model is, or else how the run has ended.
-  fileprivate var resultSentence: String {
+  fileprivate var resultClause: String {
     switch outcome {
     case .completed:
-      if let accuracy { return String(format: "The model is right on %.1f %% of the test examples.", 100 * accuracy) }
-      return loss.map { "The model has a test loss of \(readable($0))." } ?? "The run has reached its last step."
-    case .interrupted: return "The run was interrupted at step \(steps)."
-    case .stopped, .left: return "The run stopped at step \(steps)."
-    case .failed, .diverged: return "The run \(outcome.rawValue) at step \(steps)."
+      if let accuracy { return String(format: "the model is right on %.1f %% of the test examples", 100 * accuracy) }
+      return loss.map { "the model has a test loss of \(readable($0))" } ?? "the run has reached its last step"
+    case .interrupted: return "the run was interrupted at step \(steps)"
+    case .stopped, .left: return "the run stopped at step \(steps)"
+    case .failed, .diverged: return "the run \(outcome.rawValue) at step \(steps)"
     }
   }
 }

@@ -38,63 +38,13 @@ package func nodeRanges(_ nodes: [NodeID], width: Int = 60) -> String {
 }
 
 extension [String] {
-  /// These sentences, of which three or more that differ only in their node and their numbers become one, such as
-  /// `each of worker-0 to 2 was late in 5 to 30 steps`. With ranges, no node can put its numbers in place of another's.
-  var groupingSimilar: [String] {
-    map(Sentence.init).grouped(by: \.pattern).flatMap { similar in
-      similar.count < 3 ? similar.map(\.text) : [Sentence.merging(similar)]
-    }
-  }
-
-  /// The first `maxCount` sentences, and one that counts the others and names their nodes.
-  func limited(to maxCount: Int) -> [String] {
+  /// The first `maxCount` sentences, and one that counts the others.
+  ///
+  /// - Parameter nodes: the node that each sentence is about, if they are about nodes. Those of the omitted sentences
+  ///   are named, so that some nodes cannot hide another.
+  func limited(to maxCount: Int, about nodes: [NodeID] = []) -> [String] {
     if count <= maxCount + 1 { return self }
-    let nodes = dropFirst(maxCount).compactMap { Sentence($0).subject }
-    let about = nodes.isEmpty ? "" : ", among them about \(nodeRanges(nodes))"
+    let about = nodes.isEmpty ? "" : ", about \(nodeRanges([NodeID](nodes.dropFirst(maxCount))))"
     return prefix(maxCount) + ["summary.json has \(count - maxCount) more\(about)"]
-  }
-}
-
-/// A sentence, split so that it can be compared with others.
-private struct Sentence {
-  enum Placeholder: Hashable {
-    case subject, number
-    case literal(String)
-  }
-
-  let text: String
-  /// Words and their separators, which together give `text`.
-  private let tokens: [String]
-  /// The first node that it names.
-  let subject: NodeID?
-  /// A placeholder for each token.
-  let pattern: [Placeholder]
-
-  init(_ text: String) {
-    var tokens = [""]
-    for character in text {
-      switch character {
-      case " ", ",", ":", ";", "(", ")": tokens += [String(character), ""]
-      default: tokens[tokens.count - 1].append(character)
-      }
-    }
-    let subjectIndex = tokens.firstIndex { NodeID($0) != nil }
-    self.text = text
-    self.tokens = tokens
-    subject = subjectIndex.flatMap { NodeID(tokens[$0]) }
-    pattern = tokens.enumerated().map { index, token in
-      index == subjectIndex ? .subject : Double(token)?.isFinite == true ? .number : .literal(token)
-    }
-  }
-
-  /// - Parameter similar: at least one sentence; all have the same pattern.
-  static func merging(_ similar: [Sentence]) -> String {
-    similar[0].pattern.enumerated().map { index, placeholder in
-      if case .literal(let token) = placeholder { return token }
-      let values = Set(similar.map { $0.tokens[index] }).sorted { Double($0) ?? 0 < Double($1) ?? 0 }
-      if values.count == 1 { return values[0] }
-      if placeholder == .subject { return "each of \(nodeRanges(similar.compactMap(\.subject)))" }
-      return "\(values[0]) to \(values[values.count - 1])"
-    }.joined()
   }
 }

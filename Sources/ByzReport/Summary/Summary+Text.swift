@@ -22,28 +22,37 @@ extension RunSummary {
 
   /// The summary for a terminal. Its length does not grow with the number of nodes.
   package func text(directory: RunDirectory) -> String {
-    func shortened(_ sentences: [String]) -> [String] { sentences.groupingSimilar.limited(to: Self.maxEntries) }
     let topology = try? directory.readTopology()
     var lines = [headline]
     if let site { lines.append("  \(viewSentence(of: site))") }
-    lines += shortened(reasons).map { "  \($0)" }
+    lines += reasons.limited(to: Self.maxEntries).map { "  \($0)" }
     lines += [""] + NodeTable(summary: self).lines(width: Self.width) + [""]
-    lines += incidentLines
+    lines += incidentLines(in: topology)
     if let line = topology.flatMap(acceptedAttackersLine) { lines.append(line) }
     if let topology { lines += RoundResults(of: topology, in: directory).updated().lines }
     lines += validationLines + outageLines + recoveryLines
     lines += convictionLines
-    lines += shortened(fallbackLines) + agreementLines.groupingSimilar + [waitLine(in: topology)].compactMap(\.self)
+    lines += fallbackLines + agreementLines + [waitLine(in: topology)].compactMap(\.self)
     if let best, best.step != steps {
       lines.append(
         "the best kept model is of step \(best.step), with \(best.valueText): byzsgd export --best writes it")
     }
-    lines += warnings.groupingSimilar.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }
+    lines += findingLines
+    lines += warnings.limited(to: 2 * Self.maxEntries).map { "warning: \($0)" }
     if !lost.isEmpty { lines.append("lost: \(nodeRanges(lost.compactMap { NodeID($0) }))") }
     if let traceDigest { lines.append("trace digest: \(traceDigest)") }
     // Paths are not wrapped, since people and programs copy them.
     let paths = outputLines(in: directory) + ["run directory: \(RunDirectory.shown(directory.path))"]
     return (lines.map(Self.fitted) + paths.map { $0.sanitized(atMost: 4_000) }).joined(separator: "\n")
+  }
+
+  /// The warnings about the model and about nodes, and where to look them up.
+  package var findingLines: [String] {
+    let maxCount = 3
+    let sentences = unexpectedFindings.grouped { $0.node == nil }.flatMap { findings in
+      findings.map(\.sentence).limited(to: maxCount, about: findings.compactMap(\.node))
+    }
+    return sentences.isEmpty ? [] : sentences.map { "warning: \($0)" } + ["  \(Finding.reference)"]
   }
 
   /// Sanitizes and wraps `text`, which may come from another organisation's run.
@@ -78,8 +87,8 @@ extension RunSummary {
 
   private var convictionLines: [String] {
     let all = convicted ?? []
-    if all.count > Self.maxEntries { return all.map(\.sentence).groupingSimilar }
     return all.map { $0.sentence + ($0.proof.map { "; proof: \($0)" } ?? "") }
+      .limited(to: Self.maxEntries, about: all.compactMap { NodeID($0.node) })
   }
 
   /// Where a Flower app has written its files; empty if no honest worker has such files here.
@@ -92,12 +101,21 @@ extension RunSummary {
     ]
   }
 
-  /// What honest workers have skipped or reset, a sentence each.
+  /// What honest workers have skipped or reset, a sentence for each kind.
   package var fallbackLines: [String] {
-    // The reasons of a run that has ended early name the cause.
-    let cause = outcome == .completed ? "; its data may contain such values, or training diverged" : ""
-    return workers.flatMap { [$0.nonfiniteText?.appending(cause), $0.unusableExamplesText, $0.resetsText] }.compactMap(
-      \.self)
+    func line(_ count: (Node) -> Int?, _ wording: (String) -> String) -> String? {
+      let affected = workers.filter { $0.honest && count($0) ?? 0 > 0 }
+      let counts = affected.compactMap(count)
+      guard let low = counts.min(), let high = counts.max() else { return nil }
+      let range = low == high ? "\(low)" : "\(low) to \(high)"
+      return "\(affected.count > 1 ? "each of " : "")\(nodeRanges(affected.compactMap { NodeID($0.id) })): "
+        + wording(range)
+    }
+    return [
+      line(\.nonfinite) { "the loss or the gradient was not finite in \($0) of its steps, and was skipped" },
+      line(\.unusableExamples) { "\($0) of its examples could not be used; its log names them" },
+      line(\.resets) { "its optimizer was reset in \($0) of its steps; its log says why" },
+    ].compactMap(\.self)
   }
 
   /// For example `completed: 500 steps in 7.1 s (70.4 steps/s), accuracy 0.9602, loss 0.126`. A long one is
@@ -134,17 +152,14 @@ extension RunSummary {
     }
     if slow.isEmpty { return nil }
     let longest = slow.sorted { $0.seconds > $1.seconds }.prefix(Self.maxEntries)
-    let parts = longest.map { node, seconds in
-      let claim = missedServers?["\(node)"].map { " (which says that it lacked the models of \($0))" }
-      return "\(timeText(seconds)) for \(node)\(claim ?? "")"
-    }
+    let parts = longest.map { node, seconds in "\(timeText(seconds)) for \(node)" }
     let rest = slow.count > longest.count ? ["less for \(slow.count - longest.count) more"] : []
     return "the run waited \((parts + rest).listed(or: "and"))"
   }
 
   /// How far the honest servers' models were equal. Empty if they have ended with the same one, without agreed inputs.
   var agreementLines: [String] {
-    let lines = agreement?.sentences(after: steps, incidents: incidents ?? []) ?? []
+    let lines = agreement?.sentences(after: steps) ?? []
     guard let modelSpread, modelSpread > 0 else { return lines }
     return lines + ["the honest servers' final models differ by \(multipleText(modelSpread)) their norm"]
   }
@@ -176,15 +191,21 @@ extension RunSummary {
     return [heading] + TextTable(rows).lines
   }
 
-  private var incidentLines: [String] {
+  /// Whether `reasons` say why `node` has ended. Those of a whole run omit the losses that it tolerates.
+  private func hasReason(for node: NodeID, in topology: Topology?) -> Bool {
+    if site != nil { return true }
+    let lostOfRole = lost.compactMap { NodeID($0) }.filter { $0.role == node.role }
+    guard lostOfRole.contains(node) else { return outcome == .diverged }
+    return outcome == .failed && topology?.tolerance(of: lostOfRole).mayCrash == false
+  }
+
+  private func incidentLines(in topology: Topology?) -> [String] {
     let own = Set((servers + workers).map(\.id))
     let foreign = (incidents ?? []).map(\.node).filter { !own.contains("\($0)") }
     let shown = (incidents ?? []).map { original in
       var incident = original
-      // The summary begins with the errors that have ended the run. An incident's copy may be cut off.
-      if incident.state == .down, let error = incident.error?.replacing(/\.+$/, with: ""),
-        reasons.contains(where: { $0.contains(error) })
-      {
+      // The summary begins with the errors that have ended the run.
+      if incident.state == .down, incident.isOpen, incident.error != nil, hasReason(for: incident.node, in: topology) {
         incident.error = nil
         // The run may have ended before the process did.
         incident.exit = incident.exit ?? "failed"
@@ -213,26 +234,6 @@ func viewSentence(of site: String) -> String {
   "This is the view of the site \(site.shown()): it shows only what that site's own nodes have seen."
 }
 
-extension RunSummary.Node {
-  fileprivate var unusableExamplesText: String? {
-    guard honest, let unusableExamples, unusableExamples > 0 else { return nil }
-    return "\(id): \(unusableExamples) of its examples could not be used; its log names them"
-  }
-
-  fileprivate var resetsText: String? {
-    guard honest, let resets, resets > 0 else { return nil }
-    return "\(id): its optimizer was reset \(resets == 1 ? "once" : "\(resets) times"); its log says why"
-  }
-
-  /// Nil for attackers, whose gradients don't matter.
-  fileprivate var nonfiniteText: String? {
-    guard honest, let nonfinite, nonfinite > 0 else { return nil }
-    return
-      "\(id): the loss or the gradient was not finite in \(nonfinite) step\(nonfinite == 1 ? "" : "s"), and was "
-      + "skipped"
-  }
-}
-
 extension Validation {
   /// Higher is better: the accuracy decides, and then the loss.
   fileprivate var quality: (Double, Double) { (accuracy ?? 1, -(loss ?? .infinity)) }
@@ -256,7 +257,7 @@ private func timeText(_ seconds: Double) -> String {
 }
 
 /// For example `30 % of` or `100 times`.
-func multipleText(_ ratio: Double) -> String {
+private func multipleText(_ ratio: Double) -> String {
   ratio < 2 ? "\(percent(ratio)) of" : "\(readable(ratio, digits: 2)) times"
 }
 

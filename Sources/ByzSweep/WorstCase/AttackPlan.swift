@@ -137,9 +137,8 @@ public struct AttackPlan {
         try add(Experiment(defence: defence, attack: attack, isDelayed: true))
       }
     } catch {
-      // Without the option and the field, which the user has not written, and without a list of alternatives.
-      let problem = (error as? TopologyError)?.problems.first ?? "\(error)"
-      let reason = problem.replacing(#/^.*?faults\.[a-z0-9-]+: /#, with: "").replacing(#/; faults for .*/#, with: "")
+      // Without the option and the field, which the user has not written.
+      let reason = (error as? TopologyError)?.messages.first ?? "\(error)"
       if attack.isCustom { throw Failure(description: "--attacks \(attack.name): \(reason)") }
       omit(attack.name, because: reason)
     }

@@ -63,12 +63,13 @@ extension Grid {
 extension Field {
   fileprivate func topologyTree(in directory: String, given text: String?) -> (tree: Tree, path: String)? {
     guard let path = required("the file of the topology that varies").path(in: directory) else { return nil }
-    do {
-      let text = try TopologyFile(path: path).text(given: text, isNamedInFile: true)
-      return (try Topology.tree(in: text, of: path), path)
-    } catch {
-      // An error that cites the topology's file and line needs no other location.
-      for problem in error.problems { problem.hasPrefix("\(path):") ? problems.add(problem) : report(problem) }
+    let yaml: String
+    do { yaml = try TopologyFile(path: path).text(given: text, isNamedInFile: true) } catch {
+      return fail("\(error)")
+    }
+    do { return (try Topology.tree(in: yaml, of: path), path) } catch {
+      // This error cites the topology's file and line, and needs no other location.
+      problems.add(error)
       return nil
     }
   }

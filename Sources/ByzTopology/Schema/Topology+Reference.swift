@@ -28,7 +28,7 @@ extension Topology {
     - `byzsgd check --all FILE` validates a topology, and prints it with its defaults filled in.
     - Your editor can complete the fields; `byzsgd schema --help` says how.
 
-    Fields that are marked *agreed* must be the same at all nodes. Nodes compare a hash of them, the *digest*, and do
+    Some fields must be the same at all nodes, as their entries say. Nodes compare a hash of them, the *digest*, and do
     not train together if it differs. The digest does not cover the contents of data files.
 
     \(sections.joined(separator: "\n\n"))
@@ -81,10 +81,9 @@ extension Topology {
     let facts = [
       "Value: \(values(of: field).listed(or: "or"))",
       field["default"].flatMap { $0 == .null ? nil : "default: `\(plain($0))`" },
-      meaning.hasSuffix(DigestScope.sentence) ? "*agreed*" : nil,
     ]
     let paragraphs = [
-      "### `\(path)`", meaning.replacing(DigestScope.sentence, with: ""),
+      "### `\(path)`", meaning,
       facts.compactMap(\.self).joined(separator: "; ") + ".",
     ]
     return paragraphs.map { $0.wrapped(to: pageWidth) }.joined(separator: "\n\n")

@@ -16,7 +16,6 @@ import gc
 import importlib.util
 import json
 import os
-import re
 import sys
 import traceback
 import types
@@ -44,11 +43,12 @@ def install(module: str) -> str:
 
 
 def advice_on_access(error: BaseException) -> str:
-    """What to do about something that a sandbox or a pod may lack. On other hosts, the launcher says that."""
+    """What to do about a file, a module or a variable that the program cannot reach."""
     # Libraries wrap errors of the system in their own, and a missing variable is a KeyError.
     is_system = any(isinstance(each, (OSError, ImportError)) for each in (error, error.__cause__, error.__context__))
-    sounds_so = re.search(r"(?i:file|director|path|found|download|connect|environ)|^'[A-Z_]+'$", str(error))
-    if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or sounds_so and not isinstance(error, _errors.ProgramError)):
+    frames = traceback.extract_tb(error.__traceback__)
+    is_variable = isinstance(error, KeyError) and frames[-1].filename in (os.__file__, "<frozen os>")
+    if "BYZSGD_IN_SANDBOX" in os.environ and (is_system or is_variable):
         return (
             ". Its sandbox has no network, and only the working directory is writable. Grant files, such as a model "
             "that you have downloaded, with --allow-path PATH; see also --allow-variable NAME and --allow-network"
@@ -56,7 +56,9 @@ def advice_on_access(error: BaseException) -> str:
     # All pods of `byzsgd manifests` have this variable.
     if "BYZSGD_SECRET" in os.environ and isinstance(error, (OSError, ModuleNotFoundError)):
         return "; if it is in the program's directory, and the pods may have it, add it to launch.files"
-    return ""
+    if "BYZSGD_TRY" in os.environ and isinstance(error, FileNotFoundError):
+        return "; if the file is in another directory, set worker.path with --data, or server.path with --test-data"
+    return "; this environment variable is not set, and other hosts get only those in launch.environment" * is_variable
 
 
 @contextlib.contextmanager
@@ -146,7 +148,8 @@ def explain(error: BaseException) -> str:
     if isinstance(error, _errors.ProgramError):
         return f"{error}{advice_on_access(error)}"
     if isinstance(error, ModuleNotFoundError):
-        return f"{missing(error)}, or set BYZSGD_PYTHON to another Python{advice_on_access(error)}"
+        other = "set BYZSGD_PYTHON to another Python (for other hosts, launch.python)"
+        return f"{missing(error)}, or {other}{advice_on_access(error)}"
     # Without the frames of this package.
     frames = [
         frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(package + os.sep)

@@ -92,6 +92,8 @@ def annotate(error: BaseException, note: str) -> None:
 
 
 def annotation(error: BaseException) -> str:
-    """The note of `annotate` as a further sentence; empty without one."""
+    """The note of `annotate` as a further sentence; empty without one. A lack of memory has its own."""
+    if is_out_of_memory(error):
+        return ". If a batch needs this memory, lower training.batch, or the batch size in your program"
     note = vars(error).get("byzsgd_note")
     return f". {note}" if note else ""

@@ -12,15 +12,7 @@ import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
-    let topology: Topology
-    do {
-      topology = try prepareTopology()
-    } catch let failure as UsageFailure where failure.description.contains("lacks the module") {
-      throw UsageFailure(
-        description:
-          "\(failure)\nlaunch runs the program here to learn its model; if only the hosts have that module, run "
-          + "byzsgd describe on one of them, and launch the topology that it has completed")
-    }
+    let topology = try prepareTopology()
     topology.model.release()
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)

@@ -62,7 +62,6 @@ def test_a_loader_of_graphs():
     "options, cause",
     [
         ({"model": lambda: [linear(), linear()]}, "takes one module"),
-        ({"model": lambda: nn.ModuleList([linear()])}, "must be called otherwise"),
         ({"optimizer": lambda parameters: [sgd([each]) for each in parameters]}, "several optimizers"),
         ({"optimizer": sgd, "scheduler": ReduceLROnPlateau}, "needs metrics"),
         ({"loss": lambda output, target: (output.sum(), target.sum())}, "several losses"),
@@ -73,6 +72,21 @@ def test_a_loader_of_graphs():
 def test_what_train_cannot_serve_is_sent_to_join(options, cause):
     with pytest.raises(Failed, match=f"{cause}.*call byzsgd.join"), training(**options) as node:
         node.train(1)
+
+
+@pytest.mark.parametrize("part", ["model", "loss"])
+@pytest.mark.parametrize("error", [MemoryError(), RuntimeError("CUDA out of memory"), ZeroDivisionError()])
+def test_an_error_gets_no_advice_for_another(part, error):
+    def fail(*_):
+        raise error
+
+    model = linear()
+    model.forward = fail
+    options = {"model": lambda: model} if part == "model" else {"loss": fail}
+    with pytest.raises(Failed) as caught, training(**options) as node:
+        node.train(1)
+    assert "byzsgd.join" not in str(caught.value)
+    assert ("training.batch" in str(caught.value)) != isinstance(error, ZeroDivisionError)
 
 
 def test_join_serves_all_of_that():

@@ -120,9 +120,10 @@ def test_an_average_that_is_swapped_in_is_refused():
 @pytest.mark.parametrize(
     "examples, options, message",
     [
-        ((X[:, :1], X), {}, "ByzSGD called model(float32[64, 1]). An example is"),
+        ((X[:, :1], X), {}, "ByzSGD called model(float32[64, 1])"),
         ({"x": X, "y": CLASSES}, {}, "called model(**{'x': float32[64, 2], 'y': int64[64]})"),
         ((X, TIMES), {}, "output, float32[64, 1], and the target, float32[64], and expects"),
+        ((X, TIMES), {}, "Give the targets the shape (n, 1)"),
         ((X, TIMES, EVENTS), {}, "Several targets come as a tuple"),
         ((X, X), {"optimizer": lambda model: model.parameters()}, "called optimizer([float32[1, 2]])"),
         ((X, X), {"collate": torch.stack}, "a list of 64 examples such as (float64[2], float64[2])"),

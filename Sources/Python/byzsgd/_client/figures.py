@@ -90,7 +90,7 @@ def html_of_run(run: Results, summary: Any) -> str:
     parts = [text(summary.get("outcome"))] + [
         f"{name} {text(summary[name])}" for name in ("steps", "accuracy", "loss") if summary.get(name) is not None
     ]
-    notes = [note for key in ("reasons", "warnings") for note in listed(summary, key)]
+    notes = [note for key in ("reasons", "findings", "warnings") for note in listed(summary, key)]
     nodes = [node for key in ("servers", "workers") for node in listed(summary, key) if isinstance(node, dict)]
     columns = [
         name

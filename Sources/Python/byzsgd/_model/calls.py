@@ -16,11 +16,6 @@ from .tensors import describe, each_tensor, is_batch_object, outline, tensors_in
 # do not accept.
 SINGLE = {torch.float64: torch.float32, torch.complex128: torch.complex64}
 
-EXAMPLES = (
-    "An example is (input, ..., target, ...), or a dictionary whose entries the model gets by name. The first "
-    f"dimension of each tensor is the batch. If the model must be called otherwise, {USE_JOIN}"
-)
-
 
 class Arity(NamedTuple):
     """How many positional arguments a function takes."""
@@ -48,6 +43,21 @@ def with_targets(function: Callable[..., Any]) -> Callable[[Any, Any], Any]:
     if arity(function).required <= 2:
         return function
     return lambda output, target: function(output, *(target if isinstance(target, tuple) else [target]))
+
+
+def advice_on_target(error: Exception, output: Any, target: Any) -> str:
+    """A further sentence for an error of the loss; empty unless it follows from the form of the target."""
+    if isinstance(error, (TypeError, AttributeError)):
+        if isinstance(target, tuple):
+            return ". Several targets come as a tuple, unless the loss has a parameter for each"
+        if is_batch_object(target):
+            return ". The target is the whole batch, as in lambda output, batch: loss(output, batch.y)"
+    # PyTorch's losses report different shapes with these two types.
+    if isinstance(error, (UserWarning, ValueError)) and torch.is_tensor(output) and torch.is_tensor(target):
+        if output.shape != target.shape and output.squeeze().shape == target.squeeze().shape:
+            sizes = ", ".join(map(str, output.shape[1:]))
+            return f". Give the targets the shape (n, {sizes})" if sizes else ". Give the targets the shape (n,)"
+    return ""
 
 
 class Caller:
@@ -107,7 +117,7 @@ class Caller:
                 return output
         first = next(iter(errors.values()))
         arguments = f"(**{outline(inputs)})" if isinstance(inputs, Mapping) else outline(inputs)
-        annotate(first, f"ByzSGD called model{arguments}. {EXAMPLES}")
+        annotate(first, f"ByzSGD called model{arguments}")
         raise first
 
     def loss(self, output: Any, target: Any) -> torch.Tensor:
@@ -115,16 +125,10 @@ class Caller:
         try:
             value = self._loss(output, target)
         except Exception as error:
-            if isinstance(target, tuple):
-                advice = "Several targets come as a tuple, unless the loss has a parameter for each"
-            elif is_batch_object(target):
-                advice = "Take the targets out of the batch, as in lambda output, batch: loss(output, batch.y)"
-            else:
-                advice = f"If the loss needs more than these, {USE_JOIN}"
             annotate(
                 error,
                 f"ByzSGD called the loss with the model's output, {outline(output)}, and the target, {outline(target)}"
-                f", and expects the mean over the batch. {advice}",
+                f", and expects the mean over the batch{advice_on_target(error, output, target)}",
             )
             raise
         if not isinstance(value, torch.Tensor) or value.numel() != 1:

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from typing import Any
 
 import torch
-from torch.nn import functional
 from torch.overrides import TorchFunctionMode
 
 from .._node.sample import Sample, as_array
@@ -18,11 +17,6 @@ from .evaluation import CLASSES, NUMBERS, THRESHOLDS, LossCall, classified_by, l
 
 class LossSample(Sample):
     """A sample that takes the batches of a PyTorch model."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        # The number of a regression's targets, their sum, and that of their squares.
-        self._moments = [0.0, 0.0, 0.0]
 
     def add(self, rows: int, classified: Classified | None, labelled: Classified | None, call: LossCall | None) -> None:
         """Counts a batch. `call` has computed its loss; None if no single call has."""
@@ -34,8 +28,6 @@ class LossSample(Sample):
         if call is None or not call.target.dim():
             return
         self._add_losses(call)
-        if call.function is functional.mse_loss:
-            self._add_numbers(as_array(call.target))
 
     def _add_losses(self, call: LossCall) -> None:
         function, output, target, options, _ = call
@@ -52,13 +44,6 @@ class LossSample(Sample):
         # The old option size_average overrides reduction.
         if losses.shape == weights.shape and len(losses) == len(target):
             self.add_losses(as_array(losses), as_array(weights))
-
-    def _add_numbers(self, targets: Any) -> None:
-        self._moments = [total + float((targets**power).sum()) for power, total in enumerate(self._moments)]
-        count, total, squares = self._moments
-        mean = total / count
-        variance = squares / count - mean * mean
-        self.baseline = variance if 0 < variance < 1e100 else None
 
 
 def known_targets(batch: Classified) -> Any:

@@ -225,7 +225,7 @@ class Network:
         try:
             value.backward()
         except RuntimeError as error:
-            annotate(error, f"ByzSGD calls backward once for each batch. If the model needs other steps, {USE_JOIN}")
+            annotate(error, "ByzSGD called backward, as it does once for each batch")
             raise
         value = value.item()
         if not math.isfinite(value) and not all(

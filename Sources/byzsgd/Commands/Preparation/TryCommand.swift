@@ -65,21 +65,18 @@ struct TryCommand: Command {
     try require(
       !["yaml", "yml"].contains(program.fileExtension),
       "\(program): a topology needs --site, with the name of your site")
+    // If the program misses a file, its error then names the options of this command.
+    setenv("BYZSGD_TRY", "1", 1)
     let display = Display(isQuiet: terminal.quiet)
     let (topology, length) = try prepare()
     let directory = try destination.directory(for: topology)
     display.show("\(program) trains \(topology.model.trainedText)")
     if let length { display.show("\(length.sentence); trying \(topology.training.steps) steps") }
     let start = ContinuousClock.now
-    let summary: RunSummary
-    do { summary = try SimulatedRun(topology, directory: directory, display: display).run() } catch {
-      guard let advice = Self.advice(after: error.inWords) else { throw error }
-      throw Failure(description: "\(error.inWords); \(advice)")
-    }
+    let summary = try SimulatedRun(topology, directory: directory, display: display).run()
     let seconds = start.duration(to: .now) / .seconds(1)
     // A few steps may well leave a useless model. Only a loss that explodes shows a mistake.
-    let hasExploded = RunHistory(of: topology, in: directory).updated().explodedLoss != nil
-    let rise = hasExploded ? summary.uselessModelWarning : nil
+    let rise = summary.findings.first(where: \.isExplodedLoss)
     if terminal.json {
       let status = try terminal.report(summary, directory)
       return status == ExitStatus.completed && rise != nil ? ExitStatus.failed : status
@@ -88,11 +85,10 @@ struct TryCommand: Command {
       // With a single worker, it is no news that the run cannot do without it.
       let losses = topology.lossSentences(about: topology.quorums.nodeIDs)
       let reasons = summary.reasons.filter { !losses.contains($0) }
-      let sentences = reasons + reasons.compactMap(Self.advice).prefix(1)
-      note("\(program) \(summary.outcome.rawValue): \(sentences.joined(separator: "; "))")
+      note("\(program) \(summary.outcome.rawValue): \(reasons.joined(separator: "; "))")
       return summary.outcome.exitStatus
     }
-    if let rise { throw Failure(description: "\(program): \(rise)") }
+    if let rise { throw Failure(description: "\(program): \(rise.sentence); \(Finding.reference)") }
     // The user has not chosen the single server and worker.
     let aboutNodes = topology.quorums.warnings(under: topology.rule, in: topology.training.mode, topology.settings)
     let warnings = summary.warnings.filter { !aboutNodes.contains($0) }
@@ -101,7 +97,7 @@ struct TryCommand: Command {
       .map(\.shellQuoted)
     var lines = ["\(summary.steps) steps in \(String(format: "%.1f", seconds)) s: \(Self.results(in: summary))"]
     lines += RoundResults(of: topology, in: directory).updated().lines + summary.fallbackLines
-    lines += warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
+    lines += summary.findingLines + warnings.map { "warning: \($0)" } + [length?.sentence].compactMap(\.self)
     lines += summary.outputLines(in: directory) + ["To save the model: byzsgd export \(export.joined(separator: " "))"]
     return try finish(printing: lines.map { "\($0)\n" }.joined())
   }
@@ -111,12 +107,6 @@ struct TryCommand: Command {
     if !summary.metricTexts.isEmpty { return summary.metricTexts.joined(separator: ", ") }
     guard let validation = summary.validations.first?.result else { return "no result on test or validation data" }
     return "\(validation.text(naming: summary.classes ?? [])) on the validation data"
-  }
-
-  /// Which options can help after an error of the program; nil if none can.
-  private static func advice(after error: String) -> String? {
-    guard error.contains("FileNotFoundError") else { return nil }
-    return "if the file is in another directory, set worker.path with --data, or server.path with --test-data"
   }
 
   /// The described topology, and for a script its length alone. The run has that length unless the user has set one.

@@ -1,6 +1,7 @@
 import ByzMetrics
 import ByzNumerics
 import ByzProtocol
+import ByzSystem
 import ByzTopology
 import ByzWorkload
 import Testing
@@ -13,10 +14,9 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
   return Evaluation(accuracy: mean(of: recalls), loss: loss, metrics: Dictionary(uniqueKeysWithValues: metrics))
 }
 
-/// Runs of 60 steps that begin with a loss of 0.7, and in which the rule always leaves worker-3 out.
-@Suite struct UselessModelTests {
+/// Runs of 60 steps that begin with a loss of 0.7.
+@Suite struct ModelFindingsTests {
   private let good = classifier(0.9, 0.8)
-  private let constant = classifier(1, 0)
 
   /// - Parameters:
   ///   - tests: the last result of each of three servers.
@@ -43,7 +43,7 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
         for step in 1...60 {
           record.note(
             .updated(
-              step: step, parameters: Vector([1, 1, 1, 1]), contributors: workers, selected: workers.dropLast(),
+              step: step, parameters: Vector([1, 1, 1, 1]), contributors: workers, selected: workers,
               sample: nil))
         }
         record.note(tests[node.index], step: 60)
@@ -57,44 +57,33 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
     return (summary, summary.text(directory: fixture.directory), ReportPage([try fixture.history()]).page)
   }
 
-  @Test func oneClassForAllIsTheFirstWarning() throws {
-    let result = try run(tests: [constant, constant, good])
-    let warning = try #require(result.summary.warnings.first)
-    #expect(warning.hasPrefix("the model is useless: it answers class 'benign' for all"))
-    #expect(warning.contains("not scaled"))
-    #expect(warning.contains("an attack"))
-    #expect(result.page.contains("<h2>Warnings</h2><p>The model is useless"))
+  @Test func aRisenLossIsInTheJSONTheTextAndThePage() throws {
+    let risen = classifier(0.9, 0.8, loss: 1.5)
+    let result = try run(tests: [risen, risen, good])
+    let json = try JSON.line(of: result.summary.findings)
+    #expect(json == #"[{"risen_loss":{"data":"test","initial":0.7,"last":1.5}}]"# + "\n")
+    #expect(result.text.contains("warning: the test loss rose from 0.7 to 1.5\n  \(Finding.reference)\n"))
+    #expect(result.page.contains("<h2>Warnings</h2><p>The test loss rose from 0.7 to 1.5."))
   }
 
-  @Test(arguments: [true, false]) func itReplacesGuessesButNoCounts(isUseless: Bool) throws {
-    let result = try run(tests: [constant, isUseless ? constant : good, good])
-    for output in [result.text, result.page] {
-      #expect(output.contains("the rule used it in 0 % of these"))
-      #expect(output.contains("only the data of worker-3") != isUseless)
-      #expect(output.contains("model is useless") == isUseless)
-    }
+  @Test(arguments: [[0.75, 0.75, 0.75], [9, 0.6, 0.6], [.nan, 0.6, 0.6]])
+  func neitherASmallRiseNorOneServerIsAFinding(losses: [Double]) throws {
+    #expect(try run(tests: losses.map { classifier(0.9, 0.8, loss: $0) }).summary.findings == [])
   }
 
-  @Test(arguments: [(1.4, true), (.nan, true), (0.75, false)]) func aLossAboveStepZero(loss: Double, warns: Bool) throws
-  {
-    let last = classifier(0.9, 0.8, loss: loss)
-    #expect(try run(tests: [last, last, good]).text.contains("useless: the loss rose from 0.7 to ") == warns)
-    #expect(try run(tests: [last, good, good]).summary.uselessModelWarning == nil)
-  }
-
-  @Test func testDataOfOneClassShowNothing() throws {
-    #expect(try run(tests: [classifier(1), classifier(1), classifier(1)]).summary.uselessModelWarning == nil)
+  @Test func anEvaluationWithoutAResultIsNoRise() throws {
+    let failed = Evaluation(loss: .nan)
+    #expect(try run(tests: [failed, failed, good]).summary.findings == [.noFiniteLoss(data: .test, initial: 0.7)])
   }
 
   @Test func withLocalLayersTheSitesDecide() throws {
-    func warning(test: Evaluation, _ validations: Evaluation...) throws -> String? {
-      try run(tests: [test, test, test], validations: validations, hasLocalLayers: true).summary.uselessModelWarning
+    func findings(test: Evaluation, _ validations: Evaluation...) throws -> [Finding] {
+      try run(tests: [test, test, test], validations: validations, hasLocalLayers: true).summary.findings
     }
     let risen = classifier(0.9, 0.8, loss: 2)
-    #expect(try warning(test: classifier(1, 0, loss: 9), good, good, constant) == nil)
-    #expect(try warning(test: good, constant, classifier(0, 1), good)?.contains("it answers one class") == true)
-    #expect(try warning(test: good, constant) == nil)
-    #expect(try warning(test: good, risen, risen, good)?.contains("from 0.7 to 2 on most sites'") == true)
+    #expect(try findings(test: risen, good, good, risen) == [])
+    #expect(try findings(test: good, risen) == [])
+    #expect(try findings(test: good, risen, risen, good) == [.risenLoss(data: .validation, initial: 0.7, last: 2)])
   }
 
   @Test(arguments: [1, 2, 3]) func lossesCountOnlyFromAnHonestMajority(reporting: Int) throws {
@@ -105,7 +94,7 @@ private func classifier(_ recalls: Double..., loss: Double = 0.6) -> Evaluation 
         (0...9).map { .estimated(step: $0, loss: $0 < 2 ? 0.1 : 100, servers: [.server(0)], source: .median) },
         of: .worker(worker))
     }
-    let hasExploded = try fixture.history().explodedLoss != nil
+    let hasExploded = try fixture.history().modelFindings(servers: []).contains { $0.isExplodedLoss }
     #expect(hasExploded == (reporting == 3))
   }
 

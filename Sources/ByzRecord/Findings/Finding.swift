@@ -1,0 +1,69 @@
+import ByzMetrics
+import ByzProtocol
+
+/// An unusual measurement of a run.
+///
+/// A finding names no cause, since an attack, non-IID data and a broken host can all give the same numbers.
+/// `Documentation/reference/findings.md` lists the possible causes and remedies. Code decides by the values here, and
+/// never by their wording. Shares are from 0 to 1, and a *usual* value is that of the median worker.
+public enum Finding: Codable, Equatable, Sendable {
+  public enum Dataset: String, Codable, Sendable {
+    case training, validation, test
+  }
+
+  /// The last loss is clearly above that at the start.
+  case risenLoss(data: Dataset, initial: Double, last: Double)
+  /// The first evaluation gave a finite loss, and the last one did not.
+  case noFiniteLoss(data: Dataset, initial: Double)
+  /// The rule discarded this share of some workers' updates of a tensor, in coordinates that few workers change.
+  case suppressedTensor(name: String, discarded: Double)
+  /// A worker arrived in time in a small share of the steps. The times are what it needs for a step, and how long
+  /// servers wait; 0 if unknown.
+  case lateWorker(node: NodeID, arrived: Double, neededSeconds: Double, allowedSeconds: Double)
+  /// An injected attack was mostly too late to have an effect.
+  case lateAttacker(node: NodeID, arrived: Double)
+  /// The rule rarely used a worker's momentums that arrived in time, or gave them little weight.
+  case underusedWorker(node: NodeID, own: Influence, usual: Influence)
+  /// A server's models were far from the median model. The distance is divided by that model's norm.
+  case distantServer(node: NodeID, distance: Double)
+
+  /// How much a worker counted, and how it differs from the others. The optional values are those of
+  /// `RunSummary.Node`. They are unknown until the run has ended.
+  public struct Influence: Codable, Equatable, Sendable {
+    /// The share that the rule used of the momentums that arrived in time.
+    public var used: Double
+    public var weight: Double?
+    public var deviation: Deviation?
+    public var trainingExamples: Int?
+  }
+
+  /// The node that stands out; nil for a finding about the model.
+  package var node: NodeID? {
+    switch self {
+    case .risenLoss, .noFiniteLoss, .suppressedTensor: nil
+    case .lateWorker(let node, _, _, _), .lateAttacker(let node, _), .underusedWorker(let node, _, _),
+      .distantServer(let node, _):
+      node
+    }
+  }
+
+  /// Whether a loss has grown by many times its initial value. The minimum is for a loss that begins near 0, whose
+  /// noise is many times that loss.
+  package var isExplodedLoss: Bool {
+    guard case .risenLoss(_, let initial, let last) = self else { return false }
+    return last - initial > 10 * max(abs(initial), 0.1)
+  }
+}
+
+extension RunSummary {
+  /// The findings that deserve a warning. It is no news that a faulty or lost node stands out, and the table of the
+  /// nodes shows it. A site is warned only of its own nodes.
+  package var unexpectedFindings: [Finding] {
+    let healthy = Set((servers + workers).filter(\.honest).map(\.id)).subtracting(lost)
+    return findings.filter { finding in
+      guard let node = finding.node?.description else { return true }
+      if case .lateAttacker = finding { return !lost.contains(node) }
+      return healthy.contains(node)
+    }
+  }
+}

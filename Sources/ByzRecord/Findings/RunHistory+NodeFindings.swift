@@ -1,0 +1,72 @@
+import ByzMetrics
+import ByzNumerics
+import ByzProtocol
+import ByzTopology
+
+extension RunHistory {
+  /// In fewer steps, the start of a process decides how often an attacker is in time.
+  private static let minAttackSteps = 20
+
+  /// The nodes that differ from the others, according to the median of other nodes' observations.
+  ///
+  /// - Parameter workers: the summaries of the workers; empty while the run is unfinished.
+  package func nodeFindings(workers: [RunSummary.Node]) -> [Finding] {
+    distantServers + observations(of: workers).compactMap { lateAttack(in: $0) ?? $0.finding }
+  }
+
+  private func lateAttack(in seen: WorkerObservation) -> Finding? {
+    guard let fault = topology.faults[seen.worker], fault.needsArrival, seen.steps >= Self.minAttackSteps,
+      seen.arrived < fault.addressedShare / 2
+    else { return nil }
+    return .lateAttacker(node: seen.worker, arrived: seen.arrived)
+  }
+
+  /// The medians of the honest servers' reports in the whole run, for each worker that has some.
+  private func observations(of summaries: [RunSummary.Node]) -> [WorkerObservation] {
+    let shares = momentumShares
+    let known = shares.compactMap(\.self)
+    let usualArrived = median(of: known.map(\.arrived)) ?? 0
+    var usual = Finding.Influence(used: median(of: known.filter { $0.arrived > 0 }.map { $0.used / $0.arrived }) ?? 0)
+    // One site's summary lacks the other workers, and so their medians. A site never knows the others' sizes.
+    if summaries.count == shares.count {
+      usual.weight = median(of: summaries.compactMap(\.weight))
+      usual.deviation = Deviation(medianOf: summaries.compactMap(\.deviation))
+      usual.trainingExamples = site == nil ? summaries.compactMap(\.trainingExamples).upperMedian : nil
+    }
+    return topology.quorums.workerIDs.enumerated().compactMap { position, worker -> WorkerObservation? in
+      guard let share = shares[position] else { return nil }
+      let joinedAt = nodes[worker]?.joinedAt ?? 0
+      let times: [[NodeHistory.StepTime]] = honestServers.map { server in
+        server.history.times.values.compactMap { $0.key >= joinedAt ? $0.value[position] : nil }
+      }
+      func seconds(_ time: (NodeHistory.StepTime) -> Double) -> Double {
+        median(of: times.compactMap { median(of: $0.map(time)) }) ?? 0
+      }
+      let name = worker.description
+      let summary = summaries.first { $0.id == name }
+      let own = Finding.Influence(
+        used: share.arrived > 0 ? share.used / share.arrived : 0, weight: summary?.weight,
+        deviation: summary?.deviation, trainingExamples: summary?.trainingExamples)
+      return WorkerObservation(
+        worker: worker, steps: share.steps, arrived: share.arrived, usualArrived: usualArrived,
+        neededSeconds: seconds(\.needed), allowedSeconds: seconds(\.allowed), own: own, usual: usual,
+        workerCount: known.count)
+    }
+  }
+
+  private var distantServers: [Finding] {
+    let servers = topology.quorums.serverIDs.enumerated().compactMap {
+      position, server -> (id: NodeID, distance: Double)? in
+      let joinedAt = nodes[server]?.joinedAt ?? 0
+      let distances = honestWorkers.compactMap { worker -> Double? in
+        let own = worker.history.distances.values.filter { $0.key >= joinedAt }
+        // Untrusted numbers may be infinite or NaN.
+        return median(of: own.values.map { Double($0[position]) }.filter(\.isFinite))
+      }
+      return median(of: withHonestMajority(distances)).map { (id: server, distance: $0) }
+    }
+    // Ten times the median server's distance, and at least a hundredth of the model's norm.
+    let maxDistance = max(10 * (median(of: servers.map { $0.distance }) ?? 0), 0.01)
+    return servers.filter { $0.distance > maxDistance }.map { .distantServer(node: $0.id, distance: $0.distance) }
+  }
+}

@@ -1,0 +1,74 @@
+import ByzMetrics
+import ByzProtocol
+
+/// What servers have observed of a worker in some steps. Summaries, reports and the worker's own log all decide here
+/// whether that is a finding.
+struct WorkerObservation {
+  let worker: NodeID
+  let steps: Int
+  /// The share of `steps` in which its momentum arrived in time, and that of the median worker.
+  let arrived: Double
+  let usualArrived: Double
+  let neededSeconds: Double
+  let allowedSeconds: Double
+  let own: Finding.Influence
+  let usual: Finding.Influence
+  /// The number of workers among which its deviation was measured.
+  var workerCount = 1
+
+  /// After fewer steps, a short pause of a worker would look like a fault.
+  private static let minSteps = 50
+  /// With equal data, chance leads below this share of the usual weight only if the model has very few parameters.
+  private static let minWeight = 0.4
+  /// With equal data, the least used worker stays below this `Deviation.distance`.
+  private static let minDistance = 1.5
+  /// Below this share of the usual use, a worker is named whatever its deviation is. Equal data rarely lead so low.
+  private static let minUse = 0.01
+
+  /// Nil if the worker counts about as much as the others.
+  var finding: Finding? {
+    if steps >= Self.minSteps, Self.isFar(arrived, below: usualArrived, in: Double(steps)) {
+      return .lateWorker(node: worker, arrived: arrived, neededSeconds: neededSeconds, allowedSeconds: allowedSeconds)
+    }
+    return isLeftOut || hasLowWeight ? .underusedWorker(node: worker, own: own, usual: usual) : nil
+  }
+
+  private var hasLowWeight: Bool {
+    guard steps >= Self.minSteps, let weight = own.weight, let usualWeight = usual.weight else { return false }
+    return weight < Self.minWeight * usualWeight
+  }
+
+  private var isLeftOut: Bool {
+    let isRare = Self.isFar(own.used, below: usual.used, in: Double(steps) * arrived)
+    if isRare, steps >= Self.minSteps, own.used < Self.minUse * usual.used { return true }
+    guard let deviation = own.deviation else { return isRare && own.used == 0 }
+    // An app's few rounds are not enough for `isFar`.
+    let isUnused = own.used == 0 && usual.used > 0.5 && steps > 2
+    // A worker is part of the median, so even pure noise has about this cosine.
+    let noiseCosine = 0.8 / Double(workerCount).squareRoot()
+    return (isRare || isUnused) && (deviation.distance >= Self.minDistance || deviation.cosine < 0.6 * noiseCosine)
+  }
+
+  /// Whether `share` is less than half of `usual`, and less than chance explains: rules exclude some momentums in every
+  /// step.
+  private static func isFar(_ share: Double, below usual: Double, in steps: Double) -> Bool {
+    let expected = usual * steps
+    return share * steps < min(expected / 2, expected - 3 * expected.squareRoot())
+  }
+}
+
+extension MomentumCounts {
+  /// The finding for the steps between two counts that servers have sent to `worker`; `start` must have fewer steps.
+  package func finding(about worker: NodeID, since start: MomentumCounts) -> Finding? {
+    func added(_ count: KeyPath<MomentumCounts, Int>) -> Double {
+      Double(max(0, self[keyPath: count] - start[keyPath: count]))
+    }
+    // A worker does not learn how often others arrive. But most of them do in each step, since they form the quorum.
+    return WorkerObservation(
+      worker: worker, steps: steps - start.steps, arrived: added(\.inTime) / added(\.steps), usualArrived: 1,
+      neededSeconds: Double(neededMicroseconds) / 1e6, allowedSeconds: Double(allowedMicroseconds) / 1e6,
+      own: Finding.Influence(used: added(\.used) / max(1, added(\.inTime))),
+      usual: Finding.Influence(used: added(\.medianUsed) / added(\.steps))
+    ).finding
+  }
+}
