@@ -33,7 +33,8 @@ extension Command {
       let lines = error.inWords.split(separator: "\n", omittingEmptySubsequences: false).map {
         String($0).sanitized(atMost: 4_000)
       }
-      note("byzsgd: \(lines.joined(separator: "\n"))")
+      let message = lines.joined(separator: "\n")
+      if !ResultFile.write(.error, message) { note("byzsgd: \(message)") }
       status = exitStatus(after: error)
     }
     throw ExitCode(status)
@@ -45,7 +46,16 @@ extension ParsableCommand {
   package static func runProgram() {
     StandardOutput.reserveStandardDescriptors()
     raiseDescriptorLimit()
-    main(Array(programArguments.dropFirst()))
+    // Read before any child process starts.
+    _ = ResultFile.path
+    do {
+      var command = try parseAsRoot(Array(programArguments.dropFirst()))
+      try command.run()
+    } catch {
+      let isWrongUsage = !(error is ExitCode) && exitCode(for: error) == .validationFailure
+      if isWrongUsage, ResultFile.write(.error, message(for: error)) { exit(withError: ExitCode.validationFailure) }
+      exit(withError: error)
+    }
   }
 }
 

@@ -117,6 +117,7 @@ public final class Sweep {
   public func run() throws -> Int32 {
     try supervising { interruption in
       try runWaiting(interruption)
+      ResultFile.write(.directory, RunDirectory.shown(directory.path))
       let paths =
         "results: \(RunDirectory.shown(directory.results))\ntable:   \(RunDirectory.shown(directory.table))\n\n"
       let table = SweepTable(rows, of: grid).text(as: format)

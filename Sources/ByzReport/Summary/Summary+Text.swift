@@ -9,6 +9,7 @@ import Foundation
 extension RunSummary {
   /// Prints the summary on standard output, as JSON or text.
   public func print(asJSON: Bool, directory: RunDirectory) throws {
+    ResultFile.write(.directory, RunDirectory.shown(directory.path))
     if asJSON { return try StandardOutput.write(JSON.text(of: self)) }
     var summary = self
     summary.warnings.removeAll(where: Display.hasShownBesideOutput)

@@ -54,7 +54,8 @@ public final class Display {
       isMilestone
         || lastPlain.map({ MonotonicTime.now.milliseconds - $0.milliseconds >= Self.plainMilliseconds }) ?? true
     {
-      writer.write("\(line)\n")
+      // A carriage return tells the Python package that a notebook can replace the previous progress.
+      writer.write(ResultFile.path == nil ? "\(line)\n" : "\r\(line)\n")
       self.line = line
       lastPlain = .now
     }

@@ -55,6 +55,7 @@ extension RunLaunch {
     let arguments =
       ["/bin/sh", "-c", "exec \(salloc) \"$@\"", "salloc", try runningProgram()] + programArguments.dropFirst()
     let pointers = arguments.map { strdup($0) } + [nil]
+    if let path = ResultFile.path { setenv(ResultFile.variable, path, 1) }
     execvp(arguments[0], pointers)
     throw UsageFailure(description: "cannot start salloc: \(Errno.last)")
   }

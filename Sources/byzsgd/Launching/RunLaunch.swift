@@ -151,7 +151,9 @@ struct RunLaunch {
   {
     let hasLostNodes = summary.outcome == .failed && summary.steps > 0 && !summary.lost.isEmpty
     if hasLostNodes || [.interrupted, .stopped].contains(summary.outcome) {
-      display.show("to continue: \(continuation(of: topology, in: directory))")
+      let arguments = resumeArguments(of: topology, in: directory)
+      ResultFile.write(.resume, arguments)
+      display.show("to continue: byzsgd resume \(arguments.map(\.shellQuoted).joined(separator: " "))")
     }
     let status = try options.terminal.report(summary, directory)
     if directory.site != nil, summary.outcome == .failed,
@@ -175,14 +177,13 @@ struct RunLaunch {
     note("Next, attack a run yourself, and defend it: Documentation/guides/first-lesson.md")
   }
 
-  private func continuation(of topology: Topology, in directory: RunDirectory) -> String {
-    var arguments = ["byzsgd", "resume", RunDirectory.shown(directory.path)]
+  private func resumeArguments(of topology: Topology, in directory: RunDirectory) -> [String] {
+    var arguments = [RunDirectory.shown(directory.path)]
     if shell == .ssh && topology.security == .curve {
       arguments += ["--keys", RunDirectory.shown(options.hosts.keyDirectory(for: topologyPath).path)]
     }
     for file in topology.code() { arguments += ["--code", RunDirectory.shown(file.path)] }
-    arguments += options.code.sandbox.arguments
-    return arguments.map(\.shellQuoted).joined(separator: " ")
+    return arguments + options.code.sandbox.arguments
   }
 
   private func memberChange(from previous: StoppedRun, to topology: Topology) -> MemberChange? {

@@ -5,9 +5,9 @@ from __future__ import annotations
 import codecs
 import errno
 import fcntl
+import json
 import os
 import pty
-import re
 import select
 import signal
 import subprocess
@@ -21,15 +21,8 @@ from typing import BinaryIO
 
 from .program import executable
 
-# The last characters of standard error that are kept. A terminal gets several kilobytes per second.
-KEPT = 1 << 16
-# The starts of the messages with which the program fails. The second one is for wrong arguments, and begins the output.
-ERROR = "byzsgd: "
-WRONG_USAGE = "Error: "
-# The end of a line, or a control sequence for a terminal, after which a message can begin.
-BREAK = re.compile(r"\r?\n|\r|\x1b\[[\d;]*[A-Za-z]")
-# A line that replaces the previous one.
-PROGRESS = re.compile(r"step \d+/|\d+ of \d+ runs, ")
+# The start of a line that replaces the previous one.
+PROGRESS = "\r"
 
 
 def relative(text: str) -> str:
@@ -40,41 +33,31 @@ def relative(text: str) -> str:
 class Outcome(typing.NamedTuple):
     """How the program ended.
 
-    `messages` is the end of standard error, and `interrupted` says whether this process got a KeyboardInterrupt.
+    `interrupted` says whether this process got a KeyboardInterrupt. The optional fields are the keys of the program's
+    `ResultFile`.
     """
 
     status: int
     output: str
-    messages: str
     interrupted: bool
-
-    @property
-    def error(self) -> str | None:
-        """The message with which the program failed; None if there is none."""
-        if self.messages.startswith(WRONG_USAGE):
-            return self.messages[len(WRONG_USAGE) :].partition("\nUsage: ")[0]
-        _, found, text = f"\n{self.messages}".rpartition(f"\n{ERROR}")
-        return relative(text.strip()) if self.status and found else None
+    directory: str | None = None
+    error: str | None = None
+    resume: list[str] | None = None
 
 
 class Log:
-    """Shows what the program prints on standard error, a line at a time. It omits errors, which become exceptions."""
+    """Shows what the program prints on standard error, a line at a time."""
 
     def __init__(self) -> None:
-        self.text = ""
         self.rest = ""
-        self.has_failed = False
 
     def add(self, text: str) -> None:
-        self.text = (self.text + text)[-KEPT:]
         *lines, self.rest = (self.rest + text).split("\n")
         for line in lines:
-            self.has_failed = self.has_failed or line.startswith(ERROR) or self.text.startswith(WRONG_USAGE)
-            if not self.has_failed:
-                self.show(relative(line))
+            self.show(relative(line))
 
     def show(self, line: str) -> None:
-        print(line, file=sys.stderr, flush=True)
+        print(line.removeprefix(PROGRESS), file=sys.stderr, flush=True)
 
     def finish(self, result: str) -> None:
         """Shows the first line of the result in place of the progress."""
@@ -84,7 +67,6 @@ class Terminal(Log):
     """Passes everything on, since the program rewrites its lines."""
 
     def add(self, text: str) -> None:
-        self.text = (self.text + text)[-KEPT:]
         sys.stderr.write(text)
         sys.stderr.flush()
 
@@ -98,8 +80,8 @@ class Notebook(Log):
         self.handle = None
 
     def show(self, line: str) -> None:
-        if PROGRESS.match(line):
-            self.display(line)
+        if line.startswith(PROGRESS):
+            self.display(line.removeprefix(PROGRESS))
         else:
             self.messages.append(line)
             self.display()
@@ -114,7 +96,7 @@ class Notebook(Log):
             self.handle = display(data, raw=True, display_id=True)
 
     def finish(self, result: str) -> None:
-        if self.handle and not self.has_failed:
+        if self.handle and result:
             self.display(result.partition("\n")[0])
 
 
@@ -142,6 +124,7 @@ def follow(arguments: list[str]) -> Outcome:
     interrupted = False
     with (
         tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as output,
+        tempfile.NamedTemporaryFile() as results,
         open(reader, "rb", buffering=0) as messages,
     ):
         with open(writer, "wb") as end:
@@ -151,7 +134,7 @@ def follow(arguments: list[str]) -> Outcome:
                 stdout=output,
                 stderr=end,
                 # The nodes' Python is this one, so they have the same packages.
-                env={"BYZSGD_PYTHON": sys.executable, **os.environ},
+                env={"BYZSGD_PYTHON": sys.executable, **os.environ, "BYZSGD_RESULT_FILE": results.name},
             )
         try:
             try:
@@ -171,8 +154,11 @@ def follow(arguments: list[str]) -> Outcome:
             process.wait()
         output.seek(0)
         result = output.read()
+        # A full disk can cut a line short.
+        lines = [json.loads(line) for line in results if line.endswith(b"\n")]
+    values = {key: value for line in lines for key, value in line.items()}
     log.finish(result)
-    return Outcome(process.returncode, result, BREAK.sub("\n", log.text), interrupted)
+    return Outcome(process.returncode, result, interrupted, **values)
 
 
 def make_terminal() -> tuple[int, int]:

@@ -11,13 +11,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from .. import _pickled
-from .progress import Outcome, follow
+from .progress import Outcome, follow, relative
 from .run import Run, Sweep, WorstCases
 
 # The exit status for wrong usage and invalid topologies.
 USAGE = 64
-# The commands that make many runs: the class of the result, and the printed line that has its directory.
-SWEEPS = {"sweep": (Sweep, "^results: (.*)/results.csv$"), "attack": (WorstCases, "^report: (.*)/report.html$")}
+# The commands that make many runs, and the classes of their results.
+SWEEPS = {"sweep": Sweep, "attack": WorstCases}
 
 
 class Arguments:
@@ -102,37 +102,39 @@ def start(
         file.write(source if re.search(r"\A{|^name:", source, re.M) else f"{source}\nname: {kind}\n")
         file.flush()
         outcome = follow([command, file.name, *arguments.words])
-        return result(command, outcome._replace(messages=outcome.messages.replace(file.name, kind)))
+        return result(command, outcome._replace(error=outcome.error and outcome.error.replace(file.name, kind)))
 
 
 def result(command: str, outcome: Outcome) -> Any:
     """The run, the sweep or the worst cases, or an exception."""
     is_sweep = command in SWEEPS
-    kind, line = SWEEPS.get(command, (Run, "^run directory: (.*)$"))
-    printed_path = re.search(line, outcome.output, re.M)
+    directory = outcome.directory
     if outcome.interrupted:
-        hint = "to continue the sweep, call this function again" if is_sweep else continuation(outcome.messages)
-        raise KeyboardInterrupt(hint or (printed_path[0] if printed_path else "the run had not begun"))
+        hint = "to continue the sweep, call this function again" if is_sweep else continuation(outcome.resume)
+        raise KeyboardInterrupt(hint or (f"run directory: {directory}" if directory else "the run had not begun"))
     if outcome.error:
-        raise (ValueError if outcome.status == USAGE else RuntimeError)(outcome.error)
+        raise (ValueError if outcome.status == USAGE else RuntimeError)(relative(outcome.error))
     if outcome.status < 0:
         hint = ": to continue the sweep, call this function again" if is_sweep else ""
         raise RuntimeError(f"byzsgd was killed by signal {-outcome.status}{hint}")
+    if not directory:
+        if outcome.status:
+            raise RuntimeError(f"byzsgd ended with status {outcome.status}")
+        return outcome.output
     # A sweep with failed runs has results, and so has a run that diverged.
-    if outcome.status and not (printed_path and (is_sweep or outcome.output.startswith("diverged"))):
-        summary, _, _ = outcome.output.partition("\n\n")
-        raise RuntimeError(
-            f"{summary}\n{printed_path[0]}" if printed_path else f"byzsgd ended with status {outcome.status}"
-        )
-    return kind(printed_path[1]) if printed_path else outcome.output
+    if is_sweep:
+        return SWEEPS[command](directory)
+    run = Run(directory)
+    if outcome.status and (run.summary or {}).get("outcome") != "diverged":
+        raise RuntimeError(outcome.output.strip())
+    return run
 
 
-def continuation(messages: str) -> str | None:
-    """The call that continues a run, as the program's message has it for a shell; none for a simulated run."""
-    found = re.search("^to continue: byzsgd resume (.*)$", messages, re.M)
-    if not found:
+def continuation(resume: list[str] | None) -> str | None:
+    """The call that continues a run, from the arguments of `byzsgd resume`; None for a simulated run."""
+    if not resume:
         return None
-    directory, *words = shlex.split(found[1])
+    directory, *words = resume
     options: dict[str, list[str]] = {}
     for name, value in zip(words[::2], words[1::2]):
         options.setdefault(name[2:], []).append(value)

@@ -89,6 +89,7 @@ struct AttackCommand: Command {
       note("interrupted; repeat the command to continue")
       return ExitStatus.interrupted
     }
+    ResultFile.write(.directory, RunDirectory.shown(path))
     try StandardOutput.write(terminal.json ? JSON.text(of: cases) : Data(cases.text.utf8))
     let violations = (minAccuracy ?? maxLoss).map(cases.violations) ?? []
     guard violations.isEmpty else { throw Failure(description: violations.joined(separator: "\n")) }
