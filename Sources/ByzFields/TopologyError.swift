@@ -88,7 +88,8 @@ package final class Problems {
 
   package func throwIfAny() throws(TopologyError) {
     guard lines.isEmpty else {
-      throw TopologyError(problems: lines, violations: violations.count == lines.count ? violations : [], messages: messages)
+      throw TopologyError(
+        problems: lines, violations: violations.count == lines.count ? violations : [], messages: messages)
     }
   }
 }

@@ -99,7 +99,8 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
       return try retrying(hasSucceeded: hasSucceeded, isPrivate: request.privacy != nil) {
         let running = try start(seed: seed)
         if let difference = description.difference(from: running.description) {
-          let advice = "all nodes need the same model, whatever their arguments and data; see "
+          let advice =
+            "all nodes need the same model, whatever their arguments and data; see "
             + "Documentation/reference/findings.md#errors-of-your-program"
           throw PythonError(program: path, problem: "\(difference); \(advice)")
         }
