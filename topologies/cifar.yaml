@@ -5,7 +5,6 @@ seed: 1
 model: {python: cifar.py}
 data: {path: cifar-10-batches-bin}
 training:
-  mode: asynchronous
   steps: 500
   batch: 32
   learning_rate: {initial: 0.5, decay_steps: 60}

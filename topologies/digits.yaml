@@ -5,7 +5,6 @@ seed: 1
 model: {python: digits.py}
 data: {path: ../Datasets/mnist}
 training:
-  mode: asynchronous
   steps: 500
   batch: 32
   learning_rate: {initial: 0.5, decay_steps: 300}

@@ -5,4 +5,3 @@ model:
 data: {path: ../Datasets/mnist}
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}
-quorum: {signatures: true}

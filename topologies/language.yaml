@@ -5,7 +5,6 @@ seed: 1
 model: {python: language.py}
 data: {path: ../Datasets/text}
 training:
-  mode: asynchronous
   steps: 10
   local_steps: 5                  # of the program's own optimizer, before a worker sends how far it came
   batch: 4

@@ -5,7 +5,6 @@ seed: 1
 model: {architecture: mlp}
 data: {dataset: mnist, path: ../Datasets/mnist}
 training:
-  mode: asynchronous
   steps: 500
   batch: 32
   learning_rate: {initial: 0.5, decay_steps: 300}
@@ -14,6 +13,7 @@ training:
   weight_decay: 1.0e-4
   aggregation: guarded-mda
   evaluate_every: 50
+protocol: agreed
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 2}
 faults:

@@ -5,7 +5,6 @@ seed: 1
 model: {python: text.py}
 data: {path: ../Datasets/text}
 training:
-  mode: asynchronous
   steps: 50
   local_steps: 20                 # of the program's own optimizer, before a worker sends how far it came
   batch: 32

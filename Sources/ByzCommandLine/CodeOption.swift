@@ -57,13 +57,13 @@ package struct CodeOption: ParsableArguments {
   package func prepare(
     _ path: String, overriding assignments: [String], faults: [String] = [],
     running here: (Topology) -> [NodeID] = { $0.quorums.nodeIDs }, isInRun: Bool = false,
-    assuming defaults: [String] = [], expectsKeys: Bool = false,
+    assuming defaults: [String] = [],
     admitting admit: ((Topology, CodeConsent) throws -> Void)? = nil
   ) throws -> Topology {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     let topology = try checkingUsage {
       try TopologyFile(path: path).read(
-        overriding: assignments, faults: faults, assuming: defaults, expectsKeys: expectsKeys)
+        overriding: assignments, faults: faults, assuming: defaults)
     }
     try consent.checkNeed(in: [topology], from: path)
     if let admit { try admit(topology, consent) } else { try Admission(path, sandbox).confine(topology, by: consent) }

@@ -80,15 +80,6 @@ extension FieldDeclaration {
       })
   }
 
-  /// A field that is `true` or `false`, and whose default depends on other fields.
-  package static func boolean(
-    _ key: String, _ path: WritableKeyPath<Owner, Bool> & Sendable, scope: DigestScope = .local, _ meaning: String
-  ) -> FieldDeclaration {
-    FieldDeclaration(
-      key, scope: scope, meaning, schema: ["type": ["boolean", "null"]], hasFixedDefault: false,
-      yaml: { "\($0[keyPath: path])" }, read: { field, owner in owner[keyPath: path] = field.bool() })
-  }
-
   /// A field whose value is one of `names`.
   ///
   /// - Parameters:

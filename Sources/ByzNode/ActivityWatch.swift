@@ -65,7 +65,7 @@ struct ActivityWatch {
     self.id = id
     peers = topology.quorums.peers(of: id)
     // In a synchronous run, a worker may ask one server after the other.
-    let turn = topology.training.mode.isSynchronous ? topology.quorums.servers.count : 1
+    let turn = topology.isSynchronous ? topology.quorums.servers.count : 1
     stepsBetweenMessages = id.role == .worker || topology.agreesOnInputs ? turn + 2 : nil
     deltaSeconds = Double(topology.protocolConfiguration.agreementDeltaMilliseconds) / 1000
     spareServers = topology.maxCrashes(of: .server)

@@ -12,7 +12,8 @@ final class Gradients {
   /// A candidate for `best` from this generation.
   var validated: ValidatedModel?
   private let mailbox: Mailbox
-  private let training: TrainingParameters
+  private let steps: Int
+  private let reusesGradients: Bool
   private let loop: TrainingLoop
   /// The step of the worker's own gradient that is being computed, and the generation that requested it.
   private var pending: (step: Int, generation: Int)?
@@ -30,7 +31,8 @@ final class Gradients {
   ) {
     self.best = best
     self.mailbox = mailbox
-    training = topology.training
+    steps = topology.training.steps
+    reusesGradients = topology.protocolKind.reusesGradients
     loop = topology.model.loop
     thread = WorkThread(
       name: "gradients",
@@ -48,7 +50,7 @@ final class Gradients {
   func compute(step: Int, draw: Int, poison: Poison?, work: WorkSize?, at parameters: Vector, in generation: Int) {
     let isFirst = !hasBegun
     hasBegun = true
-    if draw == 0, training.mode.reusesGradients {
+    if draw == 0, reusesGradients {
       // A new generation needs the same step, at a model between the same honest ones. Attackers that cause generations
       // must not make a slow step start over.
       let isUnderWay = pending.map { $0.step == step && $0.generation < generation } ?? false
@@ -88,7 +90,7 @@ final class Gradients {
 
   /// Hands the model after the last step to the source, which validates it.
   func finish(with parameters: Vector, in generation: Int) {
-    thread.perform { [mailbox, steps = training.steps] source in
+    thread.perform { [mailbox, steps] source in
       do {
         if let result = try source.finish(with: parameters) {
           mailbox.post(.validated(step: steps, result, parameters, generation: generation))

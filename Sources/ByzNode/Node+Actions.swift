@@ -28,7 +28,7 @@ extension Node {
   func perform(_ action: Action) throws {
     switch action {
     case .send(let message, let receivers):
-      if let step = message.committedStep, topology.settings.areVectorsSigned {
+      if let step = message.committedStep, topology.areVectorsSigned {
         updateRestartRecord { try $0.note(signing: SigningPosition(generation: generation, step: step)) }
       }
       watchdog.note(sending: message, to: receivers)

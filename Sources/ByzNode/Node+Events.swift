@@ -60,7 +60,7 @@ extension Node {
     switch event {
     case .gradient(let step, let draw, let gradient, let loss, let requestedIn):
       gradients?.noteResult(of: step, draw: draw)
-      guard lifecycle.isActive, requestedIn == generation || topology.training.mode.reusesGradients else { return }
+      guard lifecycle.isActive, requestedIn == generation || topology.protocolKind.reusesGradients else { return }
       try pass(.gradient(step: step, draw: draw, gradient, loss: loss))
     case .evaluated(let step, let evaluation):
       record.note(evaluation, step: step)

@@ -112,7 +112,7 @@ extension Transport {
 extension RestartRecord {
   /// The signer and the records of a node with `secretKey`; nil where vectors are not signed.
   func signing(with secretKey: SecretKey, of node: NodeID, in topology: Topology, directory: RunDirectory) -> Signing? {
-    guard topology.settings.areVectorsSigned else { return nil }
+    guard topology.areVectorsSigned else { return nil }
     let keys = LinkKeys(secretKey: secretKey, publicKeys: topology.publicKeys)
     let statements = persistedStatements(in: topology.quorums, steps: topology.protocolConfiguration.modelSteps)
     var signing = Signing(

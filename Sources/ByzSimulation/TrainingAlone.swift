@@ -27,7 +27,6 @@ package struct TrainingAlone {
   /// The run of the machines. Gradients come from the workers of `federated`, which so keep their shares of the data.
   private var alone: Topology {
     var training = federated.training
-    training.mode = .asynchronous
     training.privacy = nil
     var topology = Topology(
       name: federated.name, seed: federated.seed, model: federated.model, training: training,

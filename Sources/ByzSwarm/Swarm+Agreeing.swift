@@ -5,17 +5,17 @@ import ByzText
 import ByzTopology
 
 extension Swarm {
-  /// The random scenario of `seed` whose servers agree on inputs. Half of them are signed.
+  /// The random scenario of `seed` whose servers agree on inputs. In half of them, faults also attack signatures.
   ///
   /// Three of five are timely and have no failures (`Topology.isTimely`). One of five is timely apart from restarts,
-  /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isSigned:)`.
+  /// outages and cuts. The others are as hostile as those of `scenario(seed:steps:isAgreed:)`.
   static func agreeingScenario(seed: UInt64, steps: Int? = nil) -> Topology {
     var draw = Draw(seed: seed)
     var own = draw.stream(.agreement)
-    draw.isSigned = own.happens(0.5)
+    draw.reliesOnSignatures = own.happens(0.5)
     let steps = steps ?? own.length()
     var topology = scenario(seed: seed, steps: steps, of: own.agreeingQuorums(), continuing: draw)
-    topology.settings.wantsAgreement = true
+    topology.settings.kind = .agreed
     topology.settings.deltaMilliseconds = own.pick([2, 10, 50])
     topology.settings.memoryCheckEvery = own.pick([1, 2, 3])
     guard topology.agreesOnInputs else { return topology }
@@ -57,9 +57,9 @@ extension Draw {
       schedule.slow[server] = pick([0.25, 0.5, 1, 1]) * maxDistance
     }
     var settings = ProtocolSettings(
-      startGraceMilliseconds: pick([500, 10_000]), retryMilliseconds: max(5, Int(gradient / pick([1, 4, 20]))),
-      areVectorsSigned: topology.settings.areVectorsSigned, checkpointEvery: pick([1, 3, 10]))
-    settings.wantsAgreement = true
+      kind: .agreed, startGraceMilliseconds: pick([500, 10_000]),
+      retryMilliseconds: max(5, Int(gradient / pick([1, 4, 20]))),
+      checkpointEvery: pick([1, 3, 10]))
     settings.memoryCheckEvery = topology.settings.memoryCheckEvery
     settings.graceShare = pick([0.25, 0.25, 0.5])
     if hasFailures { settings.lingerMilliseconds = 10_000_000 }

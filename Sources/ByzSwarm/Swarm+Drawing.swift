@@ -12,23 +12,27 @@ extension Swarm {
   /// - Parameters:
   ///   - seed: determines the scenario, and is the seed of the run.
   ///   - steps: the number of steps; by default 100, or fewer in one of ten scenarios.
-  ///   - isSigned: whether vectors are signed.
-  public static func scenario(seed: UInt64, steps: Int? = nil, isSigned: Bool = false) -> Topology {
+  ///   - isAgreed: whether the protocol is `agreed` instead of `paper`.
+  public static func scenario(seed: UInt64, steps: Int? = nil, isAgreed: Bool = false) -> Topology {
     var draw = Draw(seed: seed)
-    draw.isSigned = isSigned
+    draw.reliesOnSignatures = isAgreed
     let quorums = draw.quorums()
-    return scenario(seed: seed, steps: steps, of: quorums, continuing: draw)
+    var topology = scenario(seed: seed, steps: steps, of: quorums, continuing: draw)
+    if isAgreed {
+      topology.settings.kind = .agreed
+      topology.settings.deltaMilliseconds = draw.pick([2, 10, 50])
+    }
+    return topology
   }
 
   static func scenario(seed: UInt64, steps: Int?, of quorums: Quorums, continuing draw: Draw) -> Topology {
     var draw = draw
-    let isSigned = draw.isSigned
     let steps = steps ?? draw.steps()
-    var training = draw.training(in: .asynchronous, steps: steps)
+    var training = draw.training(steps: steps)
     var settings = ProtocolSettings(
       graceMilliseconds: draw.pick([0, 0, 2, 10]), startGraceMilliseconds: draw.pick([0, 20]),
       retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
-      retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]), areVectorsSigned: isSigned)
+      retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]))
     var faults = draw.faults(quorums, steps: steps)
     var schedule = draw.schedule(quorums, faults: faults, steps: steps)
     let rules: [any AggregationRule] = [
@@ -44,7 +48,7 @@ extension Swarm {
     sites.addSpeeds(to: &schedule, &training, &settings, quorums)
     sites.addMembers(to: &schedule, quorums)
     draw.addReboots(to: &schedule, &settings, &faults, quorums, steps: steps)
-    if isSigned { draw.setEquivocations(&faults, &schedule, steps: steps) }
+    if draw.reliesOnSignatures { draw.setEquivocations(&faults, &schedule, steps: steps) }
     var topology = Topology(
       name: "scenario-\(seed)", seed: seed, model: AnalyticProblem.quadratic(dimension: dimension, noise: 1),
       training: training, quorums: quorums, settings: settings, faults: faults,
@@ -61,7 +65,8 @@ struct Draw {
   /// Whether quorums need every honest node. Faulty nodes are then honest to some nodes only, and may fall silent
   /// together. This tests how servers catch up.
   let isTight: Bool
-  var isSigned = false
+  /// Whether faults attack signatures, and servers may be so few that only signed models prevent a stall.
+  var reliesOnSignatures = false
   /// The share of the run after which colluding nodes attack.
   private let attackStart: Double
 
@@ -159,7 +164,7 @@ extension Draw {
       }
     }
     for node in faults.keys.sorted() {
-      let names = ["complain"] + (isSigned ? ["replay"] : []) + (node.role == .server ? ["rollback"] : [])
+      let names = ["complain"] + (reliesOnSignatures ? ["replay"] : []) + (node.role == .server ? ["rollback"] : [])
       let parts = names.filter { _ in draw.happens(0.5) }.map { Specification(name: $0) }
       faults[node] = faults[node].map { FaultSpecification(parts + $0.parts) }
     }
@@ -223,36 +228,39 @@ extension Schedule {
 extension Draw {
   mutating func steps() -> Int { happens(0.1) ? integer(1...20) : 100 }
 
-  mutating func training(in mode: TrainingMode, steps: Int) -> TrainingParameters {
+  mutating func training(steps: Int) -> TrainingParameters {
     TrainingParameters(
-      mode: mode, steps: steps, gatherEvery: gatherEvery(), learningRate: LearningRate(initial: 0.2),
+      steps: steps, gatherEvery: gatherEvery(), learningRate: LearningRate(initial: 0.2),
       momentum: happens(0.5) ? Momentum(coefficient: 0.9, form: .dampened) : nil, batch: 1, evaluateEvery: steps)
   }
 
   private mutating func gatherEvery() -> Int {
-    integer(1...(isTight ? pick(isSigned ? [1, 3, 3, 10] : [1, 1, 1, 3]) : pick([1, 3, 10, 50])))
+    integer(1...(isTight ? pick(reliesOnSignatures ? [1, 3, 3, 10] : [1, 1, 1, 3]) : pick([1, 3, 10, 50])))
   }
 
   /// n_ps up to 14 and n_w up to 20, mostly small, with any valid quorums.
   mutating func quorums() -> Quorums {
-    if happens(0.03) {
+    if happens(0.03), !reliesOnSignatures {
       let byzantineWorkers = integer(0...2)
       let workers = 3 * byzantineWorkers + integer(1...3)
       // If a trusted server waited for all workers, a silent one would stall the run.
       return Quorums(servers: (1, 0), workers: (workers, byzantineWorkers), workerQuorum: workers - byzantineWorkers)
     }
-    let byzantineServers = isTight ? 2 : pick([0, 1, 1, 1, 1, 1, 1, 2, 2, integer(0...4)])
+    let maxByzantine = reliesOnSignatures ? Quorums.maxByzantineForAgreement : 4
+    let byzantineServers = isTight ? 2 : pick([0, 1, 1, 1, 1, 1, 1, 2, 2, integer(0...maxByzantine)])
     let byzantineWorkers =
-      isTight ? pick(isSigned ? [0, 1, 1, 1] : [0, 0, 0, 1]) : pick([0, 1, 1, 1, 2, 2, integer(0...6)])
-    let servers =
-      isTight
-      ? (isSigned ? 3 : 4) * byzantineServers + (isSigned ? 2 : 1) : count(from: 3 * byzantineServers + 2, to: 14)
+      isTight ? pick(reliesOnSignatures ? [0, 1, 1, 1] : [0, 0, 0, 1]) : pick([0, 1, 1, 1, 2, 2, integer(0...6)])
+    let servers = isTight ? minServers(tolerating: byzantineServers) : count(from: 3 * byzantineServers + 2, to: 14)
     let workers = count(from: 3 * byzantineWorkers + 1, to: 20)
+    let serverQuorum = quorum(2 * byzantineServers + 2, servers - byzantineServers)
     return Quorums(
       servers: (servers, byzantineServers), workers: (workers, byzantineWorkers),
-      serverQuorum: quorum(2 * byzantineServers + 2, servers - byzantineServers),
+      serverQuorum: reliesOnSignatures && byzantineServers > 0 ? nil : serverQuorum,
       workerQuorum: quorum(2 * byzantineWorkers + 1, workers - byzantineWorkers))
   }
+
+  /// The fewest servers that do not have the known stall.
+  func minServers(tolerating byzantine: Int) -> Int { reliesOnSignatures ? 3 * byzantine + 2 : 4 * byzantine + 1 }
 
   mutating func count(from low: Int, to high: Int) -> Int {
     var count = low
@@ -289,7 +297,7 @@ extension Draw {
   }
 
   private mutating func fault(of node: NodeID, steps: Int) -> FaultSpecification {
-    if isSigned, happens(isTight ? 0.2 : 0.4) { return equivocation(of: node, steps: steps) }
+    if reliesOnSignatures, happens(isTight ? 0.2 : 0.4) { return equivocation(of: node, steps: steps) }
     return switch integer(0...9) {
     case _ where isTight:
       FaultSpecification(name: "partial", parameters: ["share": 0.5, "step": (attackStart * Double(steps)).rounded()])

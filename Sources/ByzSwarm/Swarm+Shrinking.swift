@@ -66,7 +66,7 @@ extension Topology {
     let candidates =
       servers.smaller.map { Quorums(servers: $0, workers: workers) }
       + workers.smaller.map { Quorums(servers: servers, workers: $0) }
-    return candidates.filter { $0.violations(under: rule, in: training.mode).isEmpty }
+    return candidates.filter { $0.violations(under: rule, in: protocolKind).isEmpty }
       .map { quorums in with { $0.quorums = quorums } }
   }
 

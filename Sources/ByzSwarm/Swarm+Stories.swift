@@ -16,7 +16,7 @@ extension Draw {
     topology.settings.retryMilliseconds = pick([10, 20])
     topology.settings.checkpointEvery = max(1, topology.training.steps / pick([4, 10]))
     var ending = stream(.endings)
-    switch integer(0...(isSigned ? 4 : 2)) {
+    switch integer(0...(reliesOnSignatures ? 4 : 2)) {
     case _ where ending.happens(0.3): ending.cutLinksAtTheEnd(in: &topology)
     case 0: leaveBeforeOutages(in: &topology)
     case 1: restartServersInTurn(in: &topology)
@@ -31,7 +31,7 @@ extension Draw {
     let byzantine = integer(1...2)
     let workers = (count: 3 * byzantine + integer(1...5), byzantine: byzantine)
     topology.quorums =
-      happens(0.5) && !isSigned
+      happens(0.5) && !reliesOnSignatures
       ? Quorums(servers: (1, 0), workers: workers, workerQuorum: workers.count)
       : Quorums(servers: (5, 1), workers: workers, workerQuorum: 2 * byzantine + 1)
     let quorums = topology.quorums
@@ -82,7 +82,7 @@ extension Draw {
   /// says that it is done, and withholds its final model from some or all workers.
   private mutating func cutLinksAtTheEnd(in topology: inout Topology) {
     let steps = topology.training.steps
-    let hasOneServer = happens(0.25) && !isSigned
+    let hasOneServer = happens(0.25) && !reliesOnSignatures
     topology.quorums = Quorums(servers: hasOneServer ? (1, 0) : (5, 1), workers: pick([(4, 1), (7, 2)]))
     var honest = topology.quorums.serverIDs
     if !hasOneServer {
@@ -106,8 +106,7 @@ extension Draw {
 
   /// Gives the run the fewest servers that do not have the known stall, and returns the honest ones in a drawn order.
   private mutating func chooseServers(playing fault: String, byzantine: Int, in topology: inout Topology) -> [NodeID] {
-    let count = isSigned ? 3 * byzantine + 2 : 4 * byzantine + 1
-    topology.quorums = Quorums(servers: (count, byzantine), workers: (4, 1))
+    topology.quorums = Quorums(servers: (minServers(tolerating: byzantine), byzantine), workers: (4, 1))
     let servers = shuffled(topology.quorums.serverIDs)
     for server in servers.prefix(byzantine) { topology.faults[server] = FaultSpecification(name: fault) }
     return Array(servers.dropFirst(byzantine))

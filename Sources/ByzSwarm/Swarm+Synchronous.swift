@@ -17,7 +17,7 @@ extension Swarm {
     let isCalm = draw.happens(0.5)
     let quorums = draw.synchronousQuorums()
     let steps = steps ?? draw.steps()
-    var training = draw.training(in: .synchronous, steps: steps)
+    var training = draw.training(steps: steps)
     var slowness = draw.stream(.slowness)
     training.localSteps = slowness.localSteps()
     var faults = isCalm ? draw.uniformFaults(quorums, steps: steps) : draw.faults(quorums, steps: steps)
@@ -27,7 +27,8 @@ extension Swarm {
       ? Int(2 * Simulation.maxStepTime(schedule.scaled(forLocalSteps: training.localSteps), quorums)) + 1
       : draw.pick([0, 2, 10, 50])
     var settings = ProtocolSettings(
-      graceMilliseconds: delay, startGraceMilliseconds: draw.pick([0, 20]), deltaMilliseconds: delay,
+      kind: .synchronous, graceMilliseconds: delay, startGraceMilliseconds: draw.pick([0, 20]),
+      deltaMilliseconds: delay,
       retryMilliseconds: draw.pick([5, 20, 60]), lingerMilliseconds: 10_000_000,
       retainedSteps: draw.pick([2, 2, 2, 3, 3, 5]))
     let rules: [any AggregationRule] = [MinimumDiameterAveraging(), CoordinatewiseMedian()]

@@ -17,7 +17,7 @@ public enum Swarm {
       // While Delta holds and faulty nodes treat all others alike, no server falls behind.
       if Simulation.holdsDelta(topology) { return false }
       // Signed models can be forwarded, so that servers can always catch up.
-      if topology.settings.areVectorsSigned, !topology.training.mode.isSynchronous { return false }
+      if topology.areVectorsSigned { return false }
       let servers = topology.quorums.servers
       let faulty = Array(topology.faults.keys) + topology.schedule.restarts.filter { !$0.hasDisk }.map(\.node)
       let isPossible = faulty.contains { $0.role == .server } || !topology.quorums.canCatchUp
@@ -30,14 +30,14 @@ public enum Swarm {
   private static let repeatedScenarios: UInt64 = 50
 
   package enum Kind: String, CaseIterable, Encodable, Sendable {
-    /// Seven of ten scenarios are `agreeing`, and one is of each other kind.
+    /// Seven of ten scenarios are `agreed`, and one is of each other kind.
     case mixed
     /// The two protocols of the paper.
-    case asynchronous, synchronous
-    /// Asynchronous scenarios with signed vectors.
-    case signed
-    /// Asynchronous scenarios whose servers agree on inputs.
-    case agreeing
+    case paper, synchronous
+    /// The agreed protocol, mostly on a timely network, where it promises most.
+    case agreed
+    /// The agreed protocol on the networks of `paper` scenarios, often with the fewest servers.
+    case hostile
 
     /// The command that runs one scenario of this kind.
     func command(seed: UInt64, steps: Int?) -> String {
@@ -48,18 +48,18 @@ public enum Swarm {
   static func scenario(of kind: Kind, seed: UInt64, steps: Int? = nil) -> Topology {
     switch kind {
     case .synchronous: return synchronousScenario(seed: seed, steps: steps)
-    case .agreeing: return agreeingScenario(seed: seed, steps: steps)
-    case .asynchronous, .signed: return scenario(seed: seed, steps: steps, isSigned: kind == .signed)
+    case .agreed: return agreeingScenario(seed: seed, steps: steps)
+    case .paper, .hostile: return scenario(seed: seed, steps: steps, isAgreed: kind == .hostile)
     case .mixed:
       var draw = Draw(seed: seed).stream(.length)
-      let kind: Kind = draw.happens(0.7) ? .agreeing : draw.pick([.asynchronous, .synchronous, .signed])
+      let kind: Kind = draw.happens(0.7) ? .agreed : draw.pick([.paper, .synchronous, .hostile])
       return scenario(of: kind, seed: seed, steps: steps ?? draw.length())
     }
   }
 
   /// Runs the scenario of `seed`. Returns it, and a finding if it violates an invariant.
   package static func test(
-    _ kind: Kind = .asynchronous, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
+    _ kind: Kind = .paper, seed: UInt64, steps: Int? = nil, hooks: Simulation.Hooks = .identity
   ) -> (Topology, Finding?) {
     let topology = scenario(of: kind, seed: seed, steps: steps)
     let result = run(topology, hooks: hooks, endsAtViolation: true)

@@ -41,8 +41,8 @@ extension Topology {
   /// The SHA-256 of everything that all nodes of a run must agree on. Nodes with different digests cannot train
   /// together.
   ///
-  /// It covers the version of this format, the run's id, the seed, the workload, the shared fields, the rule, the
-  /// ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
+  /// It covers the version of this format, the run's id, the seed, the workload, the protocol, the shared fields, the
+  /// rule, the ids of the nodes of each role with its bound and quorum, and the public keys if links are protected.
   ///
   /// It does not cover what may differ between nodes: the run's name, paths, the contents of data files, addresses,
   /// faults, timeouts and the interval of evaluations.
@@ -62,6 +62,7 @@ extension Topology {
   var digestInput: String {
     var lines =
       ["byzsgd topology \(Self.formatVersion)", "run id '\(runID ?? "")'", "seed \(seed)"] + model.digestInput
+    lines.append("protocol \(protocolKind)")
     if initialModel != nil { lines.append("initial model") }
     lines += TrainingParameters.fields.digestLines(of: training) + ["aggregation \(portableRule)"]
     lines += ["servers \(quorums.servers.digestInput)", "workers \(quorums.workers.digestInput)"]

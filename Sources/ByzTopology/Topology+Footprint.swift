@@ -117,7 +117,7 @@ extension Topology {
     // Signed models are kept until the next ones have arrived. Equal ones are kept once, and are their own median. All
     // servers send the first and the last model whole.
     let kept = agreesOnInputs ? travelling : models
-    counts.received = models + (settings.areVectorsSigned ? kept : 0)
+    counts.received = models + (areVectorsSigned ? kept : 0)
     counts.computed = results + 1
     counts.retained = retained * travelling
     let wholeModels = Double(quorums.servers.byzantine + 1) * travelling
@@ -161,7 +161,7 @@ extension Topology {
   /// steps in each direction.
   package func hostileBytes(at role: Role) -> Double {
     let retained = protocolConfiguration.settings.retainedSteps
-    let queued = VectorKind.allCases.count * retained + (settings.areVectorsSigned ? 2 * quorums.servers.count : 0)
+    let queued = VectorKind.allCases.count * retained + (areVectorsSigned ? 2 * quorums.servers.count : 0)
     let peers = quorums.servers.byzantine + (role == .server ? quorums.workers.byzantine : 0)
     let agreeing = role == .server && agreesOnInputs
     let extra = InstanceID.extraSteps(dimension: model.dimension)

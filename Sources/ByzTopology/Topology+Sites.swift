@@ -59,9 +59,11 @@ extension Topology {
       return "\(id) site \((node.resolvedSite ?? "").debugDescription) key \(node.publicKey?.description ?? "none") "
         + "work \(node.workShare ?? 1) arguments \(programOptions(of: id).arguments)"
     }
-    // The digest covers seed, rule and bounds. They are repeated so that a reader can find a difference.
+    // The digest covers seed, protocol, rule and bounds. They are repeated so that a reader can find a difference.
     let bounds = "byzantine \(quorums.servers.byzantine) servers, \(quorums.workers.byzantine) workers"
-    let header = ["byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)"]
+    let header = [
+      "byzsgd terms 2", "run \(runName)", "digest \(digestText)", "seed \(seed)", "protocol \(protocolKind)",
+    ]
     let quorum = ProtocolSettings.fields.yaml(of: settings).map { "quorum.\($0)" }
     let settings = ["aggregation \(portableRule)", bounds] + trainingLines.map { "training.\($0)" } + quorum
     let code = code().map { "\($0.field) \($0.name.debugDescription)" } + scriptLines

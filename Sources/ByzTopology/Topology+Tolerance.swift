@@ -26,7 +26,7 @@ extension Topology {
   package func maxCrashes(of role: Role) -> Int {
     let group = quorums.group(of: role)
     let mayLeave = role == .worker && simulatedLoop.mayEndEarly
-    return group.count - (mayLeave ? quorums.momentumQuorum(besides: 0, left: 0) : group.quorum)
+    return group.count - (mayLeave ? quorums.momentumQuorum(left: 0) : group.quorum)
   }
 
   /// How many nodes of `role` may lie.

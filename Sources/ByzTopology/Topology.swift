@@ -30,7 +30,7 @@ public struct Topology: Sendable, Equatable {
   public package(set) var training: TrainingParameters
   /// The numbers of nodes, of possible Byzantine ones, and of vectors to wait for.
   public package(set) var quorums: Quorums
-  /// Timeouts, signatures, checkpoints, and how much nodes keep.
+  /// The protocol, timeouts, checkpoints, and how much nodes keep.
   public package(set) var settings: ProtocolSettings
   /// The protection of links.
   public package(set) var security: Security
@@ -219,10 +219,22 @@ extension Topology {
   /// The workers' loop in a simulation, where `simulation.leaves` lets any model behave like a script.
   public var simulatedLoop: TrainingLoop { schedule.leaves.isEmpty ? model.loop : .script }
 
-  public var protocolKind: ProtocolKind { ProtocolKind(quorums, in: training.mode, settings) }
+  public var protocolKind: ProtocolKind { settings.kind }
 
-  /// Whether servers agree on the inputs of each step and gather.
-  public var agreesOnInputs: Bool { protocolKind == .agreed }
+  public var isSynchronous: Bool { protocolKind == .synchronous }
+
+  /// Whether nodes sign their vectors.
+  public var areVectorsSigned: Bool { protocolKind.signs(with: quorums.servers) }
+
+  /// Whether servers agree on the inputs of each step and gather, and so can certify their final model.
+  public var agreesOnInputs: Bool { protocolKind.votes(with: quorums.servers) }
+
+  /// Why real nodes cannot sign; nil if they can, or need not.
+  package var signatureProblem: String? {
+    guard areVectorsSigned, security == .none else { return nil }
+    return "nodes of the agreed protocol need keys to sign: make them with byzsgd keys, and do not set security: none. "
+      + "To train without signatures, set protocol: paper"
+  }
 
   /// Whether `training.steps` is final.
   package var knowsSteps: Bool { !leftToProgram.contains(.steps) }
@@ -252,25 +264,18 @@ extension Topology {
     ]
   }
 
-  /// A warning if the numbers of the servers rule out the default protocol.
-  package var agreementWarnings: [String] {
-    let byzantine = quorums.servers.byzantine
-    guard protocolKind == .paper, byzantine > 0, quorums.obstacleToAgreement(in: training.mode) != nil else {
-      return []
-    }
-    let limit = Quorums.maxByzantineForAgreement
-    let cause = byzantine > limit ? "servers.byzantine: \(byzantine)" : "quorum.servers: \(quorums.servers.quorum)"
-    let remedy = byzantine > limit ? "set it to \(limit) if that is enough" : "leave it out"
+  /// A warning if nodes with keys, as sites have them, do not sign. A proposer must not weaken a run unnoticed.
+  private var protocolWarnings: [String] {
+    guard security == .curve, quorums.servers.count > 1, !areVectorsSigned else { return [] }
     return [
-      "\(cause) turns agreement on inputs off: a Byzantine server can then do far more harm, and the model gets no "
-        + "certificate; \(remedy)"
+      "protocol: \(protocolKind) signs nothing: a node can send different vectors to different nodes without being "
+        + "exposed, and the model gets no certificate; the default protocol, agreed, prevents that"
     ]
   }
 
   /// Missing protection and fields without an effect, a sentence each. The run is permitted nevertheless.
   public var warnings: [String] {
-    exposureWarnings + quorums.warnings(under: rule, in: training.mode, settings) + leavingWarnings
-      + agreementWarnings + signatureWarnings + ignoredFields
+    exposureWarnings + quorums.warnings(under: rule, settings) + leavingWarnings + protocolWarnings + ignoredFields
       + excessFaults.map { quorum in
         let faulty = quorum.nodes.count
         let role = quorum.role.rawValue

@@ -74,7 +74,8 @@ struct BenchLinks: Benchmark {
     abstract: "Measure the cost of protected links, and the speed of a run under attack.",
     discussion: """
       The topology runs without its faults in real processes over TCP on this host: with open links, with links \
-      protected by CURVE, and with protected links under attack.
+      protected by CURVE, and with protected links under attack. The agreed protocol has no open links, so \
+      paper takes its place.
 
       The attackers have no valid key, and connect to every server again and again. Some stay connected and send \
       nothing, random bytes, or a byte now and then. Some announce a frame of 2 GB, and some speak ZeroMQ without a \

@@ -24,7 +24,7 @@ func measure(
   defer { try? FileManager.default.removeItem(atPath: path) }
   let directory = RunDirectory(path: path)
   let nodeGroup = try LocalNodes(
-    linked, in: directory, executable: executable, keys: links == .protected ? addresses.keys : nil,
+    linked, in: directory, executable: executable, keys: linked.security == .curve ? addresses.keys : nil,
     policy: StartPolicy(restarts: false))
   let launcher = Launcher(
     nodeGroup.topology, directory: directory, nodeGroup: nodeGroup, display: Display(isQuiet: true))
@@ -40,14 +40,14 @@ func measure(
 }
 
 extension LocalAddresses {
-  /// `topology` with links of the kind `links`. If they are protected, `keys` gets the secret keys.
+  /// `topology` with links of the kind `links`. If they are protected or nodes sign, `keys` gets the secret keys.
   fileprivate func link(_ topology: Topology, by links: ModeReport.Links) throws -> Topology {
-    guard links != .local else { return topology }
+    let hasKeys = links == .protected || topology.areVectorsSigned
     var nodes = topology.nodes
     for node in topology.quorums.nodeIDs {
-      if node.role == .server { nodes[node]?.address = try next(.tcp) }
-      if links == .protected { nodes[node]?.publicKey = try keys.makeSecretKey(of: "\(node)").publicKey }
+      if node.role == .server, links != .local { nodes[node]?.address = try next(.tcp) }
+      if hasKeys { nodes[node]?.publicKey = try keys.makeSecretKey(of: "\(node)").publicKey }
     }
-    return topology.placing(nodes, security: links == .protected ? .curve : .none)
+    return topology.placing(nodes, security: hasKeys ? .curve : .none)
   }
 }

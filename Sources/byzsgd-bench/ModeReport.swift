@@ -2,15 +2,8 @@ import ByzNumerics
 import ByzProtocol
 import ByzRecord
 
-/// Compares modes and kinds of links in runs without faults.
+/// Compares protocols and kinds of links in runs without faults.
 struct ModeReport: Codable, Sendable {
-  /// How workers get models.
-  enum Mode: String, CaseIterable, Codable, Sendable {
-    case asynchronous, synchronous
-
-    var training: TrainingMode { self == .synchronous ? .synchronous : .asynchronous }
-  }
-
   /// The links between nodes.
   enum Links: String, CaseIterable, Codable, Sendable {
     case local = "on one host"
@@ -20,10 +13,10 @@ struct ModeReport: Codable, Sendable {
 
   struct Row: Codable, Sendable {
     let links: Links
-    let mode: Mode
+    let kind: ProtocolKind
     let stepsPerSecond: Timing
-    /// The median ratio of the steps per second to those of the asynchronous run before; nil if the bounds permit no
-    /// asynchronous run.
+    /// The median ratio of the steps per second to those of the `paper` run of the same round; nil if the bounds
+    /// permit no such run.
     let ratio: Double?
     /// Models that servers send per step, and bytes that honest nodes send.
     let modelsPerStep: Double
@@ -31,11 +24,11 @@ struct ModeReport: Codable, Sendable {
     /// Per step, of all nodes together.
     let cpuSeconds: Double
 
-    init(links: Links, mode: Mode, _ runs: [RunSummary], beside asynchronous: [RunSummary]) {
+    init(links: Links, kind: ProtocolKind, _ runs: [RunSummary], beside paper: [RunSummary]) {
       self.links = links
-      self.mode = mode
+      self.kind = kind
       stepsPerSecond = Timing(runs.map { $0.stepsPerSecond ?? 0 })
-      ratio = median(of: zip(runs, asynchronous).map { ($0.stepsPerSecond ?? 0) / ($1.stepsPerSecond ?? 0) })
+      ratio = median(of: zip(runs, paper).map { ($0.stepsPerSecond ?? 0) / ($1.stepsPerSecond ?? 0) })
       modelsPerStep = median(of: runs.compactMap(\.modelsPerStep)) ?? 0
       bytesPerStep = Int(Timing(runs.map(\.bytesPerStep)).median)
       cpuSeconds = Timing(runs.map { $0.cpuSecondsPerStep["all"]?.total ?? 0 }).median
@@ -47,18 +40,18 @@ struct ModeReport: Codable, Sendable {
   var text: String {
     let rows = rows.map { row in
       [
-        "\(row.mode.rawValue), \(row.links.rawValue)", fixed(row.stepsPerSecond.median, digits: 1),
+        "\(row.kind.rawValue), \(row.links.rawValue)", fixed(row.stepsPerSecond.median, digits: 1),
         row.ratio.map { fixed($0) } ?? "", fixed(row.modelsPerStep), fixed(Double(row.bytesPerStep) / 1e6),
         milliseconds(row.cpuSeconds),
       ]
     }
-    return table([["", "steps/s", "x asynchronous", "models/step", "MB/step", "CPU ms/step"]] + rows)
+    return table([["", "steps/s", "x paper", "models/step", "MB/step", "CPU ms/step"]] + rows)
   }
 
-  init(_ runs: [Links: [Mode: [RunSummary]]]) {
+  init(_ runs: [Links: [ProtocolKind: [RunSummary]]]) {
     rows = Links.allCases.flatMap { links in
-      Mode.allCases.compactMap { mode in
-        runs[links]?[mode].map { Row(links: links, mode: mode, $0, beside: runs[links]?[.asynchronous] ?? []) }
+      ProtocolKind.allCases.compactMap { kind in
+        runs[links]?[kind].map { Row(links: links, kind: kind, $0, beside: runs[links]?[.paper] ?? []) }
       }
     }
   }

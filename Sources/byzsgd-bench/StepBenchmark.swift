@@ -7,7 +7,7 @@ import ByzWorkload
 
 /// Measures a step in real processes without faults. Compares it with its unavoidable cost, which is the transfer of
 /// its bytes by libzmq and its gradients; with the same workers under one trusted server that averages; and with other
-/// modes and links.
+/// protocols and links.
 enum StepBenchmark {
   /// Measures everything.
   ///
@@ -25,7 +25,7 @@ enum StepBenchmark {
     var gradients: [Double] = []
     var evaluations: [Double] = []
     var runs: [ModeReport.Links: StepReport.Runs] = [:]
-    var modes: [ModeReport.Links: [ModeReport.Mode: [RunSummary]]] = [:]
+    var modes: [ModeReport.Links: [ProtocolKind: [RunSummary]]] = [:]
     var parts: [(name: String, measure: () throws -> Void)] = []
     func add(_ name: String, _ measure: @escaping () throws -> Void) { parts.append((name, measure)) }
     add("a bare libzmq loop") { bare.append(try secondsPerByte(of: topology, unless: progress.isInterrupted)) }
@@ -42,10 +42,12 @@ enum StepBenchmark {
       }
     }
     for links in ModeReport.Links.allCases {
-      for mode in ModeReport.Mode.allCases {
-        guard let varied = topology.varied(name: links.rawValue.filter(\.isLetter), in: mode) else { continue }
-        add("\(mode.rawValue), \(links.rawValue)") {
-          modes[links, default: [:]][mode, default: []].append(try measure(varied, over: links, executable))
+      for kind in ProtocolKind.allCases {
+        guard let varied = topology.varied(name: links.rawValue.filter(\.isLetter), in: kind) else { continue }
+        // Nodes that sign have keys, which also protect their links.
+        if varied.areVectorsSigned, links == .tcp { continue }
+        add("\(kind.rawValue), \(links.rawValue)") {
+          modes[links, default: [:]][kind, default: []].append(try measure(varied, over: links, executable))
         }
       }
     }
@@ -94,24 +96,21 @@ extension Topology {
       .numbered(servers: [quorums.servers.index(at: 0)], workers: quorums.workers.indices)
     return varied(name: "undefended") { topology in
       topology.quorums = trusting
-      topology.settings.wantsAgreement = false
-      topology.settings.areVectorsSigned = false
       topology.nodes = topology.nodes.filter { trusting.contains($0.key) }
-      topology.training.mode = .asynchronous
+      topology.settings.kind = .paper
       topology.rule = Average()
     }
   }
 
-  /// This run in another mode with default quorums; nil if its bounds do not permit that.
-  fileprivate func varied(name: String, in mode: ModeReport.Mode) -> Topology? {
-    let mode = mode.training
+  /// This run in another protocol with default quorums; nil if its bounds do not permit that.
+  fileprivate func varied(name: String, in kind: ProtocolKind) -> Topology? {
     let servers = quorums.servers
     let workers = quorums.workers
     let defaultValue = Quorums(
-      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: mode)
-    guard defaultValue.violations(under: rule, in: mode).isEmpty else { return nil }
+      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: kind)
+    guard defaultValue.violations(under: rule, in: kind).isEmpty else { return nil }
     return varied(name: name) {
-      $0.training.mode = mode
+      $0.settings.kind = kind
       $0.quorums = defaultValue.numbered(servers: servers.indices, workers: workers.indices)
     }
   }

@@ -18,7 +18,7 @@ struct SwarmCommand: Command {
   @Argument(help: "The number of scenarios.")
   var scenarios: Int
 
-  @Option(help: "The protocol of the scenarios. Of mixed ones, seven in ten are agreeing: the default protocol.")
+  @Option(help: "The protocol of the scenarios. Of mixed ones, seven in ten are agreed. Hostile ones are agreed, too.")
   var kind = Swarm.Kind.mixed
 
   @Option(help: "The seed of the first scenario. Default: the current time.")

@@ -70,7 +70,7 @@ struct DarkInputTests {
   ) -> [Action] {
     let run = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (7, 2)), training: configuration().training,
-      settings: ProtocolSettings(areVectorsSigned: isSigned), rule: Average(), dimension: 10, statistics: 0)
+      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: Average(), dimension: 10, statistics: 0)
     let fault = FaultSpecification(name: name)
     let plan = FaultPlan([.worker(5): fault, .worker(6): fault, .server(4): fault], channel: .omniscience, on: tensors)
     var machine = FaultCatalogue.machine(

@@ -8,12 +8,12 @@ import Testing
 @Suite struct DriftStatisticsTests {
   /// The last of three elements is a running mean. In a momentum it does not count for the gradient's norm.
   @Test func statisticsStayTrueAndDoNotCount() throws {
-    let mode = TrainingMode.synchronous
+    let mode = ProtocolKind.synchronous
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (3, 1), workers: (5, 2), in: mode),
       training: TrainingParameters(
-        mode: mode, steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 0.25), momentum: nil),
-      settings: ProtocolSettings(), rule: MinimumDiameterAveraging(), dimension: 3, statistics: 1)
+        steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 0.25), momentum: nil),
+      settings: ProtocolSettings(kind: mode), rule: MinimumDiameterAveraging(), dimension: 3, statistics: 1)
     func reached(_ step: Int, _ elements: [Float]) -> Action {
       .report(.updated(step: step, parameters: Vector(elements), contributors: [], selected: []))
     }

@@ -8,13 +8,13 @@ import ByzProtocol
 func synchronous(
   servers: (Int, Int) = (3, 1), momentum: Momentum? = nil, delta: Int = 500
 ) -> ProtocolConfiguration {
-  let mode = TrainingMode.synchronous
+  let mode = ProtocolKind.synchronous
   return ProtocolConfiguration(
     quorums: Quorums(servers: servers, workers: (5, 2), in: mode),
     training: TrainingParameters(
-      mode: mode, steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 0.5, decaySteps: 4),
+      steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 0.5, decaySteps: 4),
       momentum: momentum),
-    settings: ProtocolSettings(deltaMilliseconds: delta), rule: MinimumDiameterAveraging(), dimension: 3)
+    settings: ProtocolSettings(kind: mode, deltaMilliseconds: delta), rule: MinimumDiameterAveraging(), dimension: 3)
 }
 
 /// A machine that returns the next actions of its script at every timer.

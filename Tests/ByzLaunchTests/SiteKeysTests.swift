@@ -18,7 +18,7 @@ import Testing
     name: joint
     model: \(analytic)
     training: {steps: 5}
-    quorum: {signatures: true}
+    protocol: agreed
     servers:
       nodes:
         - {id: server-0, site: alpha, address: "tcp://alpha:7000"}
@@ -90,7 +90,8 @@ import Testing
 
   @Test(arguments: [
     ("steps: 5", "steps: 5, aggregation: average"), ("quorum:", "run_id: other\nquorum:"),
-    ("signatures: true", "signatures: true, grace_ms: 0"), ("site: beta}", "site: beta, work: 0.1}"),
+    ("protocol: agreed", "protocol: paper"), ("protocol: agreed", "quorum: {grace_ms: 0}"),
+    ("site: beta}", "site: beta, work: 0.1}"),
     ("site: alpha}", "site: gamma}"),
   ])
   func otherTermsHaveAnotherValue(old: String, new: String) throws {

@@ -30,14 +30,14 @@ import Testing
   /// How many milliseconds a node waits for the other vectors if its quorum arrives `quorumMilliseconds` after the step
   /// begins.
   private func grace(
-    _ kind: VectorKind, quorumMilliseconds: Double, configured: Int = 1_000, in mode: TrainingMode = .asynchronous
+    _ kind: VectorKind, quorumMilliseconds: Double, configured: Int = 1_000, in mode: ProtocolKind = .paper
   ) -> Int? {
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (7, 2)),
       training: TrainingParameters(
-        mode: mode, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
+        steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(
-        graceMilliseconds: configured, deltaMilliseconds: 60),
+        kind: mode, graceMilliseconds: configured, deltaMilliseconds: 60),
       rule: MinimumDiameterAveraging(), dimension: 1)
     var policy = WaitPolicy(configuration)
     let start = Duration.seconds(30)
@@ -68,8 +68,8 @@ import Testing
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (7, 2)),
       training: TrainingParameters(
-        mode: .asynchronous, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(retryMilliseconds: 100, lingerMilliseconds: lingerMilliseconds),
+        steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
+      settings: ProtocolSettings(kind: .paper, retryMilliseconds: 100, lingerMilliseconds: lingerMilliseconds),
       rule: MinimumDiameterAveraging(), dimension: 1)
     var policy = WaitPolicy(configuration)
     for step in 0..<5 { policy.beginStep(at: .milliseconds(10 * step)) }
@@ -91,7 +91,7 @@ import Testing
   }
 
   @Test func inASynchronousRunTheGracePeriodIsAtLeastDelta() {
-    let mode = TrainingMode.synchronous
+    let mode = ProtocolKind.synchronous
     #expect(grace(.momentum, quorumMilliseconds: 20, in: mode) == 60)
     #expect(grace(.momentum, quorumMilliseconds: 1_000, in: mode) == 1_000)
   }
@@ -136,7 +136,7 @@ import Testing
   @Test(arguments: [true, false]) func aPeerThatMissesEverySecondRound(isEarly: Bool) {
     let here = NodeID.worker(0)
     let other = NodeID.worker(1)
-    var failureDetector = FailureDetector(of: [here, other], in: .asynchronous)
+    var failureDetector = FailureDetector(of: [here, other], in: .paper)
     var waits = 0
     for _ in 1...200 {
       if failureDetector.expectsMore(than: [here], in: 0) { waits += 1 }
@@ -149,7 +149,7 @@ import Testing
   @Test func inAnAsynchronousRunTheRoundDoesNotMatter() {
     let here = NodeID.worker(0)
     let silent = NodeID.worker(1)
-    var failureDetector = FailureDetector(of: [here, silent], in: .asynchronous)
+    var failureDetector = FailureDetector(of: [here, silent], in: .paper)
     var waited: [Int] = []
     for round in 1...200 {
       if failureDetector.expectsMore(than: [here], in: 0) { waited.append(round) }

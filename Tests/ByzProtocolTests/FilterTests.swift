@@ -104,13 +104,13 @@ import Testing
   /// While the learning rate warms up, steps become a hundred times as long as the reference.
   @Test(arguments: [(0, true), (1, false)]) func aTrustedServersModelPasses(byzantine: Int, passes: Bool) {
     var training = TrainingParameters(
-      mode: .synchronous, steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
+      steps: 200, gatherEvery: 200, learningRate: LearningRate(initial: 1),
       momentum: nil)
     training.warmupSteps = 100
     var filters = PullFilters(
       ProtocolConfiguration(
         quorums: Quorums(servers: (2 * byzantine + 1, byzantine), workers: (20, 9)), training: training,
-        settings: ProtocolSettings(), rule: CoordinatewiseMedian(), dimension: 1))
+        settings: ProtocolSettings(kind: .synchronous), rule: CoordinatewiseMedian(), dimension: 1))
     for step in 0..<100 {
       let candidate = WorkerMachine.Candidate(
         step: step, parameters: Vector([0]), contributors: [.server(0)], source: .median)

@@ -21,8 +21,7 @@ import Testing
   }
 
   private func configuration(_ precision: Precision = .float32) -> ProtocolConfiguration {
-    var settings = ProtocolSettings(areVectorsSigned: true)
-    settings.wantsAgreement = true
+    let settings = ProtocolSettings(kind: .agreed)
     var training = TrainingParameters(steps: 3, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
     return ProtocolConfiguration(

@@ -110,7 +110,7 @@ private struct DrawnInstance {
 
   /// libzmq disconnects a peer whose frame is longer than the limit.
   @Test(arguments: ["5/1", "8/2"]) func theLongestMessageFitsAndIsReadAgain(servers: String) throws {
-    let settings = ["servers": servers, "workers": "4/1", "agreement": "yes", "gather": "1", "steps": "200"]
+    let settings = ["servers": servers, "workers": "4/1", "protocol": "agreed", "gather": "1", "steps": "200"]
     let configuration = try Transcript.configuration(settings, line: "")
     let instance = InstanceID(.gatherModel, step: 99)
     let parameters = try #require(configuration.agreementParameters(of: instance))

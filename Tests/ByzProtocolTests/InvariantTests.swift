@@ -10,7 +10,7 @@ import Testing
   private let configuration = ProtocolConfiguration(
     quorums: Quorums(servers: (5, 1), workers: (4, 1)),
     training: TrainingParameters(steps: 30, gatherEvery: 5, learningRate: LearningRate(initial: 1), momentum: nil),
-    settings: ProtocolSettings(areVectorsSigned: true), rule: Average(), dimension: 1)
+    settings: ProtocolSettings(kind: .agreed), rule: Average(), dimension: 1)
 
   @Test func aServerMustHaveWhatItClaims() {
     var resumption = Resumption(from: [], in: configuration)

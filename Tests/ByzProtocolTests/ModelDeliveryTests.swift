@@ -5,14 +5,14 @@ import Testing
 
 /// Which models workers pull from which servers.
 @Suite struct ModelDeliveryTests {
-  private func configuration(_ mode: TrainingMode, servers: (Int, Int) = (5, 1), gatherEvery: Int = 10)
+  private func configuration(_ mode: ProtocolKind, servers: (Int, Int) = (5, 1), gatherEvery: Int = 10)
     -> ProtocolConfiguration
   {
     ProtocolConfiguration(
       quorums: Quorums(servers: servers, workers: (7, 2), in: mode),
       training: TrainingParameters(
-        mode: mode, steps: 100, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(), rule: CoordinatewiseMedian(), dimension: 1)
+        steps: 100, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 1), momentum: nil),
+      settings: ProtocolSettings(kind: mode), rule: CoordinatewiseMedian(), dimension: 1)
   }
 
   @Test func workersGetOneModelAStepAndAllModelsAtAReference() {
@@ -21,7 +21,7 @@ import Testing
       let models = (0..<7).reduce(0) { $0 + filtered.modelSenders(to: $1, at: step).count }
       #expect(models == (step % 10 == 0 ? 35 : 7), "step \(step)")
     }
-    let asynchronous = configuration(.asynchronous)
+    let asynchronous = configuration(.paper)
     #expect(asynchronous.modelSenders(to: 3, at: 17).count == 5)
   }
 

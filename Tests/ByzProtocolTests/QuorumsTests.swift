@@ -10,19 +10,9 @@ import Testing
     let quorums = Quorums(servers: (5, 1), workers: (7, 2))
     #expect(quorums.servers.quorum == 4 && quorums.workers.quorum == 5)
     #expect(
-      quorums.violations(under: mda, in: .asynchronous).isEmpty
-        && quorums.warnings(under: mda, in: .asynchronous, ProtocolSettings()).isEmpty)
+      quorums.violations(under: mda, in: .paper).isEmpty
+        && quorums.warnings(under: mda, ProtocolSettings()).isEmpty)
     #expect(Quorums(servers: (1, 0), workers: (7, 2)).workers.quorum == 7)
-  }
-
-  /// Otherwise one restarted worker, which may not sign for some steps, would stall the run.
-  @Test func aTrustedServerWaitsForFewerWhereVectorsAreSigned() {
-    func quorum(_ servers: (Int, Int), _ workers: (Int, Int)) -> Int {
-      Quorums(servers: servers, workers: workers, signed: true).workers.quorum
-    }
-    #expect(quorum((1, 0), (7, 2)) == 5 && quorum((5, 1), (7, 2)) == 5)
-    // With fewer than 2 f_w + 1 momentums, Byzantine ones could be a majority.
-    #expect(quorum((1, 0), (51, 24)) == 49 && quorum((1, 0), (5, 2)) == 5)
   }
 
   @Test(arguments: [
@@ -41,19 +31,19 @@ import Testing
   ])
   func tooFewNodes(servers: (Int, Int), workers: (Int, Int), message: String) {
     let quorums = Quorums(servers: servers, workers: workers)
-    let sentences = quorums.violations(under: mda, in: .asynchronous).map(\.sentence)
+    let sentences = quorums.violations(under: mda, in: .paper).map(\.sentence)
     #expect(sentences.contains(message), "\(sentences)")
   }
 
   @Test func quorumsOutsideTheirBounds() {
     let few = Quorums(servers: (8, 1), workers: (10, 2), serverQuorum: 3, workerQuorum: 4)
     #expect(
-      few.violations(under: Average(), in: .asynchronous).map(\.sentence) == [
+      few.violations(under: Average(), in: .paper).map(\.sentence) == [
         "2 f_ps + 2 <= q_ps <= n_ps - f_ps does not hold: a quorum of 3 servers must be between 4 and 7",
         "2 f_w + 1 <= q_w <= n_w - f_w does not hold: a quorum of 4 workers must be between 5 and 8",
       ])
     let many = Quorums(servers: (8, 1), workers: (10, 2), serverQuorum: 8, workerQuorum: 9)
-    #expect(many.violations(under: mda, in: .asynchronous).map(\.subject) == [.serverQuorum, .workerQuorum])
+    #expect(many.violations(under: mda, in: .paper).map(\.subject) == [.serverQuorum, .workerQuorum])
   }
 
   /// A violation names the rule if it needs more than the quorums give, but not if there are too few workers anyway.
@@ -66,12 +56,12 @@ import Testing
         Average().aggregate(inputs, tolerating: f)
       }
     }
-    let violations = Quorums(servers: (5, 1), workers: (7, 2)).violations(under: Demanding(), in: .asynchronous)
+    let violations = Quorums(servers: (5, 1), workers: (7, 2)).violations(under: Demanding(), in: .paper)
     #expect(violations.map(\.subject) == [.rule])
     #expect(
       violations.first?.sentence == "with 5 momentums (q_w) of which 2 may be Byzantine (f_w), it needs more")
     #expect(
-      Quorums(servers: (5, 1), workers: (6, 2)).violations(under: Demanding(), in: .asynchronous).map(\.subject) == [
+      Quorums(servers: (5, 1), workers: (6, 2)).violations(under: Demanding(), in: .paper).map(\.subject) == [
         .workers
       ])
   }
@@ -79,8 +69,8 @@ import Testing
   /// More momentums than a quorum may arrive, and a rule may not accept so many.
   @Test func ruleThatRejectsManyInputs() {
     let smea = SmallestMaximumEigenvalueAveraging()
-    #expect(Quorums(servers: (5, 1), workers: (18, 4)).violations(under: smea, in: .asynchronous).isEmpty)
-    let violations = Quorums(servers: (5, 1), workers: (20, 5)).violations(under: smea, in: .asynchronous)
+    #expect(Quorums(servers: (5, 1), workers: (18, 4)).violations(under: smea, in: .paper).isEmpty)
+    let violations = Quorums(servers: (5, 1), workers: (20, 5)).violations(under: smea, in: .paper)
     #expect(violations.map(\.subject) == [.rule])
     #expect(violations.first?.sentence.hasPrefix("with 19 momentums (between q_w and n_w)") == true)
   }
@@ -97,7 +87,7 @@ import Testing
 
   @Test func aRobustRuleWithoutByzantineWorkersIsAPlainAverage() {
     func warns(_ rule: some AggregationRule, workers: (Int, Int)) -> Bool {
-      Quorums(servers: (5, 1), workers: workers).warnings(under: rule, in: .asynchronous, ProtocolSettings())
+      Quorums(servers: (5, 1), workers: workers).warnings(under: rule, ProtocolSettings())
         .contains { $0.contains("is a plain average") }
     }
     #expect(warns(mda, workers: (3, 0)) && warns(TrimmedMean(), workers: (3, 0)))
@@ -107,15 +97,15 @@ import Testing
 
   @Test func warnings() {
     #expect(
-      Quorums(servers: (1, 0), workers: (7, 2)).warnings(under: mda, in: .asynchronous, ProtocolSettings()).first?
+      Quorums(servers: (1, 0), workers: (7, 2)).warnings(under: mda, ProtocolSettings()).first?
         .contains("trusted server") == true)
     #expect(
-      Quorums(servers: (5, 1), workers: (7, 2)).warnings(under: Average(), in: .asynchronous, ProtocolSettings())
+      Quorums(servers: (5, 1), workers: (7, 2)).warnings(under: Average(), ProtocolSettings())
         .first?.contains("no Byzantine worker") == true)
     let stalling = Quorums(servers: (8, 2), workers: (7, 2))
-    #expect(stalling.violations(under: mda, in: .asynchronous).isEmpty)
+    #expect(stalling.violations(under: mda, in: .paper).isEmpty)
     #expect(
-      stalling.warnings(under: mda, in: .asynchronous, ProtocolSettings()).first?.contains(
+      stalling.warnings(under: mda, ProtocolSettings()).first?.contains(
         "q_ps = 6 is below 3 f_ps + 1 = 7") == true)
   }
 

@@ -9,7 +9,7 @@ import Testing
   private let configuration = ProtocolConfiguration(
     quorums: Quorums(servers: (5, 1), workers: (4, 1)),
     training: TrainingParameters(steps: 30, gatherEvery: 5, learningRate: LearningRate(initial: 1), momentum: nil),
-    settings: ProtocolSettings(areVectorsSigned: true), rule: Average(), dimension: 1)
+    settings: ProtocolSettings(kind: .agreed), rule: Average(), dimension: 1)
 
   private func resumption(others saved: [Set<Int>]) -> Resumption {
     var resumption = Resumption(from: [Checkpoint(step: 0, model: Vector([1]))], in: configuration)
@@ -48,7 +48,7 @@ import Testing
   private func checkpoint(from models: [[Float]], besides own: Int = 5, isSigned: Bool) -> Vector? {
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (8, 2), workers: (4, 1)), training: configuration.training,
-      settings: ProtocolSettings(areVectorsSigned: isSigned), rule: Average(), dimension: 2)
+      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: Average(), dimension: 2)
     let zeros = Vector([0, 0])
     var machine = ServerMachine(0, configuration, model: zeros, resuming: [Checkpoint(step: own, model: zeros)])
     var actions = machine.handle(.start, at: .zero)

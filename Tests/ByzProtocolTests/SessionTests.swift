@@ -12,7 +12,7 @@ import Testing
     let configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (5, 1), workers: (4, 1)),
       training: TrainingParameters(steps: 10, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil),
-      settings: ProtocolSettings(retainedSteps: 3, areVectorsSigned: isSigned), rule: CoordinatewiseMedian(),
+      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper, retainedSteps: 3), rule: CoordinatewiseMedian(),
       dimension: 1)
     return Session(of: node, in: configuration, signingBy: isSigned ? StubSigner() : nil, isHonest: true)
   }

@@ -11,7 +11,7 @@ import Testing
   private let configuration = ProtocolConfiguration(
     quorums: Quorums(servers: (5, 1), workers: (4, 1)),
     training: TrainingParameters(steps: 100, gatherEvery: 4, learningRate: LearningRate(initial: 1), momentum: nil),
-    settings: ProtocolSettings(retainedSteps: 3, areVectorsSigned: true), rule: CoordinatewiseMedian(), dimension: 1)
+    settings: ProtocolSettings(kind: .agreed, retainedSteps: 3), rule: CoordinatewiseMedian(), dimension: 1)
 
   /// A node that may sign from step 0 on.
   private func node(_ machine: some Machine, _ checks: StubSigner.Checks = .init()) -> SigningMachine {

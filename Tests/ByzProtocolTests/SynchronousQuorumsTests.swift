@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct SynchronousQuorumsTests {
   private func quorums(
-    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: TrainingMode = .synchronous
+    _ servers: (Int, Int), _ workers: (Int, Int), _ mode: ProtocolKind = .synchronous
   )
     -> Quorums
   {
@@ -13,7 +13,7 @@ import Testing
   }
 
   @Test(arguments: 0...4, 0...4) func twoFPlusOneNodesAreEnough(servers: Int, workers: Int) {
-    let mode = TrainingMode.synchronous
+    let mode = ProtocolKind.synchronous
     let minimum = quorums((2 * servers + 1, servers), (2 * workers + 1, workers))
     #expect(minimum.violations(under: CoordinatewiseMedian(), in: mode).isEmpty)
     #expect(minimum.servers.quorum == servers + 1)
@@ -67,7 +67,7 @@ import Testing
 
   @Test func warningsSayWhatDependsOnDelta() {
     func warnings(_ quorums: Quorums, delta: Int = 500) -> [String] {
-      quorums.warnings(under: CoordinatewiseMedian(), in: .synchronous, ProtocolSettings(deltaMilliseconds: delta))
+      quorums.warnings(under: CoordinatewiseMedian(), ProtocolSettings(kind: .synchronous, deltaMilliseconds: delta))
     }
     #expect(warnings(quorums((5, 1), (7, 2))).isEmpty)
     let minimum = warnings(quorums((3, 1), (5, 2)))

@@ -101,8 +101,7 @@ extension Transcript {
   ///
   /// - `gather`, `retained`, `grace`, `quorums`, `momentum`, `clip`, `decay`, `rate`, `theta`
   /// - `protocol=synchronous` for a synchronous run, with `delta=80`
-  /// - `signed=yes` for signed models
-  /// - `agreement=yes` if servers agree on inputs, with `delta=100` for their deadlines and `compare=2` for the steps
+  /// - `protocol=agreed` if servers agree on inputs, with `delta=100` for their deadlines and `compare=2` for the steps
   ///   after which they compare their rules' memories
   /// - `loops=own` if workers have training loops of their own
   /// - `every=5` to save checkpoints; `saved=0/1,5/7` for a restarted node with checkpoints of steps 0 and 5, whose
@@ -168,31 +167,28 @@ extension Transcript {
     else { throw Malformed(line: line, reason: "'servers' and 'workers' are needed") }
     let quorums = try pair("quorums", settings["quorums"])
     let grace = Int(settings["grace"] ?? "0") ?? 0
-    let mode = mode(settings)
+    guard let mode = ProtocolKind(rawValue: settings["protocol"] ?? "paper") else {
+      throw Malformed(line: line, reason: "there is no such protocol")
+    }
     let coefficient = Double(settings["momentum"] ?? "0") ?? 0
     var protocolSettings = ProtocolSettings(
-      graceMilliseconds: grace, startGraceMilliseconds: grace,
+      kind: mode, graceMilliseconds: grace, startGraceMilliseconds: grace,
       deltaMilliseconds: Int(settings["delta"] ?? "0") ?? 0,
-      retainedSteps: Int(settings["retained"] ?? "3") ?? 3, areVectorsSigned: settings["signed"] != nil,
+      retainedSteps: Int(settings["retained"] ?? "3") ?? 3,
       checkpointEvery: Int(settings["every"] ?? "0") ?? 0)
-    protocolSettings.wantsAgreement = settings["agreement"] == "yes"
     protocolSettings.memoryCheckEvery = Int(settings["compare"] ?? "") ?? 100
     return ProtocolConfiguration(
       quorums: Quorums(
         servers: (servers.0, servers.1), workers: (workers.0, workers.1), serverQuorum: quorums?.0,
         workerQuorum: quorums?.1, in: mode),
       training: TrainingParameters(
-        mode: mode, steps: Int(settings["steps"] ?? "10") ?? 10, gatherEvery: Int(settings["gather"] ?? "100") ?? 100,
+        steps: Int(settings["steps"] ?? "10") ?? 10, gatherEvery: Int(settings["gather"] ?? "100") ?? 100,
         learningRate: LearningRate(initial: Double(settings["rate"] ?? "1") ?? 1),
         momentum: coefficient == 0 ? .none : Momentum(coefficient: coefficient, form: .dampened),
         gradientClip: settings["clip"].flatMap(Double.init), weightDecay: Double(settings["decay"] ?? "0") ?? 0),
       settings: protocolSettings,
       rule: settings["guarded"] == "yes" ? GuardedMinimumDiameterAveraging() : MinimumDiameterAveraging(), dimension: 1,
       loop: settings["loops"] == "own" ? .script : .node)
-  }
-
-  private static func mode(_ settings: [String: String]) -> TrainingMode {
-    settings["protocol"] == "synchronous" ? .synchronous : .asynchronous
   }
 
   static func parse(event words: Words) throws -> Event {

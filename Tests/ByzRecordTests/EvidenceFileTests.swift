@@ -32,7 +32,6 @@ import Testing
       yaml: """
         model: {analytic: quadratic}
         run_id: \(runID)
-        quorum: {signatures: true}
         servers:
           byzantine: 1
           nodes:\(list(.server))

@@ -18,7 +18,8 @@ import Testing
     try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 1}
-        training: {mode: \(mode), steps: \(steps)}
+        protocol: \(mode)
+        training: {steps: \(steps)}
         servers: {count: 5, byzantine: 1}
         workers: {count: 7, byzantine: 2}
         faults: {server-4: reversed, worker-6: random}
@@ -109,7 +110,7 @@ import Testing
     }
     let server = try summary(.server(0), in: topology(), updates)
     #expect(server.pulled == nil && server.rejected == nil)
-    let worker = try summary(.worker(0), in: topology("asynchronous"), reports)
+    let worker = try summary(.worker(0), in: topology("paper"), reports)
     #expect(worker.pulled == nil && worker.rejected == nil && worker.step == 4)
   }
 

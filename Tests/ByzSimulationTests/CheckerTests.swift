@@ -13,15 +13,15 @@ struct CheckedRun {
   private var now = VirtualTime.start
 
   init(
-    faulty: Set<NodeID> = [], in mode: TrainingMode = .asynchronous,
+    faulty: Set<NodeID> = [], in mode: ProtocolKind = .paper,
     quorums: Quorums = Quorums(servers: (5, 1), workers: (4, 1)), holdsDelta: Bool = false
   ) {
     let configuration = ProtocolConfiguration(
       quorums: quorums,
       training: TrainingParameters(
-        mode: mode, steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
+        steps: 10, gatherEvery: 2, learningRate: LearningRate(initial: 1), momentum: nil),
       settings: ProtocolSettings(
-        graceMilliseconds: 5, startGraceMilliseconds: 5, deltaMilliseconds: 5,
+        kind: mode, graceMilliseconds: 5, startGraceMilliseconds: 5, deltaMilliseconds: 5,
         retainedSteps: 2),
       rule: MinimumDiameterAveraging(), dimension: 1)
     checker = Checker(

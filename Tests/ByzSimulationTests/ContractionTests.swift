@@ -7,15 +7,15 @@ import Testing
 
 /// Gathers must bring honest servers closer, even while workers and servers collude to keep them apart.
 @Suite struct ContractionTests {
-  /// With plain medians, unsigned gathers leave the whole distance.
-  @Test(arguments: [(5, 1, "server-4"), (9, 2, "server-7-8")], [false, true])
-  func everyGatherContracts(servers: (count: Int, byzantine: Int, attackers: String), isSigned: Bool) throws {
+  /// With plain medians, gathers leave the whole distance.
+  @Test(arguments: [(5, 1, "server-4"), (9, 2, "server-7-8")])
+  func everyGatherContracts(servers: (count: Int, byzantine: Int, attackers: String)) throws {
     let text = """
       model: {analytic: quadratic, dimension: 5}
       training: {steps: 40, gather_every: 5}
       servers: {count: \(servers.count), byzantine: \(servers.byzantine)}
       workers: {count: 7, byzantine: 2}
-      quorum: {agreement: false, signatures: \(isSigned)}
+      protocol: paper
       simulation: {gradient_ms: 100}
       faults: {worker-5-6: wedge, \(servers.attackers): wedge}
       """

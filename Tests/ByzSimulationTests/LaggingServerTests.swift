@@ -12,7 +12,8 @@ import Testing
     try Topology(
       yaml: """
         model: {analytic: quadratic}
-        training: {mode: synchronous, steps: 30, gather_every: 20, aggregation: median}
+        protocol: synchronous
+        training: {steps: 30, gather_every: 20, aggregation: median}
         servers: {count: \(servers), byzantine: 1}
         workers: {count: 3, byzantine: 1}
         quorum: {delta_ms: 100, start_grace_ms: 100, linger_ms: 10000000}

@@ -24,7 +24,7 @@ import Testing
   }
 
   @Test(arguments: [
-    [], ["quorum.signatures=true"], ["training.mode=synchronous"], ["training.mode=synchronous", "servers.count=3"],
+    [], ["protocol=paper"], ["protocol=synchronous"], ["protocol=synchronous", "servers.count=3"],
     ["servers.count=1", "servers.byzantine=0"],
   ])
   func theOthersGetTheFinalModel(settings: [String]) throws {
@@ -43,7 +43,7 @@ import Testing
   /// With f lowered by one, the attacker and one honest worker would be averaged.
   @Test func aSynchronousRunDoesNotContinueWithTooFew() throws {
     let (result, notices) = try run(
-      leaves: "{worker-0: 7}", ["training.mode=synchronous", "workers.count=3", "faults.worker-2=reversed"])
+      leaves: "{worker-0: 7}", ["protocol=synchronous", "workers.count=3", "faults.worker-2=reversed"])
     #expect((0..<5).allSatisfy { result.steps[.server($0)] == 7 })
     #expect(notices[.server(0)]?.description == "stalled: workers left: worker-0 at step 7")
   }

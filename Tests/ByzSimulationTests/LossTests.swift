@@ -59,21 +59,21 @@ private struct PatchyProblem: Workload {
   }
 }
 
-private func topology(_ problem: PatchyProblem, in mode: TrainingMode = .asynchronous, steps: Int = 40) -> Topology {
+private func topology(_ problem: PatchyProblem, in mode: ProtocolKind = .paper, steps: Int = 40) -> Topology {
   Topology(
     name: "patchy", seed: 1, model: problem,
     training: TrainingParameters(
-      mode: mode, steps: steps, gatherEvery: 5, learningRate: LearningRate(initial: 0.2),
+      steps: steps, gatherEvery: 5, learningRate: LearningRate(initial: 0.2),
       momentum: Momentum(coefficient: 0.5, form: .dampened), batch: 1, evaluateEvery: steps),
     quorums: Quorums(servers: (5, 1), workers: (7, 2), in: mode),
     settings: ProtocolSettings(
-      graceMilliseconds: 0, startGraceMilliseconds: 0, deltaMilliseconds: 200,
+      kind: mode, graceMilliseconds: 0, startGraceMilliseconds: 0, deltaMilliseconds: 200,
       retryMilliseconds: 20, lingerMilliseconds: 10_000_000, retainedSteps: 3),
     rule: MinimumDiameterAveraging())
 }
 
-private let modes: [TrainingMode] =
-  [.asynchronous, .synchronous]
+private let modes: [ProtocolKind] =
+  [.paper, .synchronous]
 
 /// Non-finite gradients.
 @Suite struct LostGradientTests {
@@ -88,13 +88,13 @@ private let modes: [TrainingMode] =
   }
 
   @Test(arguments: modes, [0...0, 7...7, 20...28])
-  func someLostGradientsDoNotMatter(mode: TrainingMode, steps: ClosedRange<Int>) throws {
+  func someLostGradientsDoNotMatter(mode: ProtocolKind, steps: ClosedRange<Int>) throws {
     let (result, lost) = try run(topology(PatchyProblem(lost: [0: steps, 3: steps]), in: mode))
     #expect(result.violations == [] && Set(result.steps.values) == [40])
     #expect(lost == [.worker(0): Array(steps), .worker(3): Array(steps)])
   }
 
-  @Test(arguments: modes) func aWorkerWithMostlyLostGradientsEnds(mode: TrainingMode) throws {
+  @Test(arguments: modes) func aWorkerWithMostlyLostGradientsEnds(mode: ProtocolKind) throws {
     let (result, _) = try run(topology(PatchyProblem(lost: [2: 5...39]), in: mode))
     #expect(result.violations.map(\.invariant) == [.survival] && result.violations.first?.node == .worker(2))
     #expect(result.steps[.worker(2)] == 15 && result.steps.count { $0.value == 40 } == 11)

@@ -37,15 +37,15 @@ import Testing
   }
 
   /// With n_ps = 3 f_ps + 1 and a dead server, there cannot be 2 f_ps + 1 checkpoints of other servers.
-  @Test(arguments: [false, true]) func aSynchronousRunResumesWithoutADeadServer(isSigned: Bool) {
-    let mode = TrainingMode.synchronous
+  @Test func aSynchronousRunResumesWithoutADeadServer() {
+    let mode = ProtocolKind.synchronous
     let draft = quadratic(steps: 20)
     let training = TrainingParameters(
-      mode: mode, steps: 20, gatherEvery: 5, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
+      steps: 20, gatherEvery: 5, learningRate: LearningRate(initial: 0.2), momentum: nil, batch: 1,
       evaluateEvery: 20)
     var settings = draft.settings
     settings.checkpointEvery = 3
-    settings.areVectorsSigned = isSigned
+    settings.kind = mode
     settings.deltaMilliseconds = 50
     let (result, occurrences) = watch(
       Topology(

@@ -18,7 +18,7 @@ import Testing
 
   /// Signed models prevent the known stall.
   @Test(arguments: 0..<4) func signedScenarioHoldsAllInvariants(seed: Int) {
-    let (_, finding) = Swarm.test(.signed, seed: UInt64(seed))
+    let (_, finding) = Swarm.test(.hostile, seed: UInt64(seed))
     #expect(finding == nil)
   }
 }

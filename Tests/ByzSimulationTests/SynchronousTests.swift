@@ -11,13 +11,13 @@ import Testing
 
 /// A quadratic run in `mode` with the fewest nodes.
 private func quadratic(
-  in mode: TrainingMode, servers: (Int, Int) = (3, 1), workers: (Int, Int) = (5, 2), steps: Int = 60,
+  in mode: ProtocolKind, servers: (Int, Int) = (3, 1), workers: (Int, Int) = (5, 2), steps: Int = 60,
   gatherEvery: Int = 5, delta: Int = 200, dimension: Int = 3, noise: Double = 1,
   precision: Precision = .float32, localSteps: Int = 1, startGrace: Int = 0,
   faults: [NodeID: FaultSpecification] = [:], schedule: Schedule = Schedule()
 ) -> Topology {
   var training = TrainingParameters(
-    mode: mode, steps: steps, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil,
+    steps: steps, gatherEvery: gatherEvery, learningRate: LearningRate(initial: 0.2), momentum: nil,
     batch: 1,
     evaluateEvery: steps)
   training.precision = precision
@@ -27,7 +27,7 @@ private func quadratic(
     training: training,
     quorums: Quorums(servers: servers, workers: workers, in: mode),
     settings: ProtocolSettings(
-      startGraceMilliseconds: startGrace, deltaMilliseconds: delta,
+      kind: mode, startGraceMilliseconds: startGrace, deltaMilliseconds: delta,
       retryMilliseconds: 20, lingerMilliseconds: 10_000_000, retainedSteps: 3),
     faults: faults, schedule: schedule, rule: MinimumDiameterAveraging())
 }
@@ -40,8 +40,8 @@ private let reversed = FaultSpecification(name: "reversed")
   @Test func everyScenarioKeepsToTheDeclaredBounds() {
     for topology in Self.scenarios {
       let quorums = topology.quorums
-      let mode = topology.training.mode
-      #expect(mode.isSynchronous, "seed \(topology.seed)")
+      let mode = topology.protocolKind
+      #expect(topology.isSynchronous, "seed \(topology.seed)")
       #expect(quorums.violations(under: topology.rule, in: mode).isEmpty, "seed \(topology.seed)")
       for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
         #expect(topology.faults.keys.count { $0.role == role } <= group.byzantine, "seed \(topology.seed)")
@@ -119,7 +119,7 @@ private let reversed = FaultSpecification(name: "reversed")
   }
 
   @Test func eachModeHasAnotherDigest() {
-    let modes = [TrainingMode.asynchronous, .synchronous]
+    let modes = [ProtocolKind.paper, .synchronous]
     let digests = modes.map { Swarm.run(quadratic(in: $0, servers: (5, 1), workers: (7, 2))).digest }
     #expect(Set(digests).count == modes.count)
   }
@@ -148,7 +148,7 @@ private let reversed = FaultSpecification(name: "reversed")
   }
 
   @Test func theRunMustBeSynchronous() {
-    #expect(!Simulation.holdsDelta(quadratic(in: .asynchronous, servers: (5, 1), workers: (7, 2))))
+    #expect(!Simulation.holdsDelta(quadratic(in: .paper, servers: (5, 1), workers: (7, 2))))
     #expect(Simulation.holdsDelta(quadratic(in: .synchronous)))
   }
 

@@ -14,16 +14,9 @@ import Testing
     var testDescription: String { path }
   }
 
-  /// A synchronous run, in which all fields matter.
-  private static var training: TrainingParameters {
-    var training = TrainingParameters()
-    training.mode = .synchronous
-    return training
-  }
-
   /// Every field that is declared, with its part of the schema.
   static let all =
-    zip(TrainingParameters.fields, TrainingParameters.fields.schema(defaultValue: training)).map {
+    zip(TrainingParameters.fields, TrainingParameters.fields.schema(defaultValue: TrainingParameters())).map {
       Declared(path: "training.\($0.key)", isShared: $0.isShared, schema: $1.value)
     }
     + zip(ProtocolSettings.fields, ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).map {
@@ -45,18 +38,16 @@ import Testing
     if case .object(let members)? = schema["properties"] {
       return "{\(members[0].name): \(try otherValue(members[0].value))}"
     }
-    if case .list(let types)? = schema["type"], types.contains(.text("boolean")) { return "true" }
     if case .integer(let defaultValue)? = schema["default"] { return "\(defaultValue + 1)" }
     try #require(schema["minimum"] != nil || schema["exclusiveMinimum"] != nil, "\(schema)")
     return "\(schema["type"] ?? .null)".contains("integer") ? "30" : "0.375"
   }
 
-  /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`. An
-  /// agreement on inputs needs an asynchronous run: see `DigestTests`.
-  @Test(arguments: all.filter { !["training.privacy", "quorum.agreement"].contains($0.path) })
+  /// Only fields that all nodes must agree on change the digest. Privacy needs a program: see `PrivacyTests`.
+  @Test(arguments: all.filter { $0.path != "training.privacy" })
   func theDigestHasWhatAllMustAgreeOn(field: Declared) throws {
     let app = field.path == "training.examples_per_round" ? ["model={flower: app}", "data=null"] : []
-    let common = ["training.mode=synchronous"] + app
+    let common = ["protocol=synchronous"] + app
     let assignment = "\(field.path)=\(try otherValue(field.schema))"
     let previous = try Examples.read(Examples.documented, set: common)
     let other = try Examples.read(Examples.documented, set: common + [assignment])

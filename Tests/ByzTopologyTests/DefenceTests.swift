@@ -64,9 +64,9 @@ import Testing
 
   @Test(
     arguments: [
-      ([untrusted], 10), ([untrusted, "quorum.agreement=false"], 5), (["servers.count=3"], 10),
+      ([untrusted], 10), ([untrusted, "protocol=paper"], 5), (["servers.count=3"], 10),
       ([untrusted, "training.gather_every=10"], 10),
-      ([untrusted, "training.mode=synchronous"], 10), ([untrusted, "quorum.signatures=true"], 10),
+      ([untrusted, "protocol=synchronous"], 10),
     ] as [([String], Int)]) func gathersFollowTheThreat(assignments: [String], interval: Int) throws
   {
     #expect(try read(assignments).training.gatherEvery == interval)

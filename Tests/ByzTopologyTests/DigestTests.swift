@@ -17,7 +17,7 @@ import Testing
     "training.gradient_clip=3", "training.gradient_clip=null", "training.weight_decay=0", "training.gather_every=11",
     "training.aggregation=median", "servers.count=6", "workers.count=8", "workers.byzantine=1",
     "servers={count: 5, byzantine: 0}", "quorum.retained_steps=4", "training.cooldown_steps=5",
-    "training.cooldown_steps=0", "training.balance=classes", "quorum.agreement=false", "quorum.delta_ms=1",
+    "training.cooldown_steps=0", "training.balance=classes", "protocol=paper", "quorum.delta_ms=1",
     "quorum.memory_check_every=7", "training.public_examples=100",
   ])
   func covers(assignment: String) throws {
@@ -41,7 +41,7 @@ import Testing
   }
 
   @Test func coversQuorums() throws {
-    let more = ["servers.count=6", "workers.count=8"]
+    let more = ["protocol=paper", "servers.count=6", "workers.count=8"]
     #expect(try digest(more + ["quorum.servers=4"]) != digest(more))
     #expect(try digest(more + ["quorum.workers=5"]) != digest(more))
   }
@@ -75,7 +75,7 @@ import Testing
         seed 1
         model mlp 79510
         dataset mnist
-        mode asynchronous
+        protocol agreed
         steps 500
         batch 32
         balance none
@@ -94,8 +94,6 @@ import Testing
         servers 5 1 4
         workers 7 2 5
         retained steps 3
-        signatures false
-        agreement true
         memory check every 100
         delta ms 500
         checkpoint every 100
@@ -103,6 +101,6 @@ import Testing
 
         """)
     let hexadecimal = topology.digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    #expect(hexadecimal == "2e164c7f56e16f399e2dc1b078fdfb1f5ce1b22a9bd1e237c6883a7198f55488")
+    #expect(hexadecimal == "bc92479cdb8a96c70133dfbd3c4e99ff27ce310bb57f015589fa2cc190bd3273")
   }
 }

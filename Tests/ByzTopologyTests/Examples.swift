@@ -14,7 +14,7 @@ enum Examples {
     model: {architecture: mlp}              # logistic or mlp (784-100-10)
     data: {dataset: mnist, path: ../Datasets/mnist}
     training:
-      mode: asynchronous
+      precision: float32
       steps: 500
       batch: 32
       learning_rate: {initial: 0.5, decay_steps: 300}    # eta_t = initial / (1 + t / decay_steps)

@@ -92,7 +92,7 @@ struct Mistake: CustomTestStringConvertible {
       label skew), as in 'dirichlet:alpha=10'
       """
     ),
-    Mistake(6, "  mode: lockstep", "training.mode: must be asynchronous or synchronous, not 'lockstep'"),
+    Mistake(2, "protocol: signed", "protocol: must be agreed, paper or synchronous, not 'signed'"),
     Mistake(7, "  steps: 0", "training.steps: must be an integer from 1 to 1000000000, not '0'"),
     Mistake(7, "  steps: 1.5", "training.steps: must be an integer from 1 to 1000000000, not '1.5'"),
     Mistake(7, "  steps: '5'", "training.steps: must be an integer from 1 to 1000000000, not the string \"5\""),

@@ -23,9 +23,7 @@ import Testing
     #expect(topology.rule.name == "mda")
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (5, 1), workers: (7, 2)))
-    var settings = ProtocolSettings(retainedSteps: 3)
-    settings.wantsAgreement = true
-    #expect(topology.settings == settings)
+    #expect(topology.settings == ProtocolSettings(kind: .agreed, retainedSteps: 3))
     #expect(topology.nodes.count == 12)
     #expect(topology.nodes.values.allSatisfy { $0 == NodePlacement() })
     #expect(
@@ -49,14 +47,8 @@ import Testing
     #expect(topology.aggregation.description == "guarded-mda")
     #expect(topology.training.evaluateEvery == 50)
     #expect(topology.quorums == Quorums(servers: (1, 0), workers: (3, 0)))
-    #expect(topology.settings == ProtocolSettings())
+    #expect(topology.settings == ProtocolSettings(kind: .agreed))
     #expect(topology.faults == [:])
-  }
-
-  @Test func signaturesLowerTheQuorumOfATrustedServer() throws {
-    let workers = Examples.smallest.replacing("{count: 3}", with: "{count: 7, byzantine: 2}")
-    #expect(try Examples.read(workers).quorums.workers.quorum == 7)
-    #expect(try Examples.read(workers, set: ["quorum.signatures=true"]).quorums.workers.quorum == 5)
   }
 
   @Test(arguments: [

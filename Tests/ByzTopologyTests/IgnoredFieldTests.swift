@@ -9,12 +9,12 @@ import Testing
     workers: {count: 7, byzantine: 2}
     """
 
-  private static let synchronous = "training.mode=synchronous"
+  private static let synchronous = "protocol=synchronous"
 
   @Test(
     arguments: [
-      (Examples.documented, ["quorum.delta_ms=8", "quorum.agreement=false"], "quorum.delta_ms has"),
-      (Examples.documented, [synchronous, "quorum.agreement=true"], "quorum.agreement has"),
+      (Examples.documented, ["quorum.delta_ms=8", "protocol=paper"], "quorum.delta_ms has"),
+      (Examples.documented, [synchronous, "quorum.memory_check_every=7"], "quorum.memory_check_every has"),
       (Examples.documented, [synchronous, "quorum.retained_steps=4"], "quorum.retained_steps has"),
       (Examples.smallest, ["training.gather_every=5"], "training.gather_every has"),
       (own, ["training.learning_rate=0.1"], "training.learning_rate has"),

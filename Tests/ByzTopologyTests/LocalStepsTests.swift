@@ -154,7 +154,7 @@ import Testing
   }
 
   private func filtered(_ topology: Topology) throws {
-    _ = try Topology(yaml: topology.yaml, file: "/a/b.yaml", overriding: ["training.mode=synchronous"]).described()
+    _ = try Topology(yaml: topology.yaml, file: "/a/b.yaml", overriding: ["protocol=synchronous"]).described()
   }
 }
 

@@ -56,15 +56,15 @@ import Testing
     #expect(topology.settings.graceMilliseconds == 1)
   }
 
-  @Test(arguments: [("", true), ("\nquorum: {signatures: false}", false), ("\nquorum: {grace_ms: 1}", true)])
-  func givenFieldsReplaceAssumedOnes(more: String, isSigned: Bool) throws {
+  @Test(arguments: [("", 7), ("\nquorum: {retry_ms: 8}", 8), ("\nquorum: {grace_ms: 1}", 7)])
+  func givenFieldsReplaceAssumedOnes(more: String, retry: Int) throws {
     func read(_ set: [String] = []) throws -> Topology {
       try Topology(
-        yaml: Examples.smallest + more, file: "t.yaml", overriding: set, assuming: ["quorum.signatures=true"])
+        yaml: Examples.smallest + more, file: "t.yaml", overriding: set, assuming: ["quorum.retry_ms=7"])
     }
-    #expect(try read().settings.areVectorsSigned == isSigned)
-    #expect(try read(["quorum.signatures=false"]).settings.areVectorsSigned == false)
-    #expect(try read(["quorum={grace_ms: 2}"]).settings.areVectorsSigned)
+    #expect(try read().settings.retryMilliseconds == retry)
+    #expect(try read(["quorum.retry_ms=9"]).settings.retryMilliseconds == 9)
+    #expect(try read(["quorum={grace_ms: 2}"]).settings.retryMilliseconds == 7)
   }
 
   @Test func theLastOneCounts() throws {

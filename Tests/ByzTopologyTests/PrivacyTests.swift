@@ -21,7 +21,7 @@ import Testing
     (["model.step_limit_ms=5000"], "cannot be combined with step_limit_ms"),
     (["workers={nodes: [{id: worker-0, step_limit_ms: 5000}]}"], "cannot be combined with step_limit_ms"),
     (["model.loop=own", "model.optimizer=own"], "a script with byzsgd.join can use Opacus itself"),
-    (["training.mode=synchronous"], "private batches never repeat"),
+    (["protocol=synchronous"], "private batches never repeat"),
   ])
   func rejects(settings: [String], problem: String) {
     let problems = Examples.problems(Self.text, set: settings)

@@ -77,7 +77,6 @@ import Testing
       model: {architecture: mlp}
       data: {dataset: mnist, path: "/topologies/my data", partition: equal}
       training:
-        mode: asynchronous
         steps: 500
         batch: 32
         learning_rate: {initial: 0.5, decay_steps: 300.0}
@@ -87,6 +86,7 @@ import Testing
         gather_every: 10
         evaluate_every: 50
         aggregation: mda
+      protocol: agreed
       security: none
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
@@ -178,16 +178,16 @@ struct TopologyDrawing {
   }
 
   mutating func topology() -> Topology {
-    let mode: TrainingMode = pick([.asynchronous, .synchronous])
+    let mode = pick(ProtocolKind.allCases)
     let quorums = quorums(in: mode)
     let delta = integer(0...900)
     let model = model()
     let security = pick([Security.none, .curve])
     return Topology(
       name: pick(["mnist", "null", "5", "a.b-c_D", "1e5", "true"]), seed: UInt64(integer(0...1 << 62)), model: model,
-      training: training(in: mode), quorums: quorums,
+      training: training(), quorums: quorums,
       settings: ProtocolSettings(
-        graceMilliseconds: integer(0...900), startGraceMilliseconds: integer(0...900),
+        kind: mode, graceMilliseconds: integer(0...900), startGraceMilliseconds: integer(0...900),
         deltaMilliseconds: delta,
         retryMilliseconds: integer(1...900), lingerMilliseconds: integer(0...900), retainedSteps: integer(2...1000)),
       security: security, nodes: placements(quorums, model, security), faults: faults(quorums),
@@ -196,12 +196,12 @@ struct TopologyDrawing {
   }
 
   /// The smallest quorums of an asynchronous run; a synchronous one has no choice.
-  private mutating func quorums(in mode: TrainingMode) -> Quorums {
+  private mutating func quorums(in mode: ProtocolKind) -> Quorums {
     let serverBound = integer(0...2)
     let workerBound = integer(0...3)
     let moreServers = integer(0...2)
     let moreWorkers = integer(0...2)
-    if mode.isSynchronous {
+    if mode == .synchronous {
       return Quorums(
         servers: (2 * serverBound + 1 + moreServers, serverBound),
         workers: (2 * workerBound + 1 + moreWorkers, workerBound), in: mode)
@@ -209,7 +209,7 @@ struct TopologyDrawing {
     return Quorums(
       servers: (3 * serverBound + 2 + moreServers, serverBound),
       workers: (3 * workerBound + 1 + moreWorkers, workerBound),
-      serverQuorum: 2 * serverBound + 2, workerQuorum: 2 * workerBound + 1)
+      serverQuorum: mode == .paper ? 2 * serverBound + 2 : nil, workerQuorum: 2 * workerBound + 1)
   }
 
   private mutating func model() -> any Workload {
@@ -220,9 +220,9 @@ struct TopologyDrawing {
     }
   }
 
-  private mutating func training(in mode: TrainingMode) -> TrainingParameters {
+  private mutating func training() -> TrainingParameters {
     TrainingParameters(
-      mode: mode, steps: integer(1...1_000_000_000), gatherEvery: integer(1...100),
+      steps: integer(1...1_000_000_000), gatherEvery: integer(1...100),
       learningRate: LearningRate(initial: positive(), decaySteps: pick([nil, positive()])),
       momentum: pick([
         .none, Momentum(coefficient: 0.99, form: .dampened),

@@ -8,33 +8,30 @@ import Testing
   /// As few nodes as a synchronous run permits with one faulty server and two faulty workers: 2 f + 1 of each role.
   private static let minimal = """
     model: {analytic: quadratic}
-    training:
-      mode: synchronous
+    seed: 1
+    protocol: synchronous
     servers: {count: 3, byzantine: 1}
     workers: {count: 5, byzantine: 2}
     """
 
   /// The documented topology, which has 5 servers and 7 workers, in the other mode.
-  private static let documented = Examples.documented.replacing("mode: asynchronous", with: "mode: synchronous")
+  private static let documented = Examples.documented + "protocol: synchronous\n"
 
   // MARK: The mode
 
   @Test func modesAsSpelled() throws {
-    #expect(try Examples.read(Examples.smallest).training.mode == .asynchronous)
-    #expect(try Examples.read(Examples.documented).training.mode == .asynchronous)
-    #expect(try Examples.read(Self.minimal).training.mode == .synchronous)
+    #expect(try Examples.read(Examples.smallest).protocolKind == .agreed)
+    #expect(try Examples.read(Examples.documented).protocolKind == .agreed)
+    #expect(try Examples.read(Self.minimal).protocolKind == .synchronous)
   }
 
   /// All else is read as in any other run.
   @Test func onlyTheModeDiffers() throws {
     let synchronous = try Examples.read(Self.documented)
     let usual = try Examples.read(Examples.documented)
-    #expect(synchronous.training != usual.training)
-    #expect(synchronous.quorums == usual.quorums)
-    #expect(try synchronous.settings == Examples.read(Examples.documented, set: ["quorum.agreement=false"]).settings)
-    #expect(try Examples.read(Self.documented, set: ["training.mode=asynchronous"]) == usual)
+    #expect(synchronous == usual.with { $0.settings.kind = .synchronous })
     let configuration = synchronous.protocolConfiguration
-    #expect(configuration.training.mode == .synchronous)
+    #expect(configuration.isSynchronous)
     // Digests of models cover it.
     #expect(synchronous.digest.count == 32)
   }
@@ -60,17 +57,8 @@ import Testing
     Mistake(18, "quorum: {detla_ms: 100}", "quorum.detla_ms: unknown key; did you mean 'delta_ms'?"),
   ]
 
-  /// The documented topology is asynchronous, and leaves its mode out where another line takes the place of that.
-  @Test(arguments: mistakes) func errorsAreReportedInAnyMode(mistake: Mistake) {
-    let expected = { (line: Int) in ["mnist.yaml:\(line): \(mistake.message)"] }
-    #expect(Examples.problems(line: mistake.line, mistake.text) == expected(mistake.line))
-    // Line 5 is that of `training:`, and another line after it moves all that follow.
-    var lines = Examples.documented.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
-    lines[mistake.line - 1] = mistake.text
-    lines.insert("  mode: synchronous", at: 5)
-    lines.removeAll { $0 == "  mode: asynchronous" }
-    let moved = (lines.firstIndex(of: mistake.text) ?? -1) + 1
-    #expect(Examples.problems(lines.joined(separator: "\n")) == expected(moved))
+  @Test(arguments: mistakes) func errorsAreReported(mistake: Mistake) {
+    #expect(Examples.problems(line: mistake.line, mistake.text) == ["mnist.yaml:\(mistake.line): \(mistake.message)"])
   }
 
   // MARK: Numbers of nodes
@@ -80,7 +68,7 @@ import Testing
     #expect(topology.quorums.servers == Group(count: 3, byzantine: 1, quorum: 2))
     #expect(topology.quorums.workers == Group(count: 5, byzantine: 2, quorum: 3))
     #expect(
-      Examples.problems(Self.minimal, set: ["training.mode=asynchronous"]) == [
+      Examples.problems(Self.minimal, set: ["protocol=paper"]) == [
         "mnist.yaml:4: servers.count: n_ps >= 3 f_ps + 2 does not hold: 3 servers of which 1 may be Byzantine need at "
           + "least 5 servers",
         "mnist.yaml:5: workers.count: n_w >= 3 f_w + 1 does not hold: 5 workers of which 2 may be Byzantine need at "
@@ -133,7 +121,7 @@ import Testing
     let one = Self.minimal.replacing("{count: 3, byzantine: 1}", with: "{count: 1}")
     #expect(try Examples.read(one).quorums.workers == Group(count: 5, byzantine: 2, quorum: 3))
     #expect(
-      try Examples.read(one, set: ["training.mode=asynchronous"]).quorums.workers
+      try Examples.read(one, set: ["protocol=paper"]).quorums.workers
         == Group(count: 5, byzantine: 2, quorum: 5))
   }
 
@@ -146,7 +134,7 @@ import Testing
       #expect(read == topology, "\(set)")
       #expect(read.digest == topology.digest, "\(set)")
       #expect(read.yaml == topology.yaml, "\(set)")
-      #expect(read.training.mode == .synchronous, "\(set)")
+      #expect(read.protocolKind == .synchronous, "\(set)")
     }
   }
 
@@ -165,9 +153,9 @@ import Testing
 
   /// A change of this text separates nodes of different versions.
   @Test func theDigestInputNamesTheMode() throws {
-    let usual = try Examples.read(Examples.documented, set: ["quorum.agreement=false"]).digestInput
+    let usual = try Examples.read(Examples.documented, set: ["protocol=paper"]).digestInput
     let digestInput = try Examples.read(Self.documented).digestInput
-    #expect(digestInput == usual.replacing("\nmode asynchronous\n", with: "\nmode synchronous\n"))
+    #expect(digestInput == usual.replacing("\nprotocol paper\n", with: "\nprotocol synchronous\n"))
     #expect(digestInput != usual)
   }
 
@@ -204,6 +192,6 @@ import Testing
     // Under a trusted server 5 workers are enough for f_w = 2 in an asynchronous run, too, which waits for all of them.
     let one = Self.minimal.replacing("{count: 3, byzantine: 1}", with: "{count: 1}")
     #expect(try ofDelta(Examples.read(one)).count == 1)
-    #expect(try ofDelta(Examples.read(one, set: ["training.mode=asynchronous"])) == [])
+    #expect(try ofDelta(Examples.read(one, set: ["protocol=paper"])) == [])
   }
 }

@@ -132,11 +132,10 @@ import Testing
     #expect(try Topology(yaml: text, file: "/f/t.yaml").publicKeys == keys)
   }
 
-  @Test(arguments: [nil, 3]) func manyServersAgreeOrGetAWarning(byzantine: Int?) throws {
+  @Test(arguments: [nil, 3]) func manyServersAgreeIfTheyCan(byzantine: Int?) throws {
     let template = TopologyTemplate(hosts: ["alpha"], servers: 11, workers: 7, byzantineServers: byzantine)
     let topology = try TopologyDraft(yaml: template.yaml(file: "/t.yaml"), file: "/t.yaml").topology
-    #expect(topology.agreesOnInputs == (byzantine == nil))
-    #expect(topology.warnings.contains { $0.hasPrefix("servers.byzantine: 3 turns agreement") } == (byzantine == 3))
+    #expect(topology.protocolKind == (byzantine == nil ? .agreed : .paper))
   }
 }
 

@@ -36,7 +36,7 @@ final class TestNetwork: Sendable {
     training.precision = precision
     configuration = ProtocolConfiguration(
       quorums: Quorums(servers: (3, 0), workers: (4, 1)), training: training,
-      settings: ProtocolSettings(areVectorsSigned: isSigned), rule: CoordinatewiseMedian(),
+      settings: ProtocolSettings(kind: isSigned ? .agreed : .paper), rule: CoordinatewiseMedian(),
       dimension: dimension)
     let path = directory.path
     if sharesVectors { Transport.shareVectors(besideSocketsIn: path) }

@@ -18,7 +18,7 @@ struct Hosts {
 
   /// - Parameters:
   ///   - hostile: a shell command that the host gamma runs instead.
-  ///   - keys: the directory of keys to create; nil for none.
+  ///   - keys: the directory of keys to create; nil for the protocol `paper`, which needs none.
   ///   - bare: whether hosts have none of the environment variables here.
   init(hostile: String? = nil, keys: String? = nil, bare: Bool = false) throws {
     files = RunFiles(path: "\(directory.path)/run")
@@ -58,7 +58,8 @@ struct Hosts {
         "servers: {count: 5, byzantine: 1}", with: "servers:\n  byzantine: 1\n  nodes:\(list(Self.servers))"
       )
       .replacing("workers: {count: 7, byzantine: 2}", with: "workers:\n  byzantine: 2\n  nodes:\(list(Self.workers))")
-        + "\nquorum: {start_grace_ms: 300, linger_ms: 300}\n", to: "topology.yaml")
+        + "\nquorum: {start_grace_ms: 300, linger_ms: 300}\n" + (keys == nil ? "protocol: paper\n" : ""),
+      to: "topology.yaml")
   }
 
   static func host(of node: String) -> String { names[(Int(node.split(separator: "-")[1]) ?? 0) % names.count] }

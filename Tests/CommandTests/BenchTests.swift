@@ -26,7 +26,7 @@ import Testing
   @Test func aStepAndItsParts() throws {
     let result = try bench(
       "step", topology, "--runs", "1", "--set", "training.steps=40", "--set", "quorum.grace_ms=10000", "--set",
-      "quorum.delta_ms=10000", "--set", "quorum.agreement=false", "--json",
+      "quorum.delta_ms=10000", "--set", "protocol=paper", "--json",
       "--quiet")
     #expect(result.status == 0 && result.errors.isEmpty, "\(result.errors)")
     let report = try decode(StepReport.self, result.output)
@@ -41,16 +41,13 @@ import Testing
     for defence in [report.onOneMachine, report.acrossMachines] {
       #expect(defence.ratio == defence.largest / defence.undefendedLargest && defence.undefendedLargest > 0)
     }
-    #expect(report.modes.rows.count == 6)
-    for (index, row) in report.modes.rows.enumerated() {
-      #expect(row.mode == ModeReport.Mode.allCases[index % 2] && row.links == ModeReport.Links.allCases[index / 2])
-      #expect(
-        row.stepsPerSecond.median > 0
-          && row.ratio == row.stepsPerSecond.median / report.modes.rows[index / 2 * 2].stepsPerSecond.median)
-      // An asynchronous worker needs the models of most servers, a synchronous one that of one server and a few more.
-      #expect(
-        row.modelsPerStep >= (row.mode == .asynchronous ? 28 : 7)
-          && (row.mode == .asynchronous || row.modelsPerStep < 35), "\(row)")
+    #expect(report.modes.rows.count == 8, "the agreed protocol has no open links")
+    for row in report.modes.rows {
+      let paper = try #require(report.modes.rows.first { $0.kind == .paper && $0.links == row.links })
+      #expect(row.stepsPerSecond.median > 0)
+      #expect(row.ratio == row.stepsPerSecond.median / paper.stepsPerSecond.median)
+      // Only a worker of `paper` needs the models of most servers.
+      #expect(row.kind == .paper ? row.modelsPerStep >= 28 : 7..<35 ~= row.modelsPerStep, "\(row)")
     }
     #expect(report.memory.map(\.step) == [1, 20, 40] && report.memory[0].proportionalBytes > 0)
     #expect(report.secondsToFirstStep.median > 0)

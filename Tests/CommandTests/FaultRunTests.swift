@@ -76,7 +76,7 @@ import Testing
   /// The grace period is a share of the time of a step, far less than 300 ms. Where servers agree on inputs, one
   /// whose votes are always late makes it longer.
   @Test func nodesThatAreAlwaysLateDelayNoStep() throws {
-    let result = try launch(steps: 40, Self.all("slow:ms=300"), "--set", "quorum.agreement=false")
+    let result = try launch(steps: 40, Self.all("slow:ms=300"), "--set", "protocol=paper")
     #expect(result.status == 0, "\(result.errors)")
     let summary = try files.summary()
     let nodes = summary.servers.map { ($0.honest, $0.arrived) } + summary.workers.map { ($0.honest, $0.arrived) }

@@ -42,10 +42,10 @@ import Testing
     #expect(try !complete("second", ["--set", "run_id=run-2"]).contains("has already signed"))
   }
 
-  @Test func checkAndKeysWarnIfSignaturesAreOff() throws {
-    let text = try String(contentsOfFile: topology, encoding: .utf8)
-    try directory.write(text.replacing("quorum: {", with: "quorum: {signatures: false, "), to: "topology.yaml")
-    #expect(try Program.run("check", topology).output.contains("warning: signatures are turned off"))
-    #expect(try Program.run("keys", topology).errors.contains("warning: signatures are turned off"))
+  @Test func aNodeWithoutKeysNamesBothWaysOut() throws {
+    let result = try start("server-0", in: "run", ["--set", "security=none"]).wait()
+    #expect(result.status == 64)
+    #expect(result.errors.contains("byzsgd keys"))
+    #expect(result.errors.contains("protocol: paper"))
   }
 }

@@ -33,7 +33,7 @@ import Testing
       training: {steps: 4, gather_every: 2, precision: bfloat16}
       servers: {byzantine: 0, \(servers)}
       workers: {byzantine: 0, nodes: [{id: worker-0}, {id: worker-1}]}
-      quorum: {signatures: \(betweenHosts)}
+      protocol: \(betweenHosts ? "agreed" : "paper")
       """, to: "topology.yaml")
     if betweenHosts { try #require(try Program.run("keys", topology).status == 0) }
     // 6 MB are enough for some of the vectors, and 1 GB for all.

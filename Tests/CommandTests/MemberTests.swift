@@ -60,7 +60,7 @@ import Testing
         training: {steps: \(steps)}
         servers: {nodes: [\(servers.joined(separator: ", "))]}
         workers: {nodes: [\(workers.joined(separator: ", "))]}
-        quorum: {linger_ms: 60000, signatures: true}
+        quorum: {linger_ms: 60000}
         """, to: "members.yaml")
     }
     let first = try write(servers: [0, 1, 2], workers: [0: "north", 1: "west", 2: "south"], steps: 20)

@@ -48,7 +48,8 @@ import Testing
       training: {steps: 900}
       servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
       workers: {byzantine: 1, nodes: [{id: worker-0}, {id: worker-1}, {id: worker-2}, {id: worker-3}]}
-      quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500, signatures: \(isSigned)}
+      quorum: {retry_ms: 50, start_grace_ms: 100, linger_ms: 500}
+      protocol: \(isSigned ? "agreed" : "paper")
       checkpoint: {every: 50}
       """, to: "topology.yaml")
     if isSigned { try #require(try Program.run("keys", topology).status == 0) }

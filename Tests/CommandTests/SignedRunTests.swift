@@ -14,8 +14,7 @@ import Testing
   private func launch(steps: Int, _ options: String...) throws -> Running {
     try Running(
       [
-        "launch", "\(Repository.root)/topologies/quadratic.yaml", "--set", "faults={}", "--set",
-        "quorum.signatures=true",
+        "launch", "\(Repository.root)/topologies/quadratic.yaml", "--set", "faults={}",
         "--set", "training.steps=\(steps)", "--run-directory", files.path,
       ] + options)
   }

@@ -22,7 +22,7 @@ import Testing
         model: {analytic: quadratic}
         training: {steps: 5}
         run_id: joint
-        quorum: {signatures: true, linger_ms: 500, start_grace_ms: 300}
+        quorum: {linger_ms: 500, start_grace_ms: 300}
         servers: {byzantine: 1, nodes: [\(servers.joined(separator: ", "))]}
         workers: {byzantine: 1, nodes: [\(workers.joined(separator: ", "))]}
         """, to: "\(site)/topology.yaml")

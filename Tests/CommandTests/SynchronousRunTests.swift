@@ -12,7 +12,7 @@ import Testing
   private func start(_ topology: String, _ settings: String...) throws -> Running {
     let path = topology.hasPrefix("/") ? topology : "\(Repository.root)/topologies/\(topology).yaml"
     return try Running(
-      ["launch", path, "--run-directory", files.path, "--set", "training.mode=synchronous"]
+      ["launch", path, "--run-directory", files.path, "--set", "protocol=synchronous"]
         + settings.flatMap { ["--set", $0] })
   }
 
@@ -46,7 +46,8 @@ import Testing
 
   private let minimal = """
     model: {analytic: quadratic}
-    training: {mode: synchronous, steps: 200, learning_rate: 0.3}
+    protocol: synchronous
+    training: {steps: 200, learning_rate: 0.3}
     servers: {count: 3, byzantine: 1}
     workers: {count: 5, byzantine: 2}
     quorum: {start_grace_ms: 3000, linger_ms: 500, delta_ms: 300}
@@ -63,7 +64,7 @@ import Testing
     // The initial loss is about 5.
     #expect(try #require(summary.loss) < 0.5)
     #expect(summary.warnings.count { $0.contains("safety depends on Delta = 300 ms") } == 2)
-    let refused = try Program.run("check", topology, "--set", "training.mode=asynchronous")
+    let refused = try Program.run("check", topology, "--set", "protocol=paper")
     #expect(refused.status == 64 && refused.errors.contains("n_ps >= 3 f_ps + 2"))
   }
 

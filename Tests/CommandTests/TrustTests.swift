@@ -57,7 +57,6 @@ import Testing
         nodes: [\(nodes("server", 5, sockets))]
       workers: {nodes: [\(nodes("worker", 3, "bus: null, proxy: 'socks5://trap:1'"))]}
       run_id: trap
-      quorum: {signatures: true}
       faults: {worker-0: "python:\(home)/evil.py:f"}
       launch: {python: \(home)/python3, files: ["*"], environment: [PATH]}
       simulation: {cuts: [{nodes: [worker-0], to_ms: 1}], restarts: [{node: worker-1, at_ms: 1}], outages: [{at_ms: 1, \

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct UnreachableServerTests {
   /// Server-0 is the hardest case: all other nodes should connect to it.
-  @Test(arguments: [false, true]) func followsTheRunAndSaysWhatItLacks(isSigned: Bool) throws {
+  @Test(arguments: ["agreed", "paper"]) func followsTheRunAndSaysWhatItLacks(kind: String) throws {
     let hosts = try Hosts(keys: "keys")
     let text = try String(contentsOfFile: hosts.topology, encoding: .utf8)
     let bind = try #require(text.firstRange(of: "\"tcp://127.0.0.1:"))
@@ -18,7 +18,7 @@ import Testing
       try Running(
         [
           "node", node, closed, "--quiet", "--run-directory", hosts.files.path, "--set", "faults={}", "--set",
-          "training.steps=50", "--set", "quorum.signatures=\(isSigned)",
+          "training.steps=50", "--set", "protocol=\(kind)",
         ] + (Hosts.servers.dropFirst().contains(node) ? ["--set", "quorum.linger_ms=60000"] : []))
     }
     defer {

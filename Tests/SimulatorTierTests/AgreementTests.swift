@@ -26,7 +26,7 @@ import Testing
       training: {steps: \(steps), gather_every: 5}
       servers: {count: 5, byzantine: 1}
       workers: {count: 7, byzantine: 2}
-      quorum: {agreement: \(agreeing)}
+      protocol: \(agreeing ? "agreed" : "paper")
       simulation: {gradient_ms: 48}
       """
     let topology = try Topology(
@@ -51,11 +51,10 @@ import Testing
     return outcome
   }
 
-  @Test(arguments: ["false", "true"]) func attackersCannotSplitTheServers(signatures: String) throws {
-    let field = "quorum.signatures=\(signatures)"
-    let without = try Self.run(workers: "false-votes", server: "false-votes", agreeing: false, field)
+  @Test func attackersCannotSplitTheServers() throws {
+    let without = try Self.run(workers: "false-votes", server: "false-votes", agreeing: false)
     #expect(without.unequalSteps.count > Self.steps / 2)
-    let with = try Self.run(workers: "false-votes", server: "false-votes", agreeing: true, field)
+    let with = try Self.run(workers: "false-votes", server: "false-votes", agreeing: true)
     #expect(with.unequalSteps.isEmpty)
     #expect(with.violations.isEmpty)
   }
@@ -67,8 +66,8 @@ import Testing
     #expect(with.violations.isEmpty)
   }
 
-  @Test(arguments: ["false", "true"]) func aStepNeeds49Vectors(signatures: String) throws {
-    let outcome = try Self.run(workers: "none", server: "none", agreeing: true, "quorum.signatures=\(signatures)")
+  @Test func aStepNeeds49Vectors() throws {
+    let outcome = try Self.run(workers: "none", server: "none", agreeing: true)
     // A worker that waits for the last of the first models also requests those of step 1.
     #expect(outcome.vectors.filter { $0.key > 1 }.values.allSatisfy { $0 == 49 }, "\(outcome.vectors)")
     #expect(outcome.vectors.count == Self.steps - 1)
@@ -87,7 +86,7 @@ import Testing
   @Test func theFinalModelsAreEqualAlthoughOneServerDiffered() throws {
     let outcome = try Self.run(
       workers: "shut-out", server: "random + partial", agreeing: true, "training.steps=20", "model.dimension=5000",
-      "simulation.mbit_per_s=0.2", "quorum.signatures=true")
+      "simulation.mbit_per_s=0.2")
     #expect(outcome.unequalSteps.count > 5)
     #expect(!outcome.unequalSteps.contains(20))
   }

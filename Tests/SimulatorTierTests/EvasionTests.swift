@@ -27,9 +27,7 @@ import Testing
       slow: "{server-0: 40, server-2: 3, server-3: 3, server-4: 3}"),
   ]
 
-  private func violations(_ attempt: Attempt, seed: UInt64, planting bug: PlantedBug?, agrees: Bool = false) throws
-    -> [Violation]
-  {
+  private func violations(_ attempt: Attempt, seed: UInt64, planting bug: PlantedBug?) throws -> [Violation] {
     let topology = try Topology(
       yaml: """
         seed: \(seed)
@@ -37,7 +35,7 @@ import Testing
         training: {steps: 70, gather_every: 35, batch: 1}
         servers: {count: 5, byzantine: 1}
         workers: {count: 4, byzantine: 1}
-        quorum: {grace_ms: 2, retry_ms: 5, linger_ms: 10000000, signatures: true, agreement: \(agrees)}
+        quorum: {grace_ms: 2, retry_ms: 5, linger_ms: 10000000}
         faults: \(attempt.faults)
         simulation: {delay_ms: {from: 0.1, to: 1}, slow_ms: \(attempt.slow)}
         """, file: "evasion.yaml")
@@ -47,7 +45,6 @@ import Testing
   @Test(arguments: attempts) func equivocatingNodesAreConvicted(attempt: Attempt) throws {
     let seeds = 1...6 as ClosedRange<UInt64>
     #expect(try seeds.allSatisfy { try violations(attempt, seed: $0, planting: nil).isEmpty })
-    #expect(try seeds.allSatisfy { try violations(attempt, seed: $0, planting: nil, agrees: true).isEmpty })
     // Servers that agree on inputs all use the same of two vectors, so that hiding the other one does no harm.
     let found = try seeds.flatMap { try violations(attempt, seed: $0, planting: attempt.bug) }
     #expect(!found.isEmpty && found.allSatisfy { $0.invariant == .accountability }, "\(found)")

@@ -19,7 +19,7 @@ import Testing
     simulation: {gradient_ms: 20}
     """
 
-  private static let synchronous = "training.mode=synchronous"
+  private static let synchronous = "protocol=synchronous"
 
   /// Another value for each field, followed by other fields that it needs.
   private static let changes: [String: [String]] = [
@@ -28,7 +28,7 @@ import Testing
     "model.dimension": ["4"],
     "model.noise": ["2"],
     "model.examples": ["500", "model.analytic=logistic"],
-    "training.mode": ["synchronous"],
+    "protocol": ["paper"],
     "training.steps": ["31"],
     "training.batch": ["8"],
     "training.local_steps": ["2"],
@@ -46,7 +46,7 @@ import Testing
     "servers.byzantine": ["0"],
     "workers.count": ["9"],
     "workers.byzantine": ["1"],
-    "quorum.servers": ["4"],
+    "quorum.servers": ["4", "protocol=paper"],
     "quorum.workers": ["5"],
     "quorum.grace_ms": ["50"],
     "quorum.grace_share": ["0.5", "quorum.grace_ms=50"],
@@ -57,8 +57,6 @@ import Testing
     "quorum.linger_ms": ["1000"],
     // The server falls behind by a dozen steps.
     "quorum.retained_steps": ["10", "simulation.cuts=[{nodes: [server-0], from_ms: 30, to_ms: 300}]"],
-    "quorum.signatures": ["true"],
-    "quorum.agreement": ["false"],
     "quorum.memory_check_every": ["1", "faults={server-0: false-votes}"],
     "checkpoint.every": ["5", "simulation.outages=[{at_ms: 300, after_ms: 5}]"],
     "faults": ["{server-0: reversed}"],

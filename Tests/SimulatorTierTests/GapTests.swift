@@ -11,12 +11,11 @@ import Testing
   /// `BYZSGD_GAP_SCENARIOS=300` tries more of each kind.
   private static let count = ProcessInfo.processInfo.environment["BYZSGD_GAP_SCENARIOS"].flatMap { UInt64($0) } ?? 8
 
-  @Test(arguments: [Swarm.Kind.asynchronous, .signed, .synchronous])
+  @Test(arguments: [Swarm.Kind.paper, .hostile, .synchronous])
   func scenariosHoldAllInvariants(kind: Swarm.Kind) throws {
     for seed in 0..<Self.count {
       let drawn =
-        kind == .synchronous
-        ? Swarm.synchronousScenario(seed: seed) : Swarm.scenario(seed: seed, isSigned: kind == .signed)
+        Swarm.scenario(of: kind, seed: seed)
       // With the second numbering, no index is a valid position.
       let topology = try drawn.renumbered { seed.isMultiple(of: 2) ? $0 + ($0 + 1) / 2 : 60 + 4 * $0 }
       let violations = Swarm.run(topology, endsAtViolation: true).violations

@@ -33,9 +33,10 @@ import Testing
     }
   }
 
-  /// The scenarios were found without an agreement on inputs.
+  /// Most scenarios were found without an agreement on inputs.
   @Test(arguments: names.filter { $0 != "known-stall" }) func fixedBugsDoNotReturnWithAgreement(name: String) throws {
-    let (_, result) = try Self.run(name, set: ["quorum.agreement=true"])
+    guard try TopologyFile(path: "\(Self.directory)/\(name).yaml").read().protocolKind == .paper else { return }
+    let (_, result) = try Self.run(name, set: ["protocol=agreed", "quorum.servers=null"])
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 
@@ -69,8 +70,8 @@ import Testing
   }
 
   /// Nodes keep the signed models of the two faulty servers, and forward them.
-  @Test(arguments: ["true", "null"]) func signedModelsPreventTheKnownStall(signatures: String) throws {
-    let (topology, result) = try Self.run("known-stall", set: ["quorum.signatures=\(signatures)"])
+  @Test func signedModelsPreventTheKnownStall() throws {
+    let (topology, result) = try Self.run("known-stall", set: ["protocol=agreed"])
     #expect(result.violations.isEmpty, "\(result.violations)")
     #expect(result.steps.allSatisfy { topology.faults[$0.key] != nil || $0.value == topology.training.steps })
     #expect(!topology.warnings.contains { $0.contains("q_ps") })
@@ -78,7 +79,7 @@ import Testing
 
   /// A signing server waited for n - f workers in a new generation, too.
   @Test func aSignedRunWithASmallQuorumHeals() throws {
-    let (_, result) = try Self.run("two-outages-with-a-small-quorum", set: ["quorum.signatures=true"])
+    let (_, result) = try Self.run("two-outages-with-a-small-quorum", set: ["protocol=agreed"])
     #expect(result.violations.isEmpty, "\(result.violations)")
   }
 

@@ -18,7 +18,7 @@ import Testing
   ) -> Topology {
     let faults = faults.mapValues { FaultSpecification($0.map { Specification(name: $0) }) }
     return quadratic(faults: faults, schedule: Schedule(delay: 0.5...1, gradient: gradient, restarts: restarts)).with {
-      $0.settings.areVectorsSigned = isSigned
+      $0.settings.kind = isSigned ? .agreed : .paper
       $0.settings.checkpointEvery = 10
     }
   }
@@ -140,7 +140,7 @@ import Testing
         training: {steps: 60, batch: 1, gather_every: 60}
         servers: {count: 8, byzantine: 2}
         workers: {count: 7, byzantine: 1}
-        quorum: {agreement: false, start_grace_ms: 20, retry_ms: 20, grace_ms: 0, linger_ms: 100000}
+        quorum: {start_grace_ms: 20, retry_ms: 20, grace_ms: 0, linger_ms: 100000}
         checkpoint: {every: 5}
         faults: {server-6: complain, server-7: complain, worker-6: complain}
         simulation:

@@ -26,7 +26,7 @@ import Testing
     #expect(smallest.seed == finding.seed)
     // The reduced scenario is within the declared bounds, too.
     let quorums = smallest.topology.quorums
-    #expect(quorums.violations(under: smallest.topology.rule, in: .asynchronous).isEmpty)
+    #expect(quorums.violations(under: smallest.topology.rule, in: .paper).isEmpty)
     for (role, group) in [(Role.server, quorums.servers), (.worker, quorums.workers)] {
       #expect(smallest.topology.faults.keys.count { $0.role == role } <= group.byzantine)
     }

@@ -90,17 +90,19 @@ import Testing
   @Test(arguments: [0, 1], 1...4) func manyNewServersDoNotRestartASignedRun(byzantine: Int, seed: Int) throws {
     let joining = (3 * byzantine + 1..<8).map(NodeID.server)
     let run = try Run(
-      "seed=\(seed)", "training.steps=20", "servers={count: 8, byzantine: \(byzantine)}", "quorum.signatures=true",
+      "seed=\(seed)", "training.steps=20", "servers={count: 8, byzantine: \(byzantine)}",
       "simulation.outages=[{at_ms: 1520, after_ms: 2000, orderly: true, joining: \(joining)}]")
     #expect(run.resumedSteps.min() ?? 0 >= 12, "\(run)")
   }
 
   /// All servers have the initial model, but only five of seven the model of step 14, which is less than a quorum.
-  @Test(arguments: [false, true], ["none", "silent"]) func newServersDoNotRestartTheRun(isSigned: Bool, fault: String)
+  @Test(arguments: ["agreed", "paper"], ["none", "silent"]) func newServersDoNotRestartTheRun(
+    kind: String, fault: String
+  )
     throws
   {
     let run = try Run(
-      "servers.count=7", "quorum.signatures=\(isSigned)", "faults.server-4=\(fault)",
+      "servers.count=7", "protocol=\(kind)", "faults.server-4=\(fault)",
       "simulation.outages=[{at_ms: 1520, after_ms: 5, orderly: true, joining: [server-5, server-6, worker-7]}]")
     #expect(run.resumedSteps.min() ?? 0 >= 12 && run.selected >= 38, "\(run)")
   }

@@ -17,7 +17,7 @@ import Testing
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
     while true {
       let siteCount = draw(2...6)
-      var fields = draw(0...3) == 0 ? ["training.mode=synchronous"] : []
+      var fields = draw(0...3) == 0 ? ["protocol=synchronous"] : []
       for role in ["server", "worker"] {
         let count = draw(1...8)
         let nodes = (0..<count).map { index in
@@ -28,7 +28,7 @@ import Testing
         fields.append("\(role)s={byzantine: \(byzantine), nodes: [\(nodes.joined(separator: ", "))]}")
         if draw(0...2) == 0 { fields.append("quorum.\(role)s=\(draw(1...count))") }
       }
-      if draw(0...1) == 0 { fields.append("quorum.signatures=true") }
+      if draw(0...1) == 0 { fields.insert("protocol=paper", at: 0) }
       if (try? topology(Self.quadratic, fields)) != nil { return fields }
     }
   }
@@ -81,7 +81,7 @@ import Testing
   @Test func oneOfThreeSynchronousSitesCan() throws {
     let fields =
       ["servers", "workers"].map { "\($0)={count: 3, byzantine: 1}" } + [
-        "training.mode=synchronous", "quorum.signatures=true",
+        "protocol=synchronous"
       ]
     let attacked = try topology(Self.digits, fields, fault: "wedge", of: [.server(2), .worker(2)])
     #expect(!attacked.tolerance(of: attacked.faults.keys).mayLie)

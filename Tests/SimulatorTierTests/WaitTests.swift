@@ -25,7 +25,7 @@ import Testing
         checkpoint: {every: 1}
         servers: {count: 5, byzantine: 1}
         workers: {count: 7, byzantine: 2}
-        quorum: {signatures: true, adapt_above_ms: 0, retry_ms: \(max(250, gradient / 20))}
+        quorum: {adapt_above_ms: 0, retry_ms: \(max(250, gradient / 20))}
         simulation: {gradient_ms: \(gradient), delay_ms: {from: 0.1, to: 0.25}}
         """
       let topology = try Topology(yaml: text, file: "/t.yaml", overriding: fields, faults: faults)
@@ -77,8 +77,8 @@ import Testing
     #expect(run.certified.count == 9)
   }
 
-  @Test(arguments: [true, false]) func slowerSitesCountFromTheFirstRound(agreement: Bool) throws {
-    let run = try Run(gradient: 120_000, steps: 5, Self.slowerSites, "quorum.agreement=\(agreement)")
+  @Test(arguments: ["agreed", "paper"]) func slowerSitesCountFromTheFirstRound(kind: String) throws {
+    let run = try Run(gradient: 120_000, steps: 5, Self.slowerSites, "protocol=\(kind)")
     #expect(run.misses(of: 3) + run.misses(of: 4) == 0)
   }
 

@@ -43,7 +43,7 @@ import Testing
 
   /// The assumptions and messages of synchronous runs, and the guarantees for quorums of less than 2 f + 1.
   @Test func explainsSynchronousTopologies() throws {
-    let filtered = try Program.run("check", "--all", mnist, "--set", "training.mode=synchronous")
+    let filtered = try Program.run("check", "--all", mnist, "--set", "protocol=synchronous")
     for part in [
       "at one server's model that passes both filters",
       "Delta: 500 ms; medians and aggregates are safe",
@@ -53,7 +53,7 @@ import Testing
       #expect(filtered.output.contains(part), "'\(part)' is not in:\n\(filtered.output)")
     }
     let few = try Program.run(
-      "check", "--all", mnist, "--set", "training={mode: synchronous, steps: 9}", "--set", "faults={}",
+      "check", "--all", mnist, "--set", "protocol=synchronous", "--set", "training={steps: 9}", "--set", "faults={}",
       "--set",
       "quorum={delta_ms: 80}", "--set", "workers={count: 5, byzantine: 2}")
     for part in [

@@ -18,6 +18,7 @@ import Testing
       name: Joint_Run
       model: {python: program.py, tensors: {w: [1000000]}}
       data: {path: /srv/data}
+      protocol: paper
       security: none
       servers:
         byzantine: 0

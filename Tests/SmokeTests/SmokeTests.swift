@@ -110,7 +110,7 @@ import Testing
 
   @Test func equivocationIsProven() throws {
     let result = try launch(
-      "quadratic", steps: 100, "--set", "faults={}", "--set", "quorum.signatures=true", "--fault",
+      "quadratic", steps: 100, "--set", "faults={}", "--fault",
       "worker-5=equivocation", "--fault", "server-4=split"
     ).wait()
     #expect(result.status == 0, "\(result.errors)")

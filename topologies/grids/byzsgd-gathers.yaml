@@ -10,7 +10,7 @@ set:
   training.cooldown_steps: 0
   quorum.grace_ms: 0
   quorum.start_grace_ms: 0
-  quorum.agreement: false
+  protocol: paper
 axes:
   training.gather_every: [1, 10, 50, 200]
   training.steps: [10, 50, 100, 199, 200, 201]

@@ -3,7 +3,7 @@
 # Documentation/measurements/papers.md has the table.
 name: byzsgd-workers
 topology: ../mnist.yaml
-set: {training.cooldown_steps: 0, training.gather_every: 10, faults: {}, quorum.agreement: false}
+set: {training.cooldown_steps: 0, training.gather_every: 10, faults: {}, protocol: paper}
 axes:
   training:
     plain SGD: {servers: {count: 1}, workers.byzantine: 0, training.aggregation: average}

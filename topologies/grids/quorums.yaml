@@ -6,6 +6,6 @@ axes:
   "faults.worker-5, faults.worker-6": [none, sign-flip, little-is-enough, "little-is-enough:search=1"]
   training.aggregation: [mda, median, geometric-median, {rule: trimmed-mean, before: [nnm]}]
   quorum.grace_ms: [50, 0]
-  quorum.agreement: [true, false]
+  protocol: [agreed, paper]
   seed: [1, 2, 3]
 columns: training.aggregation

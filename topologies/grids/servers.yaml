@@ -22,5 +22,5 @@ axes:
     - little-is-enough
     - little-is-enough:z=10
     - silent
-  quorum.agreement: [true, false]
-columns: quorum.agreement
+  protocol: [agreed, paper]
+columns: protocol

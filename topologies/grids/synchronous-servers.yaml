@@ -1,7 +1,7 @@
 # One Byzantine server of five against workers that pull one model a step, and against the median of all models.
 name: synchronous-servers
 topology: ../mnist.yaml
-set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500, quorum.agreement: false}
+set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500}
 axes:
   faults.server-4:
     - none
@@ -17,7 +17,5 @@ axes:
     - "crash:step=100"
     - silent
     - dawdle
-  mode:
-    asynchronous: {training.mode: asynchronous}
-    synchronous: {training.mode: synchronous}
-columns: mode
+  protocol: [paper, synchronous]
+columns: protocol

@@ -2,7 +2,7 @@
 # agreeing.
 name: synchronous-workers
 topology: ../mnist.yaml
-set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500, quorum.agreement: false}
+set: {training.aggregation: mda, faults: {}, training.evaluate_every: 500}
 axes:
   "faults.worker-5, faults.worker-6":
     - reversed
@@ -14,7 +14,5 @@ axes:
     - partial
     - "crash:step=100"
     - dawdle
-  mode:
-    asynchronous: {training.mode: asynchronous}
-    synchronous: {training.mode: synchronous}
-columns: mode
+  protocol: [paper, synchronous]
+columns: protocol

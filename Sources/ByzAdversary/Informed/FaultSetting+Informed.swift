@@ -34,7 +34,7 @@ extension FaultSetting {
     }
     // In the simulator, attackers know all momentums, and need no gradients of their own, unless they become honest
     // later or filter pulled models.
-    let isNeeded = usesOwnData || optional("until") != nil || configuration.training.mode.isSynchronous
+    let isNeeded = usesOwnData || optional("until") != nil || configuration.isSynchronous
     let isSure = if case .omniscience = faultPlan.channel { count != nil && !isNeeded } else { false }
     let statistics = configuration.statistics
     let shared = faultPlan.forgeries.caching("\(specification)") { observed, state in

@@ -152,7 +152,7 @@ extension InformedAttack {
   /// Half of the time that servers wait for this node, or half of the retry interval if they do not wait.
   private var timeoutMilliseconds: Int {
     let settings = configuration.settings
-    let minWait = configuration.training.mode.isSynchronous ? settings.deltaMilliseconds : 50
+    let minWait = configuration.isSynchronous ? settings.deltaMilliseconds : 50
     let wait = min(settings.graceMilliseconds, max(minWait, clock.milliseconds / 4))
     return max(1, (wait > 0 ? wait : settings.retryMilliseconds) / 2)
   }

@@ -28,7 +28,7 @@ struct ServerHalves: Sendable {
   }
 
   var withholds: Bool {
-    setting.optional("withhold").map { $0 == 1 } ?? setting.configuration.settings.areVectorsSigned
+    setting.optional("withhold").map { $0 == 1 } ?? setting.configuration.areVectorsSigned
   }
 
   /// For each server, the vector of its half.

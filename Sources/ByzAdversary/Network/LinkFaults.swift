@@ -11,7 +11,7 @@ struct Silent: Fault {
     // A momentum is also the request for the next model.
     guard kind == .momentum else { return [] }
     let senders =
-      configuration.training.mode.isSynchronous
+      configuration.isSynchronous
       ? configuration.modelSenders(to: node.index, at: step + 1).filter(receivers.contains) : receivers
     return senders.isEmpty ? [] : [.send(.request(.model, step: step + 1), to: senders)]
   }
@@ -69,7 +69,7 @@ struct Dawdle: Fault {
   }
 
   private func limit(for message: Message) -> Double {
-    guard configuration.training.mode.isSynchronous else {
+    guard configuration.isSynchronous else {
       // Workers wait an eighth of a step for the last models.
       let fraction = if case .vector(.momentum, _, _) = message { configuration.settings.graceShare } else { 0.125 }
       return Double(min(configuration.settings.graceMilliseconds, Int(Double(clock.milliseconds) * fraction)))

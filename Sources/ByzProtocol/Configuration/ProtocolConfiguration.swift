@@ -45,7 +45,6 @@ public struct ProtocolConfiguration: Sendable {
   public package(set) var loop: TrainingLoop
   /// The full work of a step.
   public let work: WorkSize
-  public let kind: ProtocolKind
   package var hooks = Hooks()
   package var resources = Resources()
   /// Whether this server sends all models whole, as Byzantine ones may.
@@ -61,7 +60,7 @@ public struct ProtocolConfiguration: Sendable {
     // behind. If more than f_ps are behind, too few may be ahead to adopt their median. Those behind then need the
     // momentums of `retainedSteps` steps.
     var settings = settings
-    if training.mode.isSynchronous {
+    if settings.kind == .synchronous {
       settings.retainedSteps = max(settings.retainedSteps, 3 * quorums.servers.byzantine + 2)
     }
     self.settings = settings
@@ -71,11 +70,17 @@ public struct ProtocolConfiguration: Sendable {
     self.seed = seed
     self.loop = loop
     self.work = work ?? WorkSize(batch: training.batch, localSteps: training.localSteps)
-    kind = ProtocolKind(quorums, in: training.mode, settings)
   }
 
+  public var kind: ProtocolKind { settings.kind }
+
+  public var isSynchronous: Bool { kind == .synchronous }
+
+  /// Whether nodes sign their vectors.
+  public var areVectorsSigned: Bool { kind.signs(with: quorums.servers) }
+
   /// Whether servers agree on the inputs of each step and gather.
-  public var agreesOnInputs: Bool { kind == .agreed }
+  public var agreesOnInputs: Bool { kind.votes(with: quorums.servers) }
 
   /// How many *other* servers' models of one step a server needs in order to adopt their median.
   package var adoptionQuorum: Int { hooks.adoptionQuorum ?? quorums.adoptionQuorum }
@@ -90,19 +95,19 @@ public struct ProtocolConfiguration: Sendable {
   }
 
   var startGraceMilliseconds: Int {
-    max(settings.startGraceMilliseconds, training.mode.isSynchronous ? settings.deltaMilliseconds : 0)
+    max(settings.startGraceMilliseconds, isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
   /// The longest time that a node with its quorum of `step` waits for the other vectors.
   public func graceMilliseconds(at step: Int) -> Int {
     if step == 0 { return startGraceMilliseconds }
-    return max(settings.graceMilliseconds, training.mode.isSynchronous ? settings.deltaMilliseconds : 0)
+    return max(settings.graceMilliseconds, isSynchronous ? settings.deltaMilliseconds : 0)
   }
 
   /// Whether late workers reduce their work (`WorkPolicy`). In a synchronous run, servers wait for them instead. In a
   /// private one, servers must not choose the batch for which the noise is planned.
   public var adaptsWork: Bool {
-    !training.mode.isSynchronous && training.privacy == nil && settings.adaptAboveMilliseconds > 0
+    !isSynchronous && training.privacy == nil && settings.adaptAboveMilliseconds > 0
   }
 
   func adaptsWork(taking time: Duration) -> Bool {
@@ -125,11 +130,8 @@ public struct ProtocolConfiguration: Sendable {
   /// How vectors are encoded on links.
   public var encoding: VectorEncoding { VectorEncoding(training.precision, statistics: statistics) }
 
-  /// Whether nodes sign their vectors.
-  public var areVectorsSigned: Bool { settings.areVectorsSigned }
-
   /// f_ps + 1, so that one of as many servers is honest, if nodes forward signed models; else nil.
-  var quorumOfForwarded: Int? { settings.areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
+  var quorumOfForwarded: Int? { areVectorsSigned ? quorums.servers.byzantine + 1 : nil }
 
   /// Whether servers need signed vectors that others forward in order to resume: the honest ones of a quorum are too
   /// few for a median, and all honest ones are enough.

@@ -1,36 +1,21 @@
-/// The protocol that a run follows.
-public enum ProtocolKind: Sendable {
-  /// The default: ByzSGD in which servers agree on the inputs of each step and gather (`InputAgreement`).
+/// The protocol that a run follows: the field `protocol` of a topology.
+public enum ProtocolKind: String, CaseIterable, Codable, Sendable {
+  /// ByzSGD in which nodes sign their vectors, and servers agree on the inputs of each step (`InputAgreement`).
   case agreed
-  /// ByzSGD as in its paper: each server uses the vectors that have reached it.
+  /// ByzSGD as in its paper. Messages may take any time, each server uses the vectors that have reached it, and workers
+  /// take the median of a quorum of models.
   case paper
-  /// The paper's synchronous algorithm, in which a worker pulls one server's model.
+  /// The paper's synchronous algorithm. Messages and replies take at most Delta. A worker pulls one server's model, and
+  /// checks it with the Lipschitz filter and the outliers filter.
   case synchronous
-  /// One trusted server, which neither agrees nor gathers.
-  case singleServer
 
-  public init(_ quorums: Quorums, in mode: TrainingMode, _ settings: ProtocolSettings) {
-    switch mode {
-    case .synchronous: self = .synchronous
-    case .asynchronous where quorums.servers.count == 1: self = .singleServer
-    case .asynchronous:
-      self = settings.wantsAgreement && quorums.obstacleToAgreement(in: mode) == nil ? .agreed : .paper
-    }
-  }
-}
+  /// Whether nodes sign their vectors. A single server is trusted, and workers have no second server to deceive.
+  public func signs(with servers: Group) -> Bool { self == .agreed && servers.count > 1 }
 
-extension Quorums {
-  /// The largest f_ps with which servers can agree. The relays grow as n_ps^f_ps.
-  public static let maxByzantineForAgreement = 2
+  /// Whether `servers` vote on their inputs. If none may be Byzantine, there is nothing to vote on.
+  public func votes(with servers: Group) -> Bool { self == .agreed && servers.byzantine > 0 }
 
-  /// Why the servers of a run in `mode` cannot agree on their inputs; nil if they can.
-  public func obstacleToAgreement(in mode: TrainingMode) -> String? {
-    if servers.byzantine == 0 { return "no server may be Byzantine" }
-    if mode.isSynchronous { return "the run is synchronous" }
-    if servers.byzantine > Self.maxByzantineForAgreement {
-      return "with more than two Byzantine servers, it would take too many messages"
-    }
-    if servers.quorum != servers.count - servers.byzantine { return "quorum.servers is below n_ps - f_ps" }
-    return nil
-  }
+  /// Whether a gradient that was requested in an earlier generation may serve for the same step. In a synchronous run
+  /// it may be at a model that the filters have not checked.
+  public var reusesGradients: Bool { self != .synchronous }
 }

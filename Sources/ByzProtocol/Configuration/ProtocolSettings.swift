@@ -1,7 +1,8 @@
 import ByzFields
 
-/// How long a node waits, in milliseconds, how much it keeps, whether it signs, and how often it saves checkpoints.
+/// The protocol, how long a node waits in milliseconds, how much it keeps, and how often it saves checkpoints.
 public struct ProtocolSettings: Hashable, Sendable {
+  public var kind: ProtocolKind
   /// The longest time that a node with a quorum waits for the other vectors.
   public var graceMilliseconds: Int
   /// How long a server of an asynchronous run waits for further momentums, as a share of the time until its quorum was
@@ -19,29 +20,26 @@ public struct ProtocolSettings: Hashable, Sendable {
   public var lingerMilliseconds: Int
   /// R: the number of recent steps whose vectors a node keeps for others.
   public var retainedSteps: Int
-  /// Whether nodes sign their vectors.
-  public var areVectorsSigned: Bool
-  /// Whether servers shall agree on their inputs. `ProtocolKind` says whether they can.
-  public var wantsAgreement = false
-  /// The number of steps after which such servers compare the memories of their rules.
+  /// The number of steps after which servers that agree on inputs compare the memories of their rules.
   public var memoryCheckEvery = 100
   /// The number of steps between checkpoints; 0 for none.
   public var checkpointEvery: Int
   /// The number of its best evaluated models that a server keeps.
   public var keptBestModels = 3
 
+  /// The defaults are those of a topology, except for `kind`: the machines of `paper` need no signer.
   public init(
-    graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000, deltaMilliseconds: Int = 500,
-    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3,
-    areVectorsSigned: Bool = false, checkpointEvery: Int = 100
+    kind: ProtocolKind = .paper, graceMilliseconds: Int = 600_000, startGraceMilliseconds: Int = 10_000,
+    deltaMilliseconds: Int = 500,
+    retryMilliseconds: Int = 250, lingerMilliseconds: Int = 3_000, retainedSteps: Int = 3, checkpointEvery: Int = 100
   ) {
+    self.kind = kind
     self.graceMilliseconds = graceMilliseconds
     self.startGraceMilliseconds = startGraceMilliseconds
     self.deltaMilliseconds = deltaMilliseconds
     self.retryMilliseconds = retryMilliseconds
     self.lingerMilliseconds = lingerMilliseconds
     self.retainedSteps = retainedSteps
-    self.areVectorsSigned = areVectorsSigned
     self.checkpointEvery = checkpointEvery
   }
 
@@ -68,7 +66,7 @@ public struct ProtocolSettings: Hashable, Sendable {
       "The shortest grace period of the first step, which gives all nodes time to start."),
     .integer(
       "delta_ms", \.deltaMilliseconds, in: 0...maxWait,
-      "A bound on delays, called Delta. With `agreement`, a vote must travel between honest servers in half of it, and "
+      "A bound on delays, called Delta. In agreed runs, a vote must travel between honest servers in half of it, and "
         + "all nodes must have the same value. A node of a synchronous run with a quorum waits up to this long for the "
         + "other vectors, or for a fraction of the step's time if that is longer."),
     .integer(
@@ -82,21 +80,9 @@ public struct ProtocolSettings: Hashable, Sendable {
     .integer(
       "retained_steps", \.retainedSteps, in: 2...1000, scope: .shared,
       "The number of recent steps whose vectors a node keeps, so that slower nodes can still ask for them."),
-    .boolean(
-      "signatures", \.areVectorsSigned, scope: .shared,
-      "With `true`, nodes [sign their vectors](../concepts/signatures.md), which exposes a node that tells "
-        + "different things to different nodes. Without this field, an asynchronous run signs if it has keys and "
-        + "several servers, or if its quorum of servers is below 3f + 1, which Byzantine servers could otherwise "
-        + "stall."
-    ),
-    .boolean(
-      "agreement", \.wantsAgreement, scope: .shared,
-      "With `true`, servers [agree on the inputs](../concepts/agreement.md) of each step, so that the honest ones hold "
-        + "the same model. `false` is the protocol of the ByzSGD paper. Only an asynchronous run with one or two "
-        + "Byzantine servers and the default quorum of servers can agree, and it does by default."),
     .integer(
       "memory_check_every", \.memoryCheckEvery, in: 1...NumberBounds.maxValue / 10, scope: .shared,
-      "With `agreement`, the number of steps after which servers compare what their aggregation rule remembers. They "
+      "In agreed runs, the number of steps after which servers compare what their aggregation rule remembers. They "
         + "[clear it](../concepts/agreement.md#the-rules-memory) if honest ones differ."),
   ]
 

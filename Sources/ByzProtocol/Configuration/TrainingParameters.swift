@@ -70,8 +70,6 @@ public struct TrainingParameters: Hashable, Sendable {
   /// How often `examplesPerRound` lets a site train in a round at most. A tiny site would only memorize its examples.
   package static let maxTrainCalls = 16
 
-  /// Whether the run relies on bounded message delays.
-  public var mode = TrainingMode.asynchronous
   /// The number of updates that a server makes.
   public var steps = 500
   /// The number of examples for a gradient.
@@ -112,10 +110,9 @@ public struct TrainingParameters: Hashable, Sendable {
   public init() {}
 
   public init(
-    mode: TrainingMode = .asynchronous, steps: Int, gatherEvery: Int, learningRate: LearningRate, momentum: Momentum?,
+    steps: Int, gatherEvery: Int, learningRate: LearningRate, momentum: Momentum?,
     gradientClip: Double? = nil, weightDecay: Double = 0, batch: Int = 32, evaluateEvery: Int = 50
   ) {
-    self.mode = mode
     self.steps = steps
     self.gatherEvery = gatherEvery
     self.learningRate = learningRate
@@ -157,7 +154,6 @@ extension TrainingParameters {
 
   /// The section `training` of a topology, except the aggregation rule.
   package static let fields: [FieldDeclaration<Self>] = [
-    .mode,
     .integer(
       "steps", \.steps, in: 1...NumberBounds.maxValue, scope: .shared,
       "The length of the run: how often each server updates its model. Other federated systems call these "
@@ -231,9 +227,8 @@ extension FieldDeclaration<TrainingParameters> {
     return FieldDeclaration(
       "gather_every", scope: .shared,
       "The number of steps between gathers, in which the servers pull their models back together by taking "
-        + "their median. Default: \(TrainingParameters.protectiveGatherInterval) in an asynchronous run without "
-        + "signatures and agreed inputs in which a server may be Byzantine, and otherwise "
-        + "\(TrainingParameters().gatherEvery).",
+        + "their median. Default: \(TrainingParameters.protectiveGatherInterval) with `protocol: paper` if a server "
+        + "may be Byzantine, and otherwise \(TrainingParameters().gatherEvery).",
       schema: .integer(in: range), hasFixedDefault: false, yaml: { "\($0.gatherEvery)" },
       read: { field, training in training.gatherEvery = field.integer(in: range, defaultValue: training.gatherEvery) })
   }

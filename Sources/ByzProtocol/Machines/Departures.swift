@@ -68,18 +68,16 @@ extension Quorums {
   ///
   /// Only a trusted server has a quorum above n_w - f_w, and stops waiting for up to f_w workers. No server continues
   /// with fewer than 2 f_w + 1 momentums, not even in a synchronous run: a missing worker may have left and not be
-  /// Byzantine, and a restarted server cannot know. Only convictions lower that number.
+  /// Byzantine, and a restarted server cannot know.
   ///
-  /// - Parameters:
-  ///   - convicted: how many convicted workers have no momentum that counts.
-  ///   - left: how many others have left.
-  public func momentumQuorum(besides convicted: Int, left: Int) -> Int {
-    let minCount = min(2 * workers.byzantine + 1, workers.count - min(convicted, workers.byzantine))
-    return max(minCount, momentumQuorum(besides: convicted + left))
+  /// - Parameter left: how many workers have left.
+  public func momentumQuorum(left: Int) -> Int {
+    let remaining = workers.count - min(left, workers.byzantine)
+    return max(2 * workers.byzantine + 1, min(workers.quorum, remaining))
   }
 
   /// How many workers may leave, or be silent after others have left, while the run continues.
-  public var spareWorkers: Int { workers.count - momentumQuorum(besides: 0, left: workers.count) }
+  public var spareWorkers: Int { workers.count - momentumQuorum(left: workers.count) }
 
   /// How many workers must enter a new generation: those that a step needs, and at most n_w - f_w.
   var workersForGeneration: Int { workers.count - max(spareWorkers, workers.byzantine) }

@@ -10,9 +10,10 @@ extension ProtocolConfiguration {
     guard step < training.steps, let sender = quorums.position(of: server), let receiver = quorums.position(of: worker)
     else { return .model }
     switch kind {
-    case .paper, .singleServer:
+    case .paper:
       return .model
     case .agreed:
+      guard agreesOnInputs else { return .model }
       // It is the turn of f_ps + 1 servers, so that any n_ps - f_ps replies include one of them.
       let senders = quorums.servers.byzantine + 1
       let hasTurn = (sender + senders * receiver + step) % quorums.servers.count < senders
@@ -38,4 +39,14 @@ extension ProtocolConfiguration {
     let first = (quorums.workers.position(of: worker) ?? 0) + step
     return (0..<quorums.servers.count).map { .server(quorums.servers.index(at: (first + $0) % quorums.servers.count)) }
   }
+}
+
+/// The origin of the parameters at which a worker computed a gradient.
+public enum ModelSource: String, CaseIterable, Sendable {
+  /// The coordinate-wise median of a quorum of servers' models.
+  case median
+  /// One server's model that the filters accepted.
+  case filtered
+  /// A model that f_ps + 1 servers have sent, so that it is an honest server's although a filter rejected it.
+  case confirmed
 }

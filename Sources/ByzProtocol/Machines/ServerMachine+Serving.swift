@@ -8,7 +8,7 @@ extension ServerMachine {
     // The worker may have restarted, and its explicit request replaces earlier ones.
     if first > step || isResuming { service.dropRequest(of: worker) }
     // A worker always begins by asking for step 0. Once no server needs that any more, computing it would cost a round.
-    let isStartOver = first == 0 && step >= 2 && configuration.kind != .synchronous
+    let isStartOver = first == 0 && step >= 2 && !configuration.isSynchronous
     return deliver(.model, of: isStartOver ? service.models.newest?.step ?? 0 : first, to: worker)
   }
 
@@ -16,7 +16,7 @@ extension ServerMachine {
   mutating func serve(_ worker: NodeID, whatFollows step: Int, isLate: Bool) -> [Action] {
     let next = max(step + 1, service.models.newest?.step ?? 0)
     // A synchronous worker that is late cannot know whose turn it is.
-    let isOutOfTurn = isLate && configuration.kind == .synchronous
+    let isOutOfTurn = isLate && configuration.isSynchronous
     return deliver(isOutOfTurn ? .model : configuration.delivery(from: id, to: worker, at: next), of: next, to: worker)
   }
 

@@ -22,7 +22,7 @@ extension ServerMachine {
   /// Where the steps of a synchronous run are slow, a request tells the workers that do not get this server's model
   /// that it has reached `step`.
   func announceStep() -> [Action] {
-    guard configuration.kind == .synchronous, inputs.waitPolicy.mayStepsSeemSlow else { return [] }
+    guard configuration.isSynchronous, inputs.waitPolicy.mayStepsSeemSlow else { return [] }
     return ask(missing.filter { configuration.delivery(from: id, to: $0, at: step) == .nothing })
   }
 

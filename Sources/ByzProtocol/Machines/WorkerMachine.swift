@@ -285,7 +285,7 @@ extension WorkerMachine {
   mutating func collect() -> [Action] {
     guard case .collecting = phase else { return [] }
     models.inbox.resolveHashes()
-    let quorum = models.quorum(of: models.wanted)
+    let quorum = models.quorum
     if let step = models.inbox.newestStep(heldFrom: quorum) {
       // Waiting for more models of an old step would make the worker fall further behind.
       return estimate(at: step)
@@ -381,8 +381,8 @@ extension WorkerMachine {
   private mutating func catchUp() -> [Action] {
     let newest = models.newestSteps
     let byzantine = configuration.quorums.servers.byzantine
-    let quorum = models.quorum(of: models.wanted)
-    let usesFirstRule = !configuration.training.mode.isSynchronous && newest.count > byzantine
+    let quorum = models.quorum
+    let usesFirstRule = !configuration.isSynchronous && newest.count > byzantine
     let reached = max(usesFirstRule ? newest[byzantine] - 1 : 0, newest.count >= quorum ? newest[quorum - 1] : 0)
     if reached > models.wanted {
       models.inbox.want(reached)

@@ -22,8 +22,8 @@ struct FailureDetector {
   private var suspicions: [NodeID: Suspicion]
   private var excluded: Set<NodeID> = []
 
-  init(of peers: [NodeID], in mode: TrainingMode) {
-    isSynchronous = mode.isSynchronous
+  init(of peers: [NodeID], in kind: ProtocolKind) {
+    isSynchronous = kind == .synchronous
     suspicions = Dictionary(uniqueKeysWithValues: peers.map { ($0, Suspicion()) })
   }
 

@@ -79,7 +79,7 @@ struct InputSource {
     if model == nil {
       // A server without workers only adopts models, once it is late. If these waits counted as step times, they would
       // keep doubling.
-      waitPolicy.beginStep(at: time, timingLastStep: !isCutOffFromWorkers(at: step))
+      waitPolicy.beginStep(at: time, timingLastStep: !isCutOffFromWorkers)
       arrivals.begin(step, at: time)
     }
     wait = waitPolicy.wait(for: model == nil ? .momentum : .gatherModel, step: step)
@@ -206,7 +206,7 @@ struct InputSource {
     return wait.isPastDeadline(in: left) ? unheard : []
   }
 
-  private func isCutOffFromWorkers(at step: Int) -> Bool { heardWorkers.count < momentums.quorum(of: step) }
+  private var isCutOffFromWorkers: Bool { heardWorkers.count < momentums.quorum }
 
   // MARK: - Who makes the server wait
 
@@ -239,9 +239,9 @@ struct InputSource {
 
   /// Records that `peer` has sent a message.
   mutating func hear(_ peer: NodeID, at time: Duration) {
-    guard peer.role == .worker, wait.step == 0 || isCutOffFromWorkers(at: wait.step) else { return }
+    guard peer.role == .worker, wait.step == 0 || isCutOffFromWorkers else { return }
     heardWorkers.insert(peer)
-    if heardQuorumAt == nil, !isCutOffFromWorkers(at: wait.step) { heardQuorumAt = time }
+    if heardQuorumAt == nil, !isCutOffFromWorkers { heardQuorumAt = time }
   }
 
   /// Puts a worker's momentum or a server's gather model into its inbox. Returns why not, if so.

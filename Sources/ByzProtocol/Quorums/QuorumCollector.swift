@@ -15,7 +15,7 @@ struct QuorumCollector {
     mayWorkersLeave = configuration.loop.mayEndEarly
     self.peers = peers
     inbox = Inbox(wanting: step)
-    failureDetector = FailureDetector(of: peers, in: configuration.training.mode)
+    failureDetector = FailureDetector(of: peers, in: configuration.kind)
   }
 
   var wanted: Int { inbox.wanted }
@@ -31,10 +31,10 @@ struct QuorumCollector {
     return steps.sorted(by: >)
   }
 
-  /// How many vectors of `step` are needed.
-  func quorum(of step: Int) -> Int {
+  /// How many vectors of a step are needed.
+  var quorum: Int {
     switch kind {
-    case .momentum: quorums.momentumQuorum(besides: missingConvicted(at: step))
+    case .momentum: quorums.workers.quorum
     // The quorum of a gather includes the server's own model.
     case .gatherModel: quorums.servers.quorum - 1
     case .model, .checkpoint: quorums.servers.quorum
@@ -43,9 +43,9 @@ struct QuorumCollector {
 
   /// How many vectors of `step` are needed, once some workers have left.
   func quorum(of step: Int, after departures: Departures) -> Int {
-    guard kind == .momentum, mayWorkersLeave else { return quorum(of: step) }
-    let left = departures.unheard.subtracting(convicted).union(absent(at: step, after: departures))
-    return quorums.momentumQuorum(besides: missingConvicted(at: step), left: left.count)
+    guard kind == .momentum, mayWorkersLeave else { return quorum }
+    let left = departures.unheard.union(absent(at: step, after: departures))
+    return quorums.momentumQuorum(left: left.count)
   }
 
   /// Whether enough vectors of the wanted step are there.

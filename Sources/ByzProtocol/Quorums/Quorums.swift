@@ -20,22 +20,17 @@ public struct Quorums: Hashable, Sendable {
   ///   - workers: n_w and f_w.
   ///   - serverQuorum: q_ps; nil for n_ps - f_ps.
   ///   - workerQuorum: q_w; nil for n_w - f_w. The trusted server of an asynchronous run waits for all n_w by default.
-  ///     Where vectors are signed, restarted workers may not sign some momentums, and it waits only for the larger of
-  ///     n_w - f_w and 2 f_w + 1.
-  ///   - mode: whether the run is synchronous.
-  ///   - areVectorsSigned: whether nodes sign their vectors.
+  ///   - kind: the protocol.
   public init(
     servers: (count: Int, byzantine: Int), workers: (count: Int, byzantine: Int),
-    serverQuorum: Int? = nil, workerQuorum: Int? = nil, in mode: TrainingMode = .asynchronous,
-    signed areVectorsSigned: Bool = false
+    serverQuorum: Int? = nil, workerQuorum: Int? = nil, in kind: ProtocolKind = .paper
   ) {
-    let trusted = servers.count == 1 && servers.byzantine == 0 && !mode.isSynchronous
-    let minQuorum = areVectorsSigned ? max(workers.count - workers.byzantine, 2 * workers.byzantine + 1) : workers.count
+    let trusted = servers.count == 1 && servers.byzantine == 0 && kind != .synchronous
     self.init(
       servers: Group(count: servers.count, byzantine: servers.byzantine, quorum: serverQuorum),
       workers: Group(
         count: workers.count, byzantine: workers.byzantine,
-        quorum: workerQuorum ?? (trusted ? min(minQuorum, workers.count) : nil)))
+        quorum: workerQuorum ?? (trusted ? workers.count : nil)))
   }
 
   /// Whether the run relies on one trusted server, as in the RESAM and momentum papers.
@@ -44,8 +39,8 @@ public struct Quorums: Hashable, Sendable {
   /// Whether Byzantine servers can leave too few honest ones ahead for the others to catch up: q_ps < 3 f_ps + 1.
   private var canStall: Bool { servers.quorum < 3 * servers.byzantine + 1 }
 
-  /// Whether Byzantine servers can stall a run in `mode` without signatures, and cannot with them.
-  public func needsSignatures(in mode: TrainingMode) -> Bool { canStall && !mode.isSynchronous }
+  /// The largest f_ps with which servers can agree. The relays grow as n_ps^f_ps.
+  public static let maxByzantineForAgreement = 2
 
   /// All servers, in order.
   public var serverIDs: [NodeID] { servers.indices.map(NodeID.server) }
@@ -122,11 +117,12 @@ extension Quorums {
     public let sentence: String
   }
 
-  /// The inequalities that do not hold under `rule` in `mode`.
-  public func violations(under rule: some AggregationRule, in mode: TrainingMode) -> [Violation] {
+  /// The inequalities that do not hold under `rule` in the protocol `kind`.
+  public func violations(under rule: some AggregationRule, in kind: ProtocolKind) -> [Violation] {
     let counts = countViolations
     guard counts.isEmpty else { return counts }
-    let found = populationViolations(in: mode) + quorumViolations(in: mode)
+    var found = populationViolations(in: kind) + quorumViolations(in: kind)
+    if found.isEmpty, kind.votes(with: servers) { found = agreementViolations }
     let isAboutWorkers = found.contains { $0.subject == .workers || $0.subject == .workerQuorum }
     // With too few workers, violations by the rule only repeat that.
     if isAboutWorkers { return found }
@@ -155,14 +151,6 @@ extension Quorums {
     return max(0, workers.byzantine - max(missing, convicted))
   }
 
-  /// How many momentums a server waits for: q_w, but no more than can still arrive. The limit matters only for a
-  /// trusted server.
-  ///
-  /// - Parameter convicted: how many convicted workers have no momentum that counts.
-  public func momentumQuorum(besides convicted: Int) -> Int {
-    min(workers.quorum, workers.count - min(convicted, workers.byzantine))
-  }
-
   private var countViolations: [Violation] {
     [(Violation.Subject.servers, "servers", servers), (.workers, "workers", workers)].flatMap { subject, name, group in
       [("count", group.count, 1), ("byzantine", group.byzantine, 0)].filter { $0.1 < $0.2 }.map {
@@ -171,11 +159,11 @@ extension Quorums {
     }
   }
 
-  private func populationViolations(in mode: TrainingMode) -> [Violation] {
+  private func populationViolations(in kind: ProtocolKind) -> [Violation] {
     // A trusted server is a majority of one.
-    let isMajorityEnough = mode.isSynchronous || hasTrustedServer
+    let isMajorityEnough = kind == .synchronous || hasTrustedServer
     let factor = isMajorityEnough ? 2 : 3
-    let condition = mode.isSynchronous ? " in a synchronous run" : hasTrustedServer ? " under a trusted server" : ""
+    let condition = kind == .synchronous ? " in a synchronous run" : hasTrustedServer ? " under a trusted server" : ""
     return [
       (Violation.Subject.servers, "ps", servers, isMajorityEnough ? 1 : 2), (.workers, "w", workers, 1),
     ].compactMap { subject, index, group, more in
@@ -188,8 +176,8 @@ extension Quorums {
     }
   }
 
-  private func quorumViolations(in mode: TrainingMode) -> [Violation] {
-    if mode.isSynchronous { return synchronousQuorumViolations }
+  private func quorumViolations(in kind: ProtocolKind) -> [Violation] {
+    if kind == .synchronous { return synchronousQuorumViolations }
     func violation(
       _ subject: Violation.Subject, _ inequality: String, _ quorum: Int, of name: String, from low: Int, to high: Int
     ) -> [Violation] {
@@ -205,6 +193,20 @@ extension Quorums {
       + violation(
         .workerQuorum, "2 f_w + 1 <= q_w <= \(hasTrustedServer ? "n_w" : "n_w - f_w")", workers.quorum, of: "workers",
         from: 2 * workers.byzantine + 1, to: workers.count - (hasTrustedServer ? 0 : workers.byzantine))
+  }
+
+  private var agreementViolations: [Violation] {
+    let alternative = "or set protocol: paper, in which a Byzantine server can do far more harm"
+    if servers.byzantine > Self.maxByzantineForAgreement {
+      let sentence =
+        "the agreed protocol tolerates at most \(Self.maxByzantineForAgreement) Byzantine servers, not "
+        + "\(servers.byzantine), since its votes would take too many messages; lower servers.byzantine, \(alternative)"
+      return [Violation(subject: .servers, sentence: sentence)]
+    }
+    let needed = servers.count - servers.byzantine
+    if servers.quorum == needed { return [] }
+    let sentence = "the agreed protocol needs q_ps = n_ps - f_ps = \(needed); remove this field, \(alternative)"
+    return [Violation(subject: .serverQuorum, sentence: sentence)]
   }
 
   /// A synchronous run waits for all nodes, and continues with n - f after Delta.
@@ -229,36 +231,30 @@ extension Quorums {
   }
 
   /// Warnings about what remains unprotected in a run that can start, one sentence each.
-  ///
-  /// - Parameters:
-  ///   - rule: how servers aggregate.
-  ///   - mode: whether the run is synchronous.
-  ///   - settings: how long nodes wait, and whether vectors are signed.
-  public func warnings(under rule: some AggregationRule, in mode: TrainingMode, _ settings: ProtocolSettings)
-    -> [String]
-  {
+  public func warnings(under rule: some AggregationRule, _ settings: ProtocolSettings) -> [String] {
+    let kind = settings.kind
     var found: [String] = []
     if hasTrustedServer {
       found.append(
         "one server with f_ps = 0 is a trusted server: if it fails or is Byzantine, the run is lost"
           + (workers.quorum > workers.count - workers.byzantine
             ? "; it waits for \(workers.quorum) of \(workers.count) workers, so silent ones can stall it" : ""))
-    } else if canStall, !settings.areVectorsSigned || mode.isSynchronous {
+    } else if canStall, kind != .agreed {
       found.append(
         "q_ps = \(servers.quorum) is below 3 f_ps + 1 = \(3 * servers.byzantine + 1): if honest servers fall "
-          + "behind\(mode.isSynchronous ? " by more than Delta" : "") and Byzantine ones then stop sending, the run "
+          + "behind\(kind == .synchronous ? " by more than Delta" : "") and Byzantine ones then stop sending, the run "
           + "can stall for good\(servers.count > 3 * servers.byzantine ? " (the model stays safe)" : "")"
-          + (mode.isSynchronous && hasServerMajority
+          + (kind == .synchronous && hasServerMajority
             ? "; attackers can cause that even on a timely network, but not with \(4 * servers.byzantine + 1) servers"
             : "")
-          + (needsSignatures(in: mode) ? "; quorum.signatures: true prevents that" : ""))
+          + (kind == .paper ? "; the default quorum of \(4 * servers.byzantine + 1) servers prevents that" : ""))
     }
     if 2 * workers.quorum <= workers.count {
       found.append(
         "quorum.workers: \(workers.quorum) is not client sampling: all \(workers.count) workers compute in each step, "
           + "and servers use all that arrive in time, at least the fastest \(workers.quorum)")
     }
-    if mode.isSynchronous { found += synchronyWarnings(settings) }
+    if kind == .synchronous { found += synchronyWarnings(settings) }
     if rule is Average {
       found.append("aggregation average tolerates no Byzantine worker: a single one decides the outcome")
     } else if isPlainAverage(rule) {
@@ -279,7 +275,6 @@ extension Quorums {
 
   private func synchronyWarnings(_ settings: ProtocolSettings) -> [String] {
     let bound = "Delta = \(settings.deltaMilliseconds) ms (quorum.delta_ms)"
-    let convicted = settings.areVectorsSigned ? ", and honest ones that lost their disks can be convicted" : ""
     let lost = canCatchUp ? "" : "; a server that resumes alone cannot catch up while f_ps are silent"
     let restarts = "; if more nodes restart than may fail, the run needs byzsgd resume"
     let collusion = "; a server that colludes with workers can ruin the model even without delays"
@@ -291,7 +286,7 @@ extension Quorums {
       if group.count >= needed { return nil }
       return
         "n_\(index) = \(group.count) is below 3 f_\(index) + 1 = \(needed): safety depends on \(bound): if an honest "
-        + "\(role) is later, it counts as Byzantine, and Byzantine ones can then determine \(result)\(convicted)"
+        + "\(role) is later, it counts as Byzantine, and Byzantine ones can then determine \(result)"
     }
   }
 }

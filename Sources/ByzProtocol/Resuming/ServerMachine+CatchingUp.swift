@@ -117,7 +117,7 @@ extension ServerMachine {
   /// then it is one of the f_ps servers that may be late.
   var mayAdopt: Bool {
     guard phase.isTraining else { return false }
-    guard configuration.kind == .synchronous else { return isPastAgreement }
+    guard configuration.isSynchronous else { return isPastAgreement }
     let waited = inputs.wait.retriedAt - inputs.wait.startedAt
     return !inputs.hasQuorum && inputs.wait.requestCount > 0
       && waited >= .milliseconds(configuration.settings.deltaMilliseconds)

@@ -5,8 +5,8 @@ import ByzNumerics
 /// A server signs when `SigningGuard` lets its final model pass. So it signs one model in a generation, however often
 /// it is restarted. Its signatures leave before that model and before its `done`, for which all peers wait.
 ///
-/// Without agreed inputs, honest servers end with different models, and keep their signatures to themselves. These
-/// still tell a restarted server which model it may send again.
+/// Servers that do not vote, since none may be Byzantine, can end with different models, and keep their signatures to
+/// themselves. These still tell a restarted server which model it may send again.
 struct FinalSignatures {
   private let id: NodeID
   private let configuration: ProtocolConfiguration

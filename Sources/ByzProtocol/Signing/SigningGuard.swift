@@ -31,11 +31,6 @@
 /// | another incarnation, as server-4's reply  | it has lost its records                            | nothing         |
 /// | models of step 11 from three servers      | one may be Byzantine, and another one behind       | nothing         |
 /// | a model of step 11 from a fourth server   | it has signed no vector of step 14 or later        | from step 14 on |
-///
-/// A worker of a synchronous run signs n_ps steps later. In most steps it uses one server's model, and that server may
-/// be ahead of the others. But in n_ps steps each server has its turn, and while more than f_ps are behind, the worker
-/// then waits for a quorum. If n_ps <= 3 f_ps, the only honest server among the n - f may be one that is behind, so the
-/// worker never signs again.
 struct SigningGuard {
   private enum State {
     /// Waits until n - f partners have confirmed that the node is new.
@@ -250,16 +245,14 @@ extension SigningGuard {
 
   /// Looks for the step s of rule 4, which n - f partners have reached, in the statements of arriving vectors.
   mutating func observe(_ statement: Statement) {
-    guard !isSigning, safePosition?.generation ?? .max > generation,
-      id.role == .server || configuration.quorums.hasServerMajority, answered.contains(statement.author),
+    guard !isSigning, safePosition?.generation ?? .max > generation, answered.contains(statement.author),
       case .vector(let kind, let step) = statement.subject, kind == .model || kind == .momentum,
       statement.author.role != id.role
     else { return }
     let steps = (seen[statement.author] ?? []).filter { $0 != step } + [step]
     seen[statement.author] = steps.suffix(configuration.settings.retainedSteps)
     guard let common = seen.values.joined().steps(occurring: needed).first else { return }
-    let lead =
-      id.role == .server ? 1 : configuration.training.mode.isSynchronous ? configuration.quorums.servers.count : 0
+    let lead = id.role == .server ? 1 : 0
     allowSigning(
       from: SigningPosition(generation: generation, step: common + configuration.settings.retainedSteps + lead))
     seen = [:]

@@ -36,7 +36,7 @@ struct PullFilters {
   // MARK: Recording
 
   mutating func setReference(_ candidate: WorkerMachine.Candidate, gradient: Vector, momentum: Vector) {
-    guard configuration.training.mode.isSynchronous else { return }
+    guard configuration.isSynchronous else { return }
     let step = candidate.step
     let gradient = trained(gradient)
     let momentum = trained(momentum)

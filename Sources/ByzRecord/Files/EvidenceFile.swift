@@ -102,7 +102,7 @@ extension RunDirectory {
   /// The nodes proven to have equivocated, each with a proof and the nodes that have one. Proofs are verified again, so
   /// the directories may come from anywhere.
   public func convictions(in topology: Topology) -> [Conviction] {
-    guard topology.settings.areVectorsSigned else { return [] }
+    guard topology.areVectorsSigned else { return [] }
     var proofs: [NodeID: (evidence: Evidence, path: String, holders: [NodeID])] = [:]
     for node in topology.quorums.nodeIDs {
       for (evidence, path) in self.proofs(of: node, in: topology) {

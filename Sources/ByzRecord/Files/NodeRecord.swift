@@ -84,7 +84,7 @@ package final class NodeRecord {
     try directory.makeDirectory(of: id)
     metrics = try NodeMetrics(
       of: id, in: topology, directory: directory, isContinued: isContinued, clock: clock, logger: logger)
-    let isPulling = id.role == .worker && topology.training.mode.isSynchronous
+    let isPulling = id.role == .worker && topology.isSynchronous
     known = NodeSummary(
       id: "\(id)", fault: topology.faults[id]?.description, outcome: .interrupted, step: 0,
       restarts: metrics.permanent.previousStarts, startedAt: startedAt,

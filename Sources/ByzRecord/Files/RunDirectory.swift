@@ -82,7 +82,7 @@ public struct RunDirectory: Sendable {
   /// Writes the complete topology. If vectors are signed, an earlier topology is kept under another name, to verify
   /// proofs from that execution.
   package func write(_ topology: Topology) throws {
-    if topology.settings.areVectorsSigned, let previous = try? readTopology(), previous.digest != topology.digest {
+    if topology.areVectorsSigned, let previous = try? readTopology(), previous.digest != topology.digest {
       Glibc.link(self.topology, "\(path)/topology-\(previous.digestText.prefix(8)).yaml")
     }
     try replaceFile(at: self.topology, with: Data(topology.yaml.utf8))

@@ -67,11 +67,6 @@ extension StrictJSON {
   fileprivate var bytes: [UInt8]? { text.flatMap { [UInt8](hexadecimal: $0.text) } }
 }
 
-extension Topology {
-  /// Whether servers sign their final model.
-  package var certifiesModel: Bool { settings.areVectorsSigned && agreesOnInputs }
-}
-
 extension RunDirectory {
   /// A node may have got its final model in an earlier generation than its last one.
   private static let keptGenerations = 4

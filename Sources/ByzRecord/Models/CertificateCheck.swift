@@ -44,8 +44,8 @@ package struct CertificateCheck: Encodable {
     let hash = try file.commonHash()
     guard let text = file.metadata.certificate else {
       throw Failure(
-        description: "the file has no certificate. Servers sign only the model after the last step, in runs with "
-          + "signatures and agreed inputs")
+        description: "the file has no certificate. Servers sign only the model after the last step, in runs of "
+          + "the agreed protocol that tolerate a Byzantine server")
     }
     modelHash = hash.bytes.hexadecimal
     guard let certificate = Certificate(text) else { throw Failure(description: "the file's certificate is damaged") }

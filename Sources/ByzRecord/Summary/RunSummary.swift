@@ -176,7 +176,7 @@ extension RunDirectory {
     summary.traceDigest = traceDigest
     addBestStep(to: &summary, in: topology)
     summary.realSeconds = realSeconds
-    if topology.settings.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }
+    if topology.areVectorsSigned { summary.convicted = convicted ?? convictions(in: topology) }
     try makingRoom(for: topology.quorums.serverIDs[0], in: topology) { try JSON.write(summary, to: self.summary) }
     return summary
   }

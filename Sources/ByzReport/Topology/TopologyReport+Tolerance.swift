@@ -9,7 +9,7 @@ extension TopologyReport {
 
   /// How many nodes of each role may crash, and how many may lie.
   public var tolerance: String {
-    let timing = topology.training.mode.isSynchronous ? ["if honest messages arrive within quorum.delta_ms"] : []
+    let timing = topology.isSynchronous ? ["if honest messages arrive within quorum.delta_ms"] : []
     return (["tolerated nodes that attack or fail:", line(of: .server), line(of: .worker)] + timing)
       .joined(separator: "\n  ")
   }

@@ -109,34 +109,28 @@ public struct TopologyReport {
       \(servers.quorum)
         workers: n_w = \(workers.count), of which f_w = \(workers.byzantine) may be Byzantine; a quorum is q_w = \
       \(workers.quorum)
+        protocol: \(protocolSummary)
         aggregation: \(topology.aggregation)
       \(pulls)
       \(guarantees)
       """
   }
 
-  /// Whether servers agree on inputs, and what that costs; nil if no server may be Byzantine.
+  /// What agreement on inputs guarantees and costs; nil if servers do not vote.
   private var agreement: String? {
-    guard servers.byzantine > 0 else { return nil }
-    guard topology.agreesOnInputs else { return "agreement on inputs: \(briefAgreement)" }
+    guard topology.agreesOnInputs else { return nil }
     let configuration = topology.protocolConfiguration
     let delta = configuration.agreementDeltaMilliseconds
     let origin =
       delta > topology.settings.deltaMilliseconds ? "more than quorum.delta_ms, for this model" : "quorum.delta_ms"
     return """
-      agreement on inputs: on
+      agreement on inputs:
         honest servers hold the same model while their votes take at most half of Delta = \(delta) ms (\(origin)),
           and none of them restarts or falls more than \(topology.settings.retainedSteps) steps behind \
       (quorum.retained_steps)
         attackers can add \(configuration.maxAgreementDelayMilliseconds) ms to each step and gather, and about \
       twice a step's usual time
       """
-  }
-
-  private var briefAgreement: String {
-    if topology.agreesOnInputs { return "on" }
-    let obstacle = topology.quorums.obstacleToAgreement(in: topology.training.mode)
-    return "off, since " + (obstacle ?? "quorum.agreement is false; a server that colludes can then do much harm")
   }
 
   /// The effect of gaps in the workers' ids; nil if there are none.
@@ -221,7 +215,7 @@ public struct TopologyReport {
   private var waiting: String? {
     let settings = topology.settings
     var lines: [String] = []
-    if !topology.training.mode.isSynchronous, workers.quorum < workers.count {
+    if !topology.isSynchronous, workers.quorum < workers.count {
       let share = settings.graceShare
       lines = [
         "after its quorum, a server waits \(short(100 * share)) % longer (quorum.grace_share), at most "
@@ -411,16 +405,16 @@ extension TopologyReport {
         aggregation: \(topology.aggregation)
         cooldown: \(cooldown)
         gather_every: \(training.gatherEvery), balance: \(training.balance.rawValue)\(publicExamples ?? "")
-        agreement on inputs: \(briefAgreement)
-        signatures: \(signatures)
+        protocol: \(protocolSummary)
         privacy: \(privacy ?? "none; any server can recover training examples")
       """
   }
 
-  private var signatures: String {
-    if topology.settings.areVectorsSigned { return "on" }
-    let canCollude = servers.byzantine > 0 && workers.byzantine > 0 && !topology.agreesOnInputs
-    return canCollude ? "off; quorum.signatures would limit a server that colludes" : "off"
+  private var protocolSummary: String {
+    if topology.agreesOnInputs { return "agreed; nodes sign their vectors, and servers agree on their inputs" }
+    if topology.areVectorsSigned { return "agreed; nodes sign their vectors, but trusted servers do not vote" }
+    let risk = servers.byzantine > 0 ? "a server that colludes can do much harm" : "every server is trusted"
+    return "\(topology.protocolKind); nothing is signed or voted on, and \(risk)"
   }
 
   private var cooldown: String {

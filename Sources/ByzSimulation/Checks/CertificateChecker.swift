@@ -20,7 +20,7 @@ struct CertificateChecker {
   /// Nil unless the run is timely and signed, and never stops as a whole.
   init?(_ topology: Topology) {
     let schedule = topology.schedule
-    guard topology.certifiesModel, topology.isTimely, schedule.outages.isEmpty else { return nil }
+    guard topology.agreesOnInputs, topology.isTimely, schedule.outages.isEmpty else { return nil }
     servers = topology.quorums.servers
     lastStep = topology.training.steps
     signaturesNeeded = topology.quorums.certificateSize

@@ -61,16 +61,6 @@ struct Checker {
     if !isResuming || !roster.isServer(number) { setWaits(of: number, step: 0) }
   }
 
-  mutating func enterGeneration(_ number: Int) {
-    let convicted = nodes[number].convictedWorkers
-    restart(number, isResuming: true)
-    nodes[number].convictedWorkers = convicted
-  }
-
-  mutating func note(_ evidence: Evidence, by number: Int) {
-    if evidence.author.role == .worker { nodes[number].convictedWorkers.insert(evidence.author) }
-  }
-
   mutating func lose(_ number: Int) { nodes[number].isLost = true }
 
   mutating func resume() {
@@ -108,10 +98,10 @@ struct Checker {
       checkSent(kind, step, vector, common, by: number)
     case .computeGradient(let step, draw: 0, _, _, let parameters):
       nodes[number].isComputing = true
-      if configuration.training.mode.isSynchronous { nodes[number].gradientsAt.append(parameters) }
+      if configuration.isSynchronous { nodes[number].gradientsAt.append(parameters) }
       setWaits(of: number, step: step + 1)
       // In a synchronous run the worker may still reject this model because of its gradient.
-      if !configuration.training.mode.isSynchronous {
+      if !configuration.isSynchronous {
         check(parameters, within: models[step], "computes the gradient of step \(step) at a model", by: number)
       }
     case .notify(let notice):
@@ -123,7 +113,6 @@ struct Checker {
     case .crash:
       report(.survival, number, "crashed")
     case .convict(let evidence):
-      note(evidence, by: number)
       if isHonest[roster.number(evidence.author)] {
         report(.accountability, number, "convicted \(evidence.author), which is honest")
       }
@@ -167,11 +156,11 @@ struct Checker {
   private func timeout(of wait: Wait) -> Int {
     // A gather leads to the next step, so it never has the startup grace period.
     let grace = configuration.graceMilliseconds(at: wait.kind == .gatherModel ? wait.step + 1 : wait.step)
-    if wait.kind == .momentum, wait.step == 0, configuration.kind != .synchronous {
+    if wait.kind == .momentum, wait.step == 0, !configuration.isSynchronous {
       return max(grace, configuration.settings.graceMilliseconds)
     }
     // A worker of a synchronous run may try one server after the other.
-    return configuration.training.mode.isSynchronous ? (configuration.quorums.servers.count + 2) * (grace + 1) : grace
+    return configuration.isSynchronous ? (configuration.quorums.servers.count + 2) * (grace + 1) : grace
   }
 
   mutating func report(_ invariant: Violation.Invariant, _ number: Int?, _ message: String) {
@@ -186,11 +175,10 @@ extension Checker {
     let quorums = configuration.quorums
     switch report {
     case .updated(let step, let parameters, let contributors, _, _):
-      // Vectors of convicted workers do not count.
-      let convicted = nodes[number].convictedWorkers.subtracting(contributors).count
-      let left = configuration.loop.mayEndEarly ? quorums.workers.byzantine : 0
-      checkQuorum(contributors, quorums.momentumQuorum(besides: convicted + left), .momentum, step - 1, by: number)
-      if configuration.loop.mayEndEarly { checkUpdates(contributors, besides: convicted, at: step - 1, by: number) }
+      let afterLeaving = quorums.momentumQuorum(left: quorums.workers.byzantine)
+      let quorum = configuration.loop.mayEndEarly ? afterLeaving : quorums.workers.quorum
+      checkQuorum(contributors, quorum, .momentum, step - 1, by: number)
+      if configuration.loop.mayEndEarly { checkUpdates(contributors, at: step - 1, by: number) }
       checkPresence(contributors, by: number, of: .momentum, at: step - 1)
       if configuration.gathers(after: step - 1) { checkGather(parameters, before: step, by: number) }
       reach(step, with: parameters, by: number)
@@ -259,8 +247,8 @@ extension Checker {
     nodes[number].waits = []
   }
 
-  private mutating func checkUpdates(_ contributors: [NodeID], besides convicted: Int, at step: Int, by number: Int) {
-    let needed = 2 * configuration.quorums.workers.byzantine + 1 - convicted
+  private mutating func checkUpdates(_ contributors: [NodeID], at step: Int, by number: Int) {
+    let needed = 2 * configuration.quorums.workers.byzantine + 1
     if contributors.count < needed {
       report(.updates, number, "decided step \(step) with \(contributors.count) momentums; needs \(needed)")
     }
@@ -273,7 +261,7 @@ extension Checker {
   private mutating func checkEstimate(at step: Int, _ contributors: [NodeID], _ source: ModelSource, by number: Int) {
     let quorum = source == .median ? configuration.quorums.servers.quorum : 1
     checkQuorum(contributors, quorum, .model, step, by: number)
-    guard configuration.training.mode.isSynchronous else { return }
+    guard configuration.isSynchronous else { return }
     defer { nodes[number].gradientsAt = [] }
     switch source {
     case .median:
@@ -385,7 +373,7 @@ extension Checker {
   private mutating func reach(_ step: Int, with parameters: Vector, by number: Int) {
     advance(number, to: step)
     includeModel(parameters, at: step)
-    if configuration.training.mode.isSynchronous {
+    if configuration.isSynchronous {
       fingerprints[step, default: []].insert(TraceDigest.of(configuration.encoding.rounded(parameters)))
     }
     setWaits(of: number, step: step)
@@ -433,7 +421,7 @@ extension Checker {
       nodes[number].waits = [Wait(kind: .model, step: step, quorum: quorums.servers.quorum, isActive: true)]
       return
     }
-    let quorum = configuration.loop.mayEndEarly ? quorums.momentumQuorum(besides: 0, left: 0) : quorums.workers.quorum
+    let quorum = configuration.loop.mayEndEarly ? quorums.momentumQuorum(left: 0) : quorums.workers.quorum
     nodes[number].waits = [Wait(kind: .momentum, step: step, quorum: quorum, isActive: true)]
     let gather = configuration.nextGather(from: step)
     guard quorums.servers.count > 1, gather < configuration.training.steps else { return }
@@ -452,7 +440,6 @@ struct CheckedNode {
   /// The models at which the node computed gradients since its last step, including rejected ones.
   var gradientsAt: [Vector] = []
   var waits: [Wait] = []
-  var convictedWorkers: Set<NodeID> = []
   /// The senders whose vectors were accepted, by `Checker.slot`.
   var arrived: [NodeSet]
   /// The digests of the vectors that it sent, by `Checker.slot`.

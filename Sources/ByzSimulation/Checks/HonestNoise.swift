@@ -24,7 +24,7 @@ struct HonestNoise {
     trained = 0..<topology.model.dimension - topology.model.statistics
     lastStep = topology.training.steps
     isHonest = { topology.faults[$0] == nil }
-    usesFirstGradient = !topology.training.mode.isSynchronous
+    usesFirstGradient = !topology.isSynchronous
   }
 
   mutating func note(_ event: TraceEvent) {

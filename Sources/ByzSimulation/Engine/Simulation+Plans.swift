@@ -99,7 +99,7 @@ extension Simulation {
   /// alike.
   package static func holdsDelta(_ topology: Topology) -> Bool {
     let schedule = topology.schedule.scaled(forLocalSteps: topology.training.localSteps)
-    guard topology.training.mode.isSynchronous,
+    guard topology.isSynchronous,
       topology.faults.values.flatMap(\.parts).allSatisfy({ uniformFaults.contains($0.name) }),
       schedule.deliversSoon, schedule.late == nil, schedule.loss == nil
     else { return false }
@@ -110,7 +110,7 @@ extension Simulation {
   static func equivocations(
     _ topology: Topology, _ network: SimulatedNetwork, _ configuration: ProtocolConfiguration
   ) -> EquivocationChecker? {
-    guard topology.settings.areVectorsSigned, topology.schedule.deliversSoon else { return nil }
+    guard topology.areVectorsSigned, topology.schedule.deliversSoon else { return nil }
     let transit = 3 * network.maxDelay(bytes: 4 * configuration.dimension, vectors: 0)
     return EquivocationChecker(configuration, transit: VirtualTime(milliseconds: transit))
   }
@@ -130,7 +130,7 @@ extension Simulation {
     let round = network.maxDelay(bytes: 4 * configuration.dimension, vectors: vectors) + retryPause
     // A synchronous run waits for Delta several times in a step.
     let grace =
-      configuration.training.mode.isSynchronous ? 20 * settings.deltaMilliseconds : settings.graceMilliseconds
+      configuration.isSynchronous ? 20 * settings.deltaMilliseconds : settings.graceMilliseconds
     // Servers can give up one after the other, in a step and in its gather.
     let agreeing = 2 * configuration.quorums.servers.count * configuration.agreementTimeoutMilliseconds
     return VirtualTime(milliseconds: 40 * round + Double(grace + agreeing))

@@ -126,7 +126,6 @@ extension Simulation {
     nodes[node].step = 0
     nodes[node].hasSentVector = false
     checker.restart(node, isResuming: isResuming)
-    for proof in nodes[node].disk.proofs { checker.note(proof, by: node) }
     recovery.begin(generation, with: checkpoints?.map(\.step) ?? [0], by: node, at: now)
   }
 
@@ -144,7 +143,7 @@ extension Simulation {
     nodes[node].session.enter(generation: generation)
     nodes[node].hasSentVector = false
     nodes[node].unsyncedStep = nil
-    checker.enterGeneration(node)
+    checker.restart(node, isResuming: true)
     let checkpoints = try savedCheckpoints(of: node).updated(with: retained)
     recovery.begin(generation, with: checkpoints.map(\.step), by: node, at: now)
     try feed(.restored(checkpoints), to: node)

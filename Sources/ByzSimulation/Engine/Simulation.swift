@@ -266,7 +266,7 @@ public final class Simulation {
       try feed(.timer(timer), to: node)
     case .gradient(let promise, let step, let draw, let node, let incarnation, let generation):
       guard nodes[node].incarnation == incarnation, nodes[node].condition == .running,
-        nodes[node].session.generation == generation || configuration.training.mode.reusesGradients
+        nodes[node].session.generation == generation || configuration.kind.reusesGradients
       else { return }
       let sample: GradientSample
       do { sample = try promise.wait() } catch {

@@ -18,7 +18,7 @@ struct WorkerDelay {
   static func obstacle(in topology: Topology) -> String? {
     let workers = topology.quorums.workers
     if workers.byzantine == 0 { return "workers.byzantine is 0" }
-    if topology.training.mode.isSynchronous { return "a synchronous run assumes that honest messages arrive in time" }
+    if topology.isSynchronous { return "a synchronous run assumes that honest messages arrive in time" }
     return workers.quorum == workers.count ? "a server waits for all workers" : nil
   }
 

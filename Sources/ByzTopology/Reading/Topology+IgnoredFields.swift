@@ -7,7 +7,6 @@ extension Topology {
   /// The section `simulation` is never reported, since real and simulated runs share topologies.
   package var ignoredFields: [String] {
     let servers = quorums.servers
-    let isSynchronous = training.mode.isSynchronous
     let changed = changedFields
     let retainedSteps = protocolConfiguration.settings.retainedSteps
     func idle(_ fields: [String], if isIdle: Bool, _ reason: String) -> String? {
@@ -18,11 +17,9 @@ extension Topology {
     // Add new fields here that some runs ignore.
     return [
       idle(
-        ["quorum.delta_ms"], if: !isSynchronous && !agreesOnInputs,
-        "this is for synchronous runs; set training.mode: synchronous, or leave it out"),
-      idle(
-        ["quorum.agreement", "quorum.memory_check_every"], if: !agreesOnInputs,
-        "\(quorums.obstacleToAgreement(in: training.mode) ?? "servers do not agree on inputs"); leave it out"),
+        ["quorum.delta_ms"], if: !agreesOnInputs && !isSynchronous,
+        "the run is not synchronous, and its servers do not vote on inputs; leave it out"),
+      idle(["quorum.memory_check_every"], if: !agreesOnInputs, "the run's servers do not vote on inputs; leave it out"),
       idle(
         [
           "training.learning_rate", "training.local_learning_rate", "training.warmup_steps", "training.cooldown_steps",

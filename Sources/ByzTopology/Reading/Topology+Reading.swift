@@ -5,7 +5,7 @@ import ByzWorkload
 enum TopologyKey: String, CaseIterable {
   case name
   case runID = "run_id"
-  case seed, model, data
+  case `protocol`, seed, model, data
   case initialModel = "initial_model"
   case training, security, servers, workers, quorum, checkpoint, faults, launch, simulation
 }
@@ -21,10 +21,9 @@ extension Topology {
   ///     Paths in values are relative to the file.
   ///   - faults: arguments of `--fault`, such as `worker-3=little-is-enough`, applied after all assignments.
   ///   - defaults: assignments to fields that are not set otherwise, and that `assignments` do not remove.
-  ///   - expectsKeys: whether to take the defaults of a run with keys, because its nodes will get some.
   public init(
     yaml text: String, file path: String, overriding assignments: [String] = [], faults: [String] = [],
-    assuming defaults: [String] = [], expectsKeys: Bool = false
+    assuming defaults: [String] = []
   ) throws(TopologyError) {
     var tree = try Topology.tree(in: text, of: path)
     let problems = Problems()
@@ -46,7 +45,7 @@ extension Topology {
       let assumed = try Assignment(option: assignment)
       if !tree.holds(assumed.path[...]), !assigned.contains(assumed.path) { try assumed.apply(to: &tree) }
     }
-    try self.init(tree, file: path, expectsKeys: expectsKeys)
+    try self.init(tree, file: path)
   }
 
   static func tree(in text: String, of path: String) throws(TopologyError) -> Tree {
@@ -64,7 +63,7 @@ extension Topology {
   }
 
   /// Reads a topology from its tree. `path` resolves relative paths.
-  init(_ tree: Tree, file path: String, expectsKeys: Bool = false) throws(TopologyError) {
+  init(_ tree: Tree, file path: String) throws(TopologyError) {
     let tree = tree.withDefaultsOfFlowerApp
     let problems = Problems { Topology.fieldPaths }
     let file = TopologyFile(path: path)
@@ -79,8 +78,9 @@ extension Topology {
     let servers = PopulationValues(root[.servers], role: .server, directory: directory)
     let workers = PopulationValues(root[.workers], role: .worker, directory: directory)
     let security = SecurityValues(root[.security])
-    let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint])
-    let quorums = quorum.quorums(servers: servers, workers: workers, in: training?.parameters.mode ?? .asynchronous)
+    let kind = root[.protocol].choice(of: ProtocolKind.self) ?? .agreed
+    let quorum = QuorumValues(root[.quorum], checkpoint: root[.checkpoint], in: kind)
+    let quorums = quorum.quorums(servers: servers, workers: workers)
     var faults = FaultValues(root[.faults], directory: directory)
     let launch = LaunchSettings(root[.launch])
     let schedule = ScheduleValues(root[.simulation])
@@ -113,18 +113,13 @@ extension Topology {
     try problems.throwIfAny()
     self.init(
       name: name, seed: UInt64(seed), model: model.workload, training: training.parameters, quorums: quorums,
-      settings: quorum.settings(for: training.parameters, quorums), security: chosenSecurity,
+      settings: quorum.settings(for: training.parameters), security: chosenSecurity,
       nodes: Dictionary(uniqueKeysWithValues: listing.map { ($0.id, $0.placement) }), faults: faults.specifications,
       schedule: schedule.schedule, rule: training.rule)
     self.initialModel = initialModel
     self.launch = launch
     self.runID = runID
-    if quorum.section["signatures"].value == nil {
-      // This changes no quorum: only that of a single server depends on signatures.
-      let hasKeys = chosenSecurity == .curve || expectsKeys
-      settings.areVectorsSigned = (hasKeys && signsWithKeys) || quorums.needsSignatures(in: self.training.mode)
-    }
-    let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0 && !settings.areVectorsSigned
+    let canEquivocate = protocolKind == .paper && quorums.servers.byzantine > 0
     if training.section["gather_every"].value == nil, canEquivocate {
       self.training.gatherEvery = TrainingParameters.protectiveGatherInterval
     }

@@ -19,11 +19,10 @@ public struct TopologyFile {
 
   /// Reads the topology. `Topology(yaml:file:)` explains the parameters.
   public func read(
-    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = [],
-    expectsKeys: Bool = false
+    overriding assignments: [String] = [], faults: [String] = [], assuming defaults: [String] = []
   ) throws(TopologyError) -> Topology {
     try Topology(
-      yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults, expectsKeys: expectsKeys)
+      yaml: text(), file: path, overriding: assignments, faults: faults, assuming: defaults)
   }
 
   /// The directory to which paths in the file are relative.

@@ -48,6 +48,11 @@ extension Topology {
         .described(
           "How the model is trained. If your program has its own optimizer, set the learning rate, its schedule and "
             + "weight decay there."),
+      "protocol": .choice(of: ProtocolKind.allCases.map(\.rawValue)).described(
+        "In the [`agreed`](../concepts/protocol.md) protocol, nodes sign their vectors, and servers agree on the "
+          + "inputs of each step. It tolerates at most two Byzantine servers. `paper` and `synchronous` are "
+          + "[the two algorithms of the ByzSGD paper](../concepts/paper.md), which do neither. A run with a single "
+          + "server never signs." + DigestScope.sentence, defaultValue: .text(ProtocolKind.agreed.rawValue)),
       "security": .choice(of: Security.allCases.map(\.rawValue)).described(
         "With `curve`, the links between nodes are encrypted, and authenticated by the nodes' keys. That is the "
           + "default if the nodes have public keys. With `none`, anyone on the network can read and forge messages, "
@@ -56,8 +61,8 @@ extension Topology {
       "workers": population(.worker, bound: "f_w"),
       "quorum": .mapping(quorums + ProtocolSettings.fields.schema(defaultValue: ProtocolSettings())).described(
         "A node cannot wait for all others, since some may never answer. It needs only a *quorum* of them, and "
-          + "then waits a short *grace period* for the rest. Apart from `signatures`, you will rarely set these "
-          + "fields. Below, n is the number of nodes of a role, and f of them may be Byzantine."),
+          + "then waits a short *grace period* for the rest. You will rarely set these fields. "
+          + "Below, n is the number of nodes of a role, and f of them may be Byzantine."),
       "checkpoint": .mapping(ProtocolSettings.checkpointFields.schema(defaultValue: ProtocolSettings())).described(
         "A checkpoint is a node's state on its disk, from which a stopped run [continues](../guides/resuming.md)."),
       "faults": .mapping(from: "^(server|worker)-[0-9]+(-[0-9]+)?$", to: fault).described(
@@ -82,8 +87,7 @@ extension Topology {
           + DigestScope.sentence),
       "workers": quorum.described(
         "The number of workers whose momentums a server needs for a step (q_w). Default: n - f. A single trusted "
-          + "server waits for all workers or, with signatures, for n - f but at least 2f + 1." + DigestScope.sentence
-      ),
+          + "server waits for all workers." + DigestScope.sentence),
     ]
     return quorums.members
   }

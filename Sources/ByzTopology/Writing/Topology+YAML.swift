@@ -12,6 +12,7 @@ extension Topology {
     var lines = ["name: \(name.yamlScalar)", "run_id: \(runID?.yamlScalar ?? "null")", "seed: \(seed)"] + model.yaml
     if let initialModel { lines.append("initial_model: \(initialModel.yamlScalar)") }
     lines += section("training", trainingLines + ["aggregation: \(aggregation.yaml)"])
+    lines.append("protocol: \(protocolKind)")
     lines.append("security: \(security.rawValue)")
     lines += population(.server, quorums.servers) + population(.worker, quorums.workers)
     lines += section("quorum", quorum) + section("checkpoint", ProtocolSettings.checkpointFields.yaml(of: settings))
@@ -31,8 +32,7 @@ extension Topology {
     let servers = quorums.servers
     let workers = quorums.workers
     let derived = Quorums(
-      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: training.mode,
-      signed: settings.areVectorsSigned)
+      servers: (servers.count, servers.byzantine), workers: (workers.count, workers.byzantine), in: protocolKind)
     return [(.server, servers.quorum, derived.servers.quorum), (.worker, workers.quorum, derived.workers.quorum)].filter
     { $0.1 != $0.2 }
   }

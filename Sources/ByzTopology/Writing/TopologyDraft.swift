@@ -13,7 +13,7 @@ public struct TopologyDraft {
   public let path: String
   /// The file's text.
   public let text: String
-  /// The text as a topology, with the defaults of a run with keys. It has `security: none`, since some may be missing.
+  /// The text as a topology. It has `security: none`, since some keys may be missing.
   public let topology: Topology
 
   /// Reads the file at `path`.
@@ -28,7 +28,7 @@ public struct TopologyDraft {
     self.path = path
     self.text = try TopologyFile(path: path).text(given: text)
     topology = try Topology(
-      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults, expectsKeys: true)
+      yaml: self.text, file: path, overriding: assignments + ["security=none"], faults: faults)
   }
 }
 

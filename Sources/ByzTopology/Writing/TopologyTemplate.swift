@@ -58,7 +58,7 @@ public struct TopologyTemplate: Sendable {
     switch count {
     // There is no other host to rely on, so this is the smallest run that tolerates a Byzantine server.
     case ...1: 5
-    // 3 f + 2 servers fit on four hosts with at most f each only from f = 2 on. A larger f would turn agreement off.
+    // 3 f + 2 servers fit on four hosts with at most f each only from f = 2 on. Servers cannot agree with a larger f.
     case 4, 8...: 8
     default: count
     }
@@ -131,7 +131,6 @@ extension TopologyTemplate {
         aggregation: guarded-mda
       """
     let ofOthers = """
-        mode: asynchronous
         steps: 500
         batch: 32
         learning_rate: {initial: 0.5, decay_steps: 300}
@@ -197,6 +196,7 @@ extension TopologyTemplate {
       # byzsgd check says what this topology guarantees. All nodes need the same file, keys included.
       name: \(name.yamlScalar)
       seed: 1
+      protocol: \(byzantineServers > Quorums.maxByzantineForAgreement ? ProtocolKind.paper : .agreed)
       model: {\(model)}
       # The data directory on every host, relative to this file. A node's entry below may name another one with data: \
       PATH.

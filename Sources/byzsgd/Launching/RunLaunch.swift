@@ -73,7 +73,7 @@ struct RunLaunch {
     var topology = try options.code.prepare(
       topologyPath, overriding: assignments, faults: overrides.faults,
       running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
-      assuming: defaults, expectsKeys: shell == .slurm
+      assuming: defaults
     ) { topology, consent in
       if let admitSite { return try admitSite(topology, consent) }
       try admission().confine(topology, by: consent)
@@ -82,7 +82,7 @@ struct RunLaunch {
         "--over runs only your own programs, without a sandbox; run launch --site or node on each host instead")
     }
     // Each execution signs under a new id.
-    if site == nil, topology.settings.areVectorsSigned {
+    if site == nil, topology.areVectorsSigned {
       topology.runID = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     }
     if let previous, site == nil, let model = topology.model.python {

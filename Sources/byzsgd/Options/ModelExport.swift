@@ -62,7 +62,7 @@ struct ModelExport {
 
   /// Prints why the file gets no certificate, or one that is not enough, if the run could have given one.
   private func certificate() -> Certificate? {
-    guard topology.certifiesModel else { return nil }
+    guard topology.agreesOnInputs else { return nil }
     guard model.step == topology.training.steps else {
       note("note: the file gets no certificate, since servers sign only the model after the last step")
       return nil

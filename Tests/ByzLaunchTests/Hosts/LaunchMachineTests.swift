@@ -157,7 +157,8 @@ import Testing
     let topology = try Topology(
       yaml: """
         model: {analytic: quadratic, dimension: 2}
-        training: {steps: 100, mode: synchronous}
+        protocol: synchronous
+        training: {steps: 100}
         servers: {count: 3, byzantine: 1}
         workers: {count: 5, byzantine: 1}
         """, file: "test.yaml")

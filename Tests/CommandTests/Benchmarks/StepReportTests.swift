@@ -39,7 +39,7 @@ import Testing
       local: .init(defended: runs, undefended: undefended),
       tcp: .init(defended: undefended, undefended: runs),
       modes: ModeReport([
-        .tcp: [.asynchronous: [runs[0], runs[1], runs[2]], .synchronous: [runs[1], runs[0], runs[2]]],
+        .tcp: [.paper: [runs[0], runs[1], runs[2]], .synchronous: [runs[1], runs[0], runs[2]]],
         .protected: [.synchronous: [runs[2]]],
       ]))
     // Ten steps in 1, 2 and 3 seconds; 11,000 bytes in eleven steps.
@@ -55,7 +55,7 @@ import Testing
     #expect(report.memory.map(\.proportionalBytes) == [200, 400])
     // Run by run: a third, three times and once as fast as the asynchronous one beside it.
     let modes = report.modes.rows
-    #expect(modes.map(\.mode) == [.asynchronous, .synchronous, .synchronous])
+    #expect(modes.map(\.kind) == [.paper, .synchronous, .synchronous])
     #expect(modes.map(\.links) == [.tcp, .tcp, .protected])
     #expect(modes[0].ratio == 1 && modes[1].ratio == 1 && modes[2].ratio == nil)
     #expect(modes.allSatisfy { $0.stepsPerSecond.median == 5 && $0.bytesPerStep == 1000 && $0.cpuSeconds == 11 })

@@ -26,7 +26,7 @@ import Testing
       model: {architecture: mlp}
       data: {dataset: mnist, path: "\(Repository.root)/Datasets/mnist"}
       training: {steps: \(steps), gradient_clip: 2, weight_decay: 1.0e-4}
-      quorum: {signatures: false}
+      protocol: paper
       """
     let victims = try Victims(job, fault: fault)
     let campaign = try isBesieged ? Campaign(Campaign.Settings("siege"), against: victims, from: 0, maxOpen: 40) : nil

@@ -39,7 +39,8 @@ final class Victims {
     let small = """
       model: {analytic: quadratic, dimension: \(dimension), noise: 1}
       training: {steps: \(steps), evaluate_every: \(min(steps, 1_000_000))}
-      quorum: {start_grace_ms: 300, linger_ms: 300, signatures: false}
+      quorum: {start_grace_ms: 300, linger_ms: 300}
+      protocol: paper
       """
     let faults = fault.map { fault in Self.played.map { "\($0): \(fault)" } } ?? []
     let path = try directory.write(

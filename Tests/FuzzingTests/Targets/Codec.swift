@@ -11,10 +11,10 @@ extension FuzzTarget {
   /// - bits 0 and 1: the offset of their memory from the alignment of floats, in bytes
   /// - bit 2: whether the run has half precision
   /// - bits 3 and 4: how the bytes are divided into frames
-  /// - bit 5: whether vectors are signed
+  /// - bit 5: whether the protocol is `paper` instead of `agreed`
   static let codec = FuzzTarget(name: "codec", seeds: Run.frames) { input in
     guard let options = input.first else { return }
-    let codec = options & 32 != 0 ? Run.signed : options & 4 == 0 ? Run.single : Run.half
+    let codec = options & 32 != 0 ? Run.paper : options & 4 == 0 ? Run.single : Run.half
     let memory = FrameMemory(input.dropFirst(), misalignedBy: Int(options & 3))
     let header = UnsafeRawBufferPointer(rebasing: memory.bytes.prefix(WireFormat.headerLength))
     let payload = UnsafeRawBufferPointer(rebasing: memory.bytes.dropFirst(WireFormat.headerLength))
@@ -81,7 +81,7 @@ private enum Run {
   static let quorums = Quorums(servers: (5, 1), workers: (7, 2))
   static let single = codec(.float32)
   static let half = codec(.bfloat16)
-  static let signed = codec(.float32, isSigned: true)
+  static let paper = codec(.float32, in: .paper)
 
   /// All kinds of messages, in both precisions.
   static func frames() -> [[UInt8]] {
@@ -94,12 +94,12 @@ private enum Run {
       let header = codec.header(of: message, number: 7)
       switch message {
       case .vector, .input: return [[8] + header + payload, [12] + header + half]
-      case .forwarded: return [[40] + header + payload]
+      case .forwarded: return [[8] + header + payload]
       case .hash(_, _, let digest): return [[8] + header + digest.bytes]
       case .agreement(let message): return [[8] + header + message.bytes]
       case .resumption(let vote): return [[8] + header + vote.bytes]
       case .generation(let vote): return [[8] + header + vote.bytes]
-      case .statements(_, let statements): return [[40] + header + statements.flatMap(\.bytes)]
+      case .statements(_, let statements): return [[8] + header + statements.flatMap(\.bytes)]
       case .counts(let counts): return [[8] + header + counts.bytes]
       case .request, .arrival, .ping, .pong, .left, .done: return [[0] + header]
       }
@@ -121,9 +121,9 @@ private enum Run {
       + frames(server, .input(InstanceID(.momentum, step: 3), vector, of: .worker(6)))
       + frames(server, .generation(GenerationVote(GenerationRecord(entered: 1, ready: 2), isComplaining: true)))
       + frames(server, .resumption(ResumeVote(saved: [3, 50], ready: [3], isWaiting: true)))
-      + frames(signed.with(node: .worker(2)), .forwarded(.model, step: 3, vector, of: .server(1)))
-      + frames(signed.with(node: .worker(2)), .forwarded(.checkpoint, step: 3, vector, of: .server(1)))
-      + frames(signed.with(node: .worker(2)), .statements(.incarnation, statements)) + [
+      + frames(worker, .forwarded(.model, step: 3, vector, of: .server(1)))
+      + frames(worker, .forwarded(.checkpoint, step: 3, vector, of: .server(1)))
+      + frames(worker, .statements(.incarnation, statements)) + [
         [0] + server.hello, [8] + server.refusalHeader + digest,
       ] + frames(otherRun, .done)
   }
@@ -155,16 +155,15 @@ private enum Run {
     }
   }
 
-  private static func codec(_ precision: Precision, isSigned: Bool = false) -> Codec {
-    Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration(precision, isSigned: isSigned))
+  private static func codec(_ precision: Precision, in kind: ProtocolKind = .agreed) -> Codec {
+    Codec(node: .server(0), digest: Array(0xA0..<0xC0), configuration: configuration(precision, in: kind))
   }
 
-  private static func configuration(_ precision: Precision, isSigned: Bool = false) -> ProtocolConfiguration {
+  private static func configuration(_ precision: Precision, in kind: ProtocolKind = .agreed) -> ProtocolConfiguration {
     var training = TrainingParameters(
       steps: steps, gatherEvery: 10, learningRate: LearningRate(initial: 1), momentum: nil)
     training.precision = precision
-    var settings = ProtocolSettings(areVectorsSigned: isSigned)
-    settings.wantsAgreement = true
+    var settings = ProtocolSettings(kind: kind)
     settings.memoryCheckEvery = 10
     return ProtocolConfiguration(
       quorums: quorums, training: training, settings: settings, rule: MinimumDiameterAveraging(), dimension: dimension)

@@ -79,7 +79,8 @@ extension FuzzTarget {
     seed: 7
     model: {architecture: logistic}
     data: {dataset: mnist, path: /data}
-    training: {mode: synchronous, precision: bfloat16, aggregation: {rule: krum, before: [nnm]}}
+    protocol: synchronous
+    training: {precision: bfloat16, aggregation: {rule: krum, before: [nnm]}}
     servers:
       nodes:
         - {id: server-0, host: ada@alpha, address: "tcp://alpha:7000", bind: "tcp://*:7000", data: "/a b", bus: \

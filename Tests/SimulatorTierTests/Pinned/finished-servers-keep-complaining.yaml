@@ -3,7 +3,6 @@ name: scenario-7005591
 seed: 7005598
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 5
   batch: 1
   balance: none
@@ -21,6 +20,7 @@ training:
   best_by: loss
   aggregation: median
 security: none
+protocol: paper
 servers: {count: 5, byzantine: 1}
 workers: {count: 8, byzantine: 2}
 quorum:
@@ -33,8 +33,6 @@ quorum:
   retry_ms: 5
   linger_ms: 10000000
   retained_steps: 3
-  signatures: false
-  agreement: false
   memory_check_every: 100
 checkpoint:
   every: 10

@@ -3,7 +3,6 @@ name: synchronous-300386
 seed: 300407
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
-  mode: synchronous
   steps: 8
   batch: 1
   balance: none
@@ -21,6 +20,7 @@ training:
   best_by: loss
   aggregation: mda
 security: none
+protocol: synchronous
 servers: {count: 4, byzantine: 0}
 workers: {count: 3, byzantine: 1}
 quorum:
@@ -32,8 +32,6 @@ quorum:
   retry_ms: 5
   linger_ms: 10000000
   retained_steps: 3
-  signatures: false
-  agreement: false
   memory_check_every: 100
 checkpoint:
   every: 10

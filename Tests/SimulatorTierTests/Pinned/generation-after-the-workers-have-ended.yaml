@@ -5,7 +5,6 @@ run_id: null
 seed: 1798708144
 model: {analytic: quadratic, dimension: 1, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 7
   batch: 1
   balance: none
@@ -23,6 +22,7 @@ training:
   best_by: loss
   aggregation: mda
 security: none
+protocol: agreed
 servers: {count: 5, byzantine: 1}
 workers: {count: 4, byzantine: 1}
 quorum:
@@ -34,8 +34,6 @@ quorum:
   retry_ms: 10
   linger_ms: 200
   retained_steps: 5
-  signatures: true
-  agreement: true
   memory_check_every: 3
 checkpoint:
   every: 2

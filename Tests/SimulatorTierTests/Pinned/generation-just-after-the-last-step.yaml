@@ -4,7 +4,6 @@ name: scenario-1798538285
 seed: 1798538300
 model: {analytic: quadratic, dimension: 1, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 6
   batch: 1
   balance: none
@@ -22,10 +21,10 @@ training:
   best_by: loss
   aggregation: mda
 security: none
+protocol: paper
 servers: {count: 2, byzantine: 0}
 workers: {count: 9, byzantine: 0}
 quorum:
-  agreement: false
   workers: 6
   grace_ms: 10
   grace_share: 0.25
@@ -35,7 +34,6 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 2
-  signatures: false
 checkpoint:
   every: 1
   keep_best: 3

@@ -3,7 +3,6 @@ name: history-overtaken-on-a-slow-link
 seed: 2315
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 45
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 1
   aggregation: mda
   evaluate_every: 45
+protocol: paper
 servers: {count: 9, byzantine: 2}
 workers: {count: 1, byzantine: 0}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 7
   workers: 1

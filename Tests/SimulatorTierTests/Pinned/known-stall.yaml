@@ -3,7 +3,6 @@ name: known-stall
 seed: 120
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 11
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 2
   aggregation: mda
   evaluate_every: 11
+protocol: paper
 servers: {count: 8, byzantine: 2}
 workers: {count: 2, byzantine: 0}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 2
@@ -25,7 +24,6 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 3
-  signatures: false
 faults:
   server-2: "arbitrary:share=0.5"
   server-3: "arbitrary:share=1"

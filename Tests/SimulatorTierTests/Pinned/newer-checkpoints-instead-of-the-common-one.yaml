@@ -3,7 +3,6 @@ name: newer-checkpoints-instead-of-the-common-one
 seed: 701473
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 16
   batch: 1
   local_steps: 1
@@ -18,10 +17,10 @@ training:
   evaluate_every: 16
   aggregation: mda
 security: none
+protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 8, byzantine: 1}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 7
@@ -31,7 +30,6 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 5
-  signatures: true
 checkpoint:
   every: 10
 faults:

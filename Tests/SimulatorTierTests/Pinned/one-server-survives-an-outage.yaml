@@ -3,9 +3,10 @@
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 60, learning_rate: 0.1}
 checkpoint: {every: 10}
+protocol: paper
 servers: {count: 5, byzantine: 1}
 workers: {count: 4, byzantine: 1}
-quorum: {agreement: false, retry_ms: 20, start_grace_ms: 20}
+quorum: {retry_ms: 20, start_grace_ms: 20}
 faults: {server-4: rollback}
 simulation:
   gradient_ms: 50

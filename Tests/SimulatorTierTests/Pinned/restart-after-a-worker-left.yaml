@@ -3,9 +3,10 @@
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 60, learning_rate: 0.1}
 checkpoint: {every: 10}
+protocol: paper
 servers: {count: 1, byzantine: 0}
 workers: {count: 4, byzantine: 1}
-quorum: {agreement: false, retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
+quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
 simulation:
   gradient_ms: 50
   leaves: {worker-0: 5}

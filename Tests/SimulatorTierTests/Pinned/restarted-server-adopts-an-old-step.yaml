@@ -4,7 +4,6 @@ name: restarted-server-adopts-an-old-step
 seed: 7576
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 2
   batch: 1
   balance: none
@@ -19,6 +18,7 @@ training:
   best_by: loss
   aggregation: mda
 security: none
+protocol: agreed
 servers: {count: 5, byzantine: 1}
 workers: {count: 4, byzantine: 0}
 quorum:
@@ -31,8 +31,6 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 3
-  signatures: false
-  agreement: true
   memory_check_every: 2
 checkpoint:
   every: 1

@@ -3,7 +3,6 @@ name: server-cannot-see-that-it-is-behind
 seed: 101499
 model: {analytic: quadratic, dimension: 1, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 22
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 6
   aggregation: mda
   evaluate_every: 22
+protocol: paper
 servers: {count: 8, byzantine: 2}
 workers: {count: 19, byzantine: 6}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 6
   workers: 13
@@ -25,7 +24,6 @@ quorum:
   retry_ms: 60
   linger_ms: 10000000
   retained_steps: 2
-  signatures: false
 faults:
   worker-13: "random:scale=0.01"
   worker-18: "arbitrary:share=0"

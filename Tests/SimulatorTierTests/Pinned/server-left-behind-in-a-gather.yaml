@@ -3,7 +3,6 @@ name: server-left-behind-in-a-gather
 seed: 1555
 model: {analytic: quadratic, dimension: 1, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 15
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 1
   aggregation: mda
   evaluate_every: 15
+protocol: paper
 servers: {count: 7, byzantine: 0}
 workers: {count: 17, byzantine: 3}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 5
   workers: 12

@@ -3,7 +3,6 @@ name: scenario-7400642
 seed: 7400649
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 5
   batch: 1
   balance: none
@@ -21,6 +20,7 @@ training:
   best_by: loss
   aggregation: guarded-mda
 security: none
+protocol: agreed
 servers: {count: 7, byzantine: 1}
 workers: {count: 5, byzantine: 1}
 quorum:
@@ -32,8 +32,6 @@ quorum:
   retry_ms: 60
   linger_ms: 10000000
   retained_steps: 3
-  signatures: true
-  agreement: false
   memory_check_every: 100
 checkpoint:
   every: 30

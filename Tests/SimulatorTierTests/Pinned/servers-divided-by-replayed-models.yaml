@@ -4,9 +4,10 @@ seed: 14
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 25, learning_rate: 0.1}
 checkpoint: {every: 10}
+protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 4, byzantine: 1}
-quorum: {agreement: false, retry_ms: 20, grace_ms: 10, start_grace_ms: 20}
+quorum: {retry_ms: 20, grace_ms: 10, start_grace_ms: 20}
 faults: {server-6: divide, server-7: divide}
 simulation:
   gradient_ms: 50

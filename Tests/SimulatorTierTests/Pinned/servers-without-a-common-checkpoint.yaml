@@ -3,9 +3,10 @@ name: servers-without-a-common-checkpoint
 seed: 1
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training: {steps: 50, batch: 1, gather_every: 5, evaluate_every: 50}
+protocol: agreed
 servers: {count: 8, byzantine: 2}
 workers: {count: 4, byzantine: 1}
-quorum: {agreement: false, signatures: true, start_grace_ms: 20, retry_ms: 20, linger_ms: 10000000}
+quorum: {start_grace_ms: 20, retry_ms: 20, linger_ms: 10000000}
 checkpoint: {every: 5}
 faults:
   server-6: "crash:step=42"

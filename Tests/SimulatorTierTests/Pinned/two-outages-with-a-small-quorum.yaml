@@ -3,9 +3,10 @@
 model: {analytic: quadratic, dimension: 2, noise: 1}
 training: {steps: 60, learning_rate: 0.1}
 checkpoint: {every: 20}
+protocol: paper
 servers: {count: 5, byzantine: 1}
 workers: {count: 7, byzantine: 1}
-quorum: {agreement: false, workers: 3, retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
+quorum: {workers: 3, retry_ms: 20, grace_ms: 10, start_grace_ms: 20, linger_ms: 100}
 simulation:
   gradient_ms: 50
   leaves: {worker-0: 3, worker-1: 3}

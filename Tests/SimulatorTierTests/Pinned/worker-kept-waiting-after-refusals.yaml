@@ -3,7 +3,6 @@ name: worker-kept-waiting-after-refusals
 seed: 1797730366
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
-  mode: synchronous
   steps: 4
   batch: 1
   local_steps: 1
@@ -18,10 +17,10 @@ training:
   evaluate_every: 4
   aggregation: median
 security: none
+protocol: synchronous
 servers: {count: 5, byzantine: 2}
 workers: {count: 3, byzantine: 1}
 quorum:
-  agreement: false
   servers: 3
   workers: 2
   grace_ms: 409
@@ -30,7 +29,6 @@ quorum:
   retry_ms: 20
   linger_ms: 10000000
   retained_steps: 2
-  signatures: false
 checkpoint:
   every: 100
 faults:

@@ -3,7 +3,6 @@ name: worker-left-behind-at-the-end
 seed: 1169
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 47
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 44
   aggregation: mda
   evaluate_every: 47
+protocol: paper
 servers: {count: 6, byzantine: 0}
 workers: {count: 3, byzantine: 0}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 5
   workers: 1

@@ -4,7 +4,6 @@ name: scenario-7003130
 seed: 7003130
 model: {analytic: quadratic, dimension: 2, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 2
   batch: 1
   balance: none
@@ -22,10 +21,10 @@ training:
   best_by: loss
   aggregation: mda
 security: none
+protocol: paper
 servers: {count: 1, byzantine: 0}
 workers: {count: 7, byzantine: 0}
 quorum:
-  agreement: false
   workers: 5
   grace_ms: 10
   grace_share: 0.25
@@ -35,7 +34,6 @@ quorum:
   retry_ms: 10
   linger_ms: 10000000
   retained_steps: 3
-  signatures: false
 checkpoint:
   every: 1
   keep_best: 3

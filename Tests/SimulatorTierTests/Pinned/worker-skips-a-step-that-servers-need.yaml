@@ -3,7 +3,6 @@ name: worker-skips-a-step-that-servers-need
 seed: 1798178633
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
-  mode: synchronous
   steps: 16
   batch: 1
   local_steps: 1
@@ -18,10 +17,10 @@ training:
   evaluate_every: 16
   aggregation: median
 security: none
+protocol: synchronous
 servers: {count: 6, byzantine: 2}
 workers: {count: 3, byzantine: 1}
 quorum:
-  agreement: false
   grace_ms: 50
   grace_share: 0.25
   adapt_above_ms: 50
@@ -30,7 +29,6 @@ quorum:
   retry_ms: 60
   linger_ms: 10000000
   retained_steps: 2
-  signatures: false
 checkpoint:
   every: 100
 faults:

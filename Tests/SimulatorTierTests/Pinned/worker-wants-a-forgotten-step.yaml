@@ -3,7 +3,6 @@ name: worker-wants-a-forgotten-step
 seed: 101457
 model: {analytic: quadratic, dimension: 3, noise: 1.0}
 training:
-  mode: asynchronous
   steps: 85
   batch: 1
   learning_rate: {initial: 0.2, decay_steps: null}
@@ -13,10 +12,10 @@ training:
   gather_every: 46
   aggregation: mda
   evaluate_every: 85
+protocol: paper
 servers: {count: 9, byzantine: 2}
 workers: {count: 4, byzantine: 1}
 quorum:
-  agreement: false
   adapt_above_ms: 0
   servers: 7
   workers: 3

@@ -17,7 +17,6 @@ data:
     model: {python: /etc/byzsgd/program.py, loss: loss, tensors: {w: [1000000]}, statistics: {}}
     data: {path: /srv/data, partition: equal}
     training:
-      mode: asynchronous
       steps: 500
       batch: 32
       balance: none
@@ -34,6 +33,7 @@ data:
       evaluate_every: 50
       best_by: loss
       aggregation: guarded-mda
+    protocol: paper
     security: none
     servers:
       byzantine: 0
@@ -54,8 +54,6 @@ data:
       retry_ms: 250
       linger_ms: 3000
       retained_steps: 3
-      signatures: false
-      agreement: false
       memory_check_every: 100
     checkpoint:
       every: 100

@@ -26,7 +26,6 @@ extension KeysCommand {
     for warning in draft.toleranceWarnings { note("warning: \(warning)") }
     let missing = try exchange.missingSites()
     if missing.isEmpty { return try showTerms(of: path, for: exchange, savingIn: directory) }
-    try warnIfUnsigned(path)
     try say("the keys of \(list(missing)) are missing; add them with: byzsgd keys \(path.shellQuoted) --import FILE...")
   }
 
@@ -69,7 +68,9 @@ extension KeysCommand {
       warnings.append("quorum.linger_ms is only \(linger), so a site with a slow link may not get the final model")
     }
     if let caveat = topology.equalWorkCaveat { warnings.append(caveat) }
-    if !topology.certifiesModel { warnings.append("no certificate: that needs signatures and agreed inputs") }
+    if !topology.agreesOnInputs {
+      warnings.append("no certificate and no agreement on inputs: both need protocol: agreed and servers.byzantine > 0")
+    }
     return warnings
   }
 

@@ -120,13 +120,5 @@ struct KeysCommand: Command {
     if assignment.topology?.security == Security.none {
       note("\(path) contains security: none, so its keys are not used; remove that line")
     }
-    try warnIfUnsigned(path)
-  }
-
-  /// The topology at `path` may still lack keys.
-  func warnIfUnsigned(_ path: String) throws {
-    for warning in try TopologyDraft(file: path).topology.placing([:], security: .curve).signatureWarnings {
-      note("warning: \(warning)")
-    }
   }
 }

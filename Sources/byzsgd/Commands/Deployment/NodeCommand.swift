@@ -126,7 +126,7 @@ struct NodeCommand: Command {
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
     // Records what the node has signed, also across restarts.
     let signingRecord =
-      try topology.settings.areVectorsSigned
+      try topology.areVectorsSigned
       ? RestartRecord(in: recordDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
     if resume && !withOthers && directory.hasCompleted(node, in: topology) {

@@ -91,7 +91,9 @@ struct InitCommand: Command {
     let text = try checkingUsage { try template.yaml(file: output) }
     try write(text)
     let topology = try TopologyDraft(yaml: text, file: output).topology
-    for warning in topology.agreementWarnings { note("warning: \(warning)") }
+    if topology.protocolKind == .paper {
+      note("warning: so many Byzantine servers need protocol: paper, in which each can do far more harm")
+    }
     return try finish(printing: report(template, TopologyReport(topology, file: output)))
   }
 

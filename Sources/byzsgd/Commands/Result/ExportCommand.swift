@@ -41,8 +41,8 @@ struct ExportCommand: Command {
       validation data. If you have started your site's nodes by hand, add --topology and --site.
 
       The command prints a hash of the model. Equal hashes show that two sites have the same model. Different hashes \
-      do not imply an attack, since honest sites can end with slightly different models. If the run used signatures \
-      and agreement on inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
+      do not imply an attack, since honest sites can end with slightly different models. If the servers agreed on \
+      their inputs, the file also has the servers' signatures of that hash, which byzsgd verify checks.
       """)
 
   @OptionGroup var run: RunArgument

@@ -12,7 +12,7 @@ struct VerifyCommand: Command {
   static let configuration = CommandConfiguration(
     commandName: "verify", abstract: "Check a model's certificate, or a proof against a node.",
     discussion: """
-      If a run used signatures and agreement on inputs, its exported model has a certificate: the servers' signatures \
+      If the servers of a run agreed on their inputs, its exported model has a certificate: the servers' signatures \
       of its hash. This command shows which servers signed, and whether there are enough of them. It needs no program \
       and no data:
 
