@@ -61,15 +61,14 @@ package struct Admission {
   ///   - continued: the directory of a run that may go on with the terms that it had.
   ///   - advice: what else to do after a new comparison of the terms, as a sentence without its full stop.
   ///   - data: the directories that the program reads; by default, those of `nodes`.
-  /// - Returns: nil if the keys are those of one person.
   @discardableResult package func admit(
     _ topology: Topology, for nodes: [NodeID], by consent: CodeConsent, continuing continued: String?, advice: String?,
     reading data: [String]? = nil
-  ) throws -> Terms? {
+  ) throws -> AdmittedTopology {
     let terms = try terms(of: topology, for: nodes, by: consent, continuing: continued, advice: advice)
     let permitted = try checkingUsage { try consent.permit(topology, for: nodes, from: path) }
-    try confine(permitted, for: nodes, reading: data, as: terms?.program)
-    return terms
+    let isConfined = try confine(permitted, for: nodes, reading: data, as: terms?.program)
+    return AdmittedTopology(path: path, topology: topology, consent: consent, terms: terms, isConfined: isConfined)
   }
 
   /// As `admit`, for nodes that will run in pods.
@@ -134,8 +133,10 @@ package struct Admission {
   }
 
   /// As `confine(_:for:)`, for all nodes and the Python files of `consent`.
-  package func confine(_ topology: Topology, by consent: CodeConsent) throws {
-    try confine(checkingUsage { try consent.permit(topology, from: path) }, for: topology.quorums.nodeIDs)
+  package func confine(_ topology: Topology, by consent: CodeConsent) throws -> AdmittedTopology {
+    let permitted = try checkingUsage { try consent.permit(topology, from: path) }
+    let isConfined = try confine(permitted, for: topology.quorums.nodeIDs)
+    return AdmittedTopology(path: path, topology: topology, consent: consent, terms: nil, isConfined: isConfined)
   }
 
   /// Makes this process run a proposed program only from a sealed copy, and in a sandbox.
@@ -145,11 +146,12 @@ package struct Admission {
   ///   - nodes: those whose code runs here.
   ///   - data: the directories that it reads; by default, those of `nodes`.
   ///   - sealed: the copy, if the program has been sealed already.
-  package func confine(
+  /// - Returns: false if there is no program, or it is the user's own.
+  @discardableResult package func confine(
     _ topology: Topology, for nodes: [NodeID], reading data: [String]? = nil, as sealed: SealedProgram? = nil
-  ) throws {
+  ) throws -> Bool {
     let code = topology.code(of: nodes)
-    guard let directory = code.first?.source.directory else { return }
+    guard let directory = code.first?.source.directory else { return false }
     // The proposer decides how deep the program lies.
     let ancestors = sequence(first: directory, next: parentDirectory).prefix(directory.pathNames.count)
     let allKeys = [presumedKeys] + ancestors.map { KeyDirectory(path: "\($0)/keys") }
@@ -157,7 +159,8 @@ package struct Admission {
     let wantsSandbox =
       choice.sandbox ?? (site != nil || siteKeys != nil || run?.hasProposedProgram(in: topology) == true)
     guard wantsSandbox || siteKeys != nil || sealed != nil else {
-      return try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
+      try require(choice.grants == Grants(), "the options that begin with --allow need --sandbox")
+      return false
     }
     let program = try sealed ?? checkingUsage { try SealedProgram(of: code, in: topology, at: path) }
     for warning in program.warnings where SandboxOptions.Choice.inherited == nil { note("warning: \(warning)") }
@@ -180,6 +183,7 @@ package struct Admission {
     }
     Confinement.current = Confinement(directory: directory, copy: program.copy, data: data, sandbox: sandbox)
     try SandboxOptions.Choice(sandbox: wantsSandbox, grants: grants).passOn()
+    return true
   }
 
   /// A private worker can add charges to its ledger, but cannot change the limit.
@@ -187,5 +191,23 @@ package struct Admission {
     guard topology.training.privacy != nil, nodes.contains(where: { $0.role == .worker }) else { return [:] }
     let ledger = try Ledger.current()
     return try ledger.makeAccounts().reduce(into: [ledger.path: .readable]) { $0[$1] = .writable }
+  }
+}
+
+/// A topology whose code may run. Only an `Admission` can make one, so `prepare` cannot come before its checks.
+package struct AdmittedTopology {
+  fileprivate let path: String
+  fileprivate let topology: Topology
+  fileprivate let consent: CodeConsent
+  /// The terms that were checked; nil if the keys are those of one person.
+  package let terms: Terms?
+  /// Whether the program is a proposed one, and so runs from a sealed copy.
+  package let isConfined: Bool
+
+  /// Checks the files of the `nodes` that run on this host, and finds out what is trained. This may start the program.
+  ///
+  /// Without `nodes`, other hosts get their Python files from here.
+  package func prepare(running nodes: [NodeID]) throws -> Topology {
+    try consent.prepare(path, running: { _ in nodes }, { topology })
   }
 }

@@ -44,30 +44,30 @@ package struct CodeOption: ParsableArguments {
       .adding(optionsOf: topology ?? path, assignments: assignments, faults: faults)
   }
 
-  /// Reads a topology whose nodes will run.
+  /// Reads a topology for an `Admission`. None of its code runs.
   ///
   /// - Parameters:
   ///   - assignments: the values of `--set`.
   ///   - faults: the values of `--fault`.
-  ///   - here: returns the nodes that run on this host. Others get their Python files from here.
   ///   - isInRun: whether the topology is in a run directory. Files beside it must not run then.
   ///   - defaults: assignments for fields that are not set.
-  ///   - admit: calls an `Admission`. By default, a proposed program is confined for all nodes.
   /// - Throws: `UsageFailure` with all problems.
-  package func prepare(
-    _ path: String, overriding assignments: [String], faults: [String] = [],
-    running here: (Topology) -> [NodeID] = { $0.quorums.nodeIDs }, isInRun: Bool = false,
-    assuming defaults: [String] = [],
-    admitting admit: ((Topology, CodeConsent) throws -> Void)? = nil
-  ) throws -> Topology {
+  package func read(
+    _ path: String, overriding assignments: [String], faults: [String], isInRun: Bool = false,
+    assuming defaults: [String] = []
+  ) throws -> (topology: Topology, consent: CodeConsent) {
     let consent = try consent(beside: path, assignments: assignments, faults: faults, isInRun: isInRun)
     let topology = try checkingUsage {
-      try TopologyFile(path: path).read(
-        overriding: assignments, faults: faults, assuming: defaults)
+      try TopologyFile(path: path).read(overriding: assignments, faults: faults, assuming: defaults)
     }
     try consent.checkNeed(in: [topology], from: path)
-    if let admit { try admit(topology, consent) } else { try Admission(path, sandbox).confine(topology, by: consent) }
-    return try consent.prepare(path, running: here) { topology }
+    return (topology, consent)
+  }
+
+  /// Reads, admits and prepares a topology whose nodes all run in this process.
+  package func prepare(_ path: String, overriding assignments: [String], faults: [String] = []) throws -> Topology {
+    let (topology, consent) = try read(path, overriding: assignments, faults: faults)
+    return try Admission(path, sandbox).confine(topology, by: consent).prepare(running: topology.quorums.nodeIDs)
   }
 }
 

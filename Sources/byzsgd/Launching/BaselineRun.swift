@@ -24,8 +24,8 @@ struct BaselineRun {
     try requireSimulable(honest.training.steps, of: "\(path): training.steps")
     let consent = try code.consent(beside: path, assignments: [], isInRun: true)
     try consent.checkNeed(in: [run.topology], from: path)
-    try Admission(path, code.sandbox, run: run.directory).confine(honest, by: consent)
-    topology = try consent.prepare(path, running: \.quorums.nodeIDs) { honest }
+    let admitted = try Admission(path, code.sandbox, run: run.directory).confine(honest, by: consent)
+    topology = try admitted.prepare(running: honest.quorums.nodeIDs)
   }
 
   /// Trains in a new run directory.

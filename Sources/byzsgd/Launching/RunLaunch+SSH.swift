@@ -12,7 +12,7 @@ import Foundation
 
 extension RunLaunch {
   func runOverSSH() throws -> Int32 {
-    let topology = try prepareTopology()
+    let topology = try prepareTopology().topology
     topology.model.release()
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(topologyPath): \(problem)") }
     let remoteHosts = try checkingUsage(of: topologyPath, topology.hosts)

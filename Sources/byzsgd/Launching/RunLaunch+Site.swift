@@ -17,18 +17,17 @@ extension RunLaunch {
   }
 
   /// Checks the keys, the terms and the run's id, and confines the program. No code of the topology has run before.
-  func admit(_ topology: Topology, by consent: CodeConsent) throws -> Terms {
+  func admitSite(to topology: Topology, by consent: CodeConsent) throws -> AdmittedTopology {
     let admission = try admission()
     let nodes = try topology.nodes(ofSite: site)
-    let terms = try unwrap(
-      admission.admit(
-        topology, for: nodes, by: consent, continuing: previous?.directory.path,
-        advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil),
-      "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME")
+    let admitted = try admission.admit(
+      topology, for: nodes, by: consent, continuing: previous?.directory.path,
+      advice: isResuming ? "Then resume with --topology TOPOLOGY" : nil)
+    let terms = try unwrap(admitted.terms, "your keys have no terms; run byzsgd keys TOPOLOGY --site NAME")
     if !isResuming { try checkIDIsNew(in: topology, for: nodes, admission.keys()) }
     announce(terms, of: topology, for: nodes)
     try admission.storeGrants()
-    return terms
+    return admitted
   }
 
   private func checkIDIsNew(in topology: Topology, for nodes: [NodeID], _ keys: KeyDirectory) throws {

@@ -11,7 +11,7 @@ import Foundation
 
 extension RunLaunch {
   func runOverSlurm() throws -> Int32 {
-    let topology = try prepareTopology()
+    let topology = try prepareTopology().topology
     if options.hosts.script { return try printScript(for: topology) }
     guard Allocation.isPresent else { return try allocate(for: topology) }
     let allocation = try Allocation()

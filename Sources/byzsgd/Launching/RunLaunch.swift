@@ -2,6 +2,7 @@ import ByzCommandLine
 import ByzFields
 import ByzKeys
 import ByzLaunch
+import ByzProtocol
 import ByzPython
 import ByzRecord
 import ByzReport
@@ -51,14 +52,16 @@ struct RunLaunch {
       note("warning: \(name) is not passed to hosts: each site decides whether others can derive its random numbers")
     }
     return switch shell {
-    case nil: try runHere()
+    case nil: try run(planLocalRun())
     case .ssh: try runOverSSH()
     case .slurm: try runOverSlurm()
     }
   }
 
-  /// - Parameter admitSite: replaces the admission of a person who runs all nodes.
-  func prepareTopology(admitSite: ((Topology, CodeConsent) throws -> Void)? = nil) throws -> Topology {
+  /// Reads and admits the topology, and only then asks its program what is trained.
+  ///
+  /// - Returns: the topology of this execution, and the terms if the nodes are those of a site.
+  func prepareTopology() throws -> (topology: Topology, terms: Terms?) {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     var defaults: [String] = []
@@ -70,17 +73,13 @@ struct RunLaunch {
       if topologyPath == previous.directory.topology { assignments.insert(previous.topology.continuedCooldown, at: 0) }
     }
     // Files beside the topology of a resumed run must not run: it may come from another user.
-    var topology = try options.code.prepare(
-      topologyPath, overriding: assignments, faults: overrides.faults,
-      running: { shell == nil ? (try? $0.nodes(ofSite: site)) ?? [] : [] }, isInRun: isTopologyOfRun,
-      assuming: defaults
-    ) { topology, consent in
-      if let admitSite { return try admitSite(topology, consent) }
-      try admission().confine(topology, by: consent)
-      try require(
-        shell == nil || Confinement.current == nil,
-        "--over runs only your own programs, without a sandbox; run launch --site or node on each host instead")
-    }
+    let (read, consent) = try options.code.read(
+      topologyPath, overriding: assignments, faults: overrides.faults, isInRun: isTopologyOfRun, assuming: defaults)
+    let admitted = try site == nil ? admission().confine(read, by: consent) : admitSite(to: read, by: consent)
+    try require(
+      shell == nil || !admitted.isConfined,
+      "--over runs only your own programs, without a sandbox; run launch --site or node on each host instead")
+    var topology = try admitted.prepare(running: shell == nil ? read.nodes(ofSite: site) : [])
     // Each execution signs under a new id.
     if site == nil, topology.areVectorsSigned {
       topology.runID = "run-\(String(UInt64.random(in: .min ... .max), radix: 36))"
@@ -89,13 +88,17 @@ struct RunLaunch {
       topology = topology.computing(with: model.keepingNames(of: previous.topology.model))
     }
     if let previous { try checkChanges(from: previous, to: topology) }
-    guard let metrics = options.monitoring.metrics else { return topology }
+    try checkMetricsPorts(of: topology)
+    return (topology, admitted.terms)
+  }
+
+  private func checkMetricsPorts(of topology: Topology) throws {
+    guard let metrics = options.monitoring.metrics else { return }
     try require(
       topology.quorums.servers.indexLimit <= StartPolicy.maxServers
         && Int(metrics.port) + StartPolicy.maxServers + topology.quorums.workers.indexLimit <= 65_536,
       "--metrics \(metrics): not enough ports for \(topology.quorums.nodeIDs.count) nodes; the last port is 65535, and "
         + "only servers up to server-\(StartPolicy.maxServers - 1) can have one")
-    return topology
   }
 
   /// Shows how the learning rate, the gathers and the members of a resumed run change.
@@ -190,17 +193,28 @@ struct RunLaunch {
     MemberChange(from: previous.topology, to: topology, usesHosts: shell == .ssh, isOfOneSite: site != nil)
   }
 
-  private func runHere() throws -> Int32 {
-    var terms: Terms?
+  /// A run on this host whose topology, keys, terms and program have passed their checks.
+  private struct LocalPlan {
+    let topology: Topology
+    let nodes: [NodeID]
+    /// Nil unless the nodes are those of a site.
+    let terms: Terms?
+    /// The user's keys; nil if the run uses none of them.
+    let keys: KeyDirectory?
+    let needsNewKeys: Bool
+  }
+
+  /// Makes the checks, and leaves the run directory as it is.
+  private func planLocalRun() throws -> LocalPlan {
     if site != nil {
       // Without all keys, only a draft can be read.
       try checkingUsage {
         try admission().checkOwnKeys(in: TopologyDraft(file: topologyPath, overriding: options.assignments).topology)
       }
     }
-    var topology = try prepareTopology(admitSite: site == nil ? nil : { terms = try admit($0, by: $1) })
+    var (topology, terms) = try prepareTopology()
     let nodes = try topology.nodes(ofSite: site)
-    var keys = try topology.security == .curve && !isPartOfSweep ? admission().keys() : nil
+    let keys = try topology.security == .curve && !isPartOfSweep ? admission().keys() : nil
     var needsKeys = topology.signatureProblem != nil
     if site != nil {
       // The survey of a private run changes no terms. It warns of too much noise.
@@ -225,19 +239,25 @@ struct RunLaunch {
       try checkingUsage { try InitialModel(of: topology).check() }
       if InitialModel(of: topology).hasCertificate { note("note: initial_model: \(ExportedFile.certificateHint)") }
     }
+    return LocalPlan(topology: topology, nodes: nodes, terms: terms, keys: keys, needsNewKeys: needsKeys)
+  }
+
+  private func run(_ plan: LocalPlan) throws -> Int32 {
+    var topology = plan.topology
+    var keys = plan.keys
     // Each node starts its own Python processes.
     topology.model.release()
     CustomFunctions.shared.release()
     let directory = try openDirectory(for: topology)
     if let site { try directory.mark(asOfSite: site) }
     let display = options.terminal.display(for: topology)
-    let hostCount = Set(nodes.compactMap { topology.nodes[$0]?.host }).count
+    let hostCount = Set(plan.nodes.compactMap { topology.nodes[$0]?.host }).count
     if hostCount > 1 {
       let advice = site == nil ? "pass --over ssh" : "start each with byzsgd node"
       display.show("warning: all nodes run on this host; to run them on their \(hostCount) hosts, \(advice)")
     }
     KeyDirectory.forget(directory)
-    if needsKeys {
+    if plan.needsNewKeys {
       // The nodes get new keys, which only this run uses.
       try FileManager.default.createDirectory(atPath: directory.path, withIntermediateDirectories: true)
       let own = KeyDirectory.beside(topology: directory.topology)
@@ -246,7 +266,9 @@ struct RunLaunch {
       keys = own
     }
     let nodeGroup = try LocalNodes(topology, in: directory, executable: runningProgram(), keys: keys, policy: policy)
-    do { try keys?.remember(for: directory, terms: terms) } catch { note("warning: resume will need --keys: \(error)") }
+    do { try keys?.remember(for: directory, terms: plan.terms) } catch {
+      note("warning: resume will need --keys: \(error)")
+    }
     if FileLock(path: directory.topology).isUnsupported {
       display.show("warning: \(directory.path) has no file locks; make sure yourself that no node runs twice")
     }

@@ -81,84 +81,102 @@ struct NodeCommand: Command {
 
   @OptionGroup var launcher: LauncherOption
 
+  /// A node whose key, terms and program have passed their checks.
+  private struct Plan {
+    let node: NodeID
+    let topology: Topology
+    let directory: RunDirectory
+    let keys: KeyDirectory
+    let secretKey: SecretKey?
+    let terms: Terms?
+    /// Records what the node has signed, also across restarts. This process has locked it.
+    let signingRecord: RestartRecord?
+    /// What to do if the node has already signed under the run's id.
+    let reusedIDAdvice: String?
+  }
+
   func perform() throws -> Int32 {
     launcher.endWithParent()
+    // A Python program may choose its device by this variable.
+    setenv("BYZSGD_NODE", id, 1)
+    PrivateRun.declareTerminal(of: quiet ? nil : "node")
     // A second process of a running node must not write to its events. A launcher starts none.
-    var directory = launcher.launchedBy == nil ? nil : runDirectory.map { RunDirectory(path: $0) }
-    func recordFailure(_ error: any Error) {
-      guard let node = NodeID(id) else { return }
-      directory?.record(StatusEvent(.ended, error: error.inWords, outcome: .failed), of: node)
-    }
+    var ownDirectory = launcher.launchedBy == nil ? nil : runDirectory.map { RunDirectory(path: $0) }
     do {
-      return try runNode(claimed: { directory = $0 }, failed: recordFailure)
+      let plan = try makePlan()
+      // A service is started again with its host. It must not replace the results of a completed run.
+      if resume && !withOthers && plan.directory.hasCompleted(plan.node, in: plan.topology) {
+        let path = RunDirectory.shown(plan.directory.path)
+        return try finish(printing: "\(plan.node) has completed the run in \(path); there is nothing to resume\n")
+      }
+      try claim(plan.node, in: plan.directory, of: plan.topology)
+      ownDirectory = plan.directory
+      return try execute(plan)
     } catch {
-      recordFailure(error)
+      if let ownDirectory { recordFailure(error, in: ownDirectory) }
       throw error
     }
   }
 
-  /// - Parameters:
-  ///   - claimed: gets the run directory once no other process of the node can run in it.
-  ///   - failed: gets an error that is logged instead of thrown.
-  private func runNode(claimed: (RunDirectory) -> Void, failed: (any Error) -> Void) throws -> Int32 {
-    // A Python program may choose its device by this variable.
-    setenv("BYZSGD_NODE", id, 1)
-    PrivateRun.declareTerminal(of: quiet ? nil : "node")
+  private func recordFailure(_ error: any Error, in directory: RunDirectory) {
+    guard let node = NodeID(id) else { return }
+    directory.record(StatusEvent(.ended, error: error.inWords, outcome: .failed), of: node)
+  }
+
+  /// Checks the key and the terms before any code of the topology runs, and then what the node has signed.
+  private func makePlan() throws -> Plan {
     let overrides = options.overrides
     try overrides.fields.checkForRealRun()
     let admission = try Admission(
       options.topology, code.sandbox, keys: keys,
       run: runDirectory.map { RunDirectory(path: RunDirectory.absolute($0)) })
-    var secretKey: SecretKey?
-    var terms: Terms?
-    let topology = try code.prepare(
-      options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults,
-      running: { _ in [NodeID(id)].compactMap(\.self) },
-      admitting: { topology, consent in
-        secretKey = try readKey(in: topology, admission)
-        terms = try admit(topology, by: consent, admission)
-      })
-    let node = try findNode(in: topology)
+    let (read, consent) = try code.read(
+      options.topology, overriding: overrides.fields.assignments + arguments.assignments, faults: overrides.faults)
+    let node = try findNode(in: read)
+    let secretKey = try readKey(of: node, in: read, admission)
+    let admitted = try admit(node, to: read, by: consent, admission)
+    let topology = try admitted.prepare(running: [node])
     try checkAddresses(in: topology)
     if let problem = topology.signatureProblem { throw UsageFailure(description: "\(options.topology): \(problem)") }
     let keyDirectory = admission.presumedKeys
     try require(signingRecords?.isEmpty != true, "--signing-records is empty; name a directory")
     let recordDirectory = signingRecords.map { KeyDirectory(path: $0) } ?? keyDirectory
-    // Records what the node has signed, also across restarts.
     let signingRecord =
       try topology.areVectorsSigned
       ? RestartRecord(in: recordDirectory.signingRecords(of: "\(node)"), run: topology.digestText) : nil
     let directory = RunDirectory(path: runDirectory ?? RunDirectory.newPath(for: topology.name))
-    if resume && !withOthers && directory.hasCompleted(node, in: topology) {
-      // A service is started again with its host. It must not replace the results of a completed run.
-      return try finish(
-        printing: "\(node) has completed the run in \(RunDirectory.shown(directory.path)); there is nothing to resume\n"
-      )
-    }
     let hasSigned = signingRecord?.reserved ?? SigningPosition() != SigningPosition()
     let reusedID =
       hasSigned && !directory.isUnfinished(for: node, in: topology)
       ? adviceOnReusedID(of: topology, by: node, recordsIn: recordDirectory) : nil
     if let reusedID, !resume { throw UsageFailure(description: reusedID) }
-    try claim(node, in: directory, of: topology)
-    claimed(directory)
+    return Plan(
+      node: node, topology: topology, directory: directory, keys: keyDirectory, secretKey: secretKey,
+      terms: admitted.terms, signingRecord: signingRecord, reusedIDAdvice: reusedID)
+  }
+
+  /// - Precondition: this process has locked the node's directory.
+  private func execute(_ plan: Plan) throws -> Int32 {
+    let node = plan.node
+    let topology = plan.topology
+    let directory = plan.directory
     directory.recordStart(of: node)
-    try record(terms, of: node, in: directory, keyDirectory)
+    try record(plan.terms, of: node, in: directory, plan.keys)
     shareProcess(of: node, in: directory, of: topology)
     let logger = try openLog(of: node, in: directory, of: topology)
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
-    if let reusedID, launcher.launchedBy == nil { logger.warning("\(reusedID)") }
+    if let advice = plan.reusedIDAdvice, launcher.launchedBy == nil { logger.warning("\(advice)") }
     ProgramEvent.listener.withLock { $0 = { if let warning = $0.warning { logger.warning("\(warning)") } } }
     do {
       let process = try Node(
-        node, in: topology, directory: directory, logger: logger, secretKey: secretKey, signingRecord: signingRecord,
-        resumption: !resume ? .none : withOthers ? .ofAll : .ofOne, metrics: metrics)
+        node, in: topology, directory: directory, logger: logger, secretKey: plan.secretKey,
+        signingRecord: plan.signingRecord, resumption: !resume ? .none : withOthers ? .ofAll : .ofOne, metrics: metrics)
       let summary = try run(process)
       if json { try StandardOutput.write(JSON.text(of: summary)) }
       return process.exitStatus
     } catch  where !quiet {
       logger.error("\(error)")
-      failed(error)
+      recordFailure(error, in: directory)
       return exitStatus(after: error)
     }
   }
@@ -167,8 +185,7 @@ struct NodeCommand: Command {
   private var secretName: String? { ProcessInfo.processInfo.environment[Pod.secretVariable] }
 
   /// Nil if links are not protected.
-  private func readKey(in topology: Topology, _ admission: Admission) throws -> SecretKey? {
-    let node = try findNode(in: topology)
+  private func readKey(of node: NodeID, in topology: Topology, _ admission: Admission) throws -> SecretKey? {
     guard topology.security == .curve else { return nil }
     let keys = try admission.keys()
     // In a pod, a missing key is no wrong usage: the next pod finds the Secret once it exists.
@@ -180,16 +197,17 @@ struct NodeCommand: Command {
     return try keys.key(of: node, in: topology, at: options.topology)
   }
 
-  private func admit(_ topology: Topology, by consent: CodeConsent, _ admission: Admission) throws -> Terms? {
-    let node = try findNode(in: topology)
+  private func admit(
+    _ node: NodeID, to topology: Topology, by consent: CodeConsent, _ admission: Admission
+  ) throws -> AdmittedTopology {
     let advice =
       secretName.map { "Then create the Secret \($0) again with --from-file=keys, and replace the Jobs" }
       ?? "If this node has a copy of its key, copy terms.txt beside it"
     let begun = runDirectory.flatMap { resume && !RunDirectory(path: $0).names(of: node).isEmpty ? $0 : nil }
     let continued = begun ?? parentDirectory(of: RunDirectory.absolute(options.topology))
-    let terms = try admission.admit(topology, for: [node], by: consent, continuing: continued, advice: advice)
-    if let terms, !quiet { announce(terms, of: topology, for: [node]) }
-    return terms
+    let admitted = try admission.admit(topology, for: [node], by: consent, continuing: continued, advice: advice)
+    if let terms = admitted.terms, !quiet { announce(terms, of: topology, for: [node]) }
+    return admitted
   }
 
   /// Locks the node's directory, if it can run there.
