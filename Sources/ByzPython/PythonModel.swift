@@ -17,8 +17,6 @@ public struct PythonModel: Hashable, Sendable {
   private(set) var description: PythonDescription?
   /// How the program's `worker.share` divides a common data set.
   package var partition = DataPartition.equal
-  /// Whether one process serves all workers of a host.
-  public private(set) var isShared = false
   /// How the program is started at all nodes.
   package private(set) var options = ProgramOptions()
   /// The arguments that follow those of a node.
@@ -221,8 +219,7 @@ extension PythonModel: Workload {
   /// The program with its tensors, so that a reader need not run it.
   public var yaml: [String] {
     let last = lastArguments.isEmpty ? [] : ["last_arguments: \(lastArguments.yamlList)"]
-    let start = (isShared ? ["process: host"] : []) + options.yaml + last
-    let fields = source.yaml + start + descriptionFields
+    let fields = source.yaml + options.yaml + last + descriptionFields
     return [
       "model: {\(fields.joined(separator: ", "))}",
       "data: {path: \(dataPath.yamlScalar), partition: \("\(partition)".yamlScalar)}",
@@ -236,7 +233,7 @@ extension PythonModel: WorkloadKind {
   package static let flowerKeys = FlowerScripts.keys + FlowerSettings.modelKeys
   package static let keys =
     identifyingKeys + flowerKeys + [
-      "loss", "optimizer", "loop", "tensors", "statistics", "process", "processes", "arguments", "last_arguments",
+      "loss", "optimizer", "loop", "tensors", "statistics", "processes", "arguments", "last_arguments",
       "columns", "classes", "step_limit_ms",
     ]
   package static let hasData = true
@@ -268,9 +265,6 @@ extension PythonModel: WorkloadKind {
       "roles": FlowerSettings.schema.described(
         "For a Flower app: `trained`, `statistic` or `counter` for [arrays whose names do not show their role]"
           + "(../guides/flower.md#statistics-and-counters), by name or by a pattern such as `\"*.mean\"`."),
-      "process": .choice(of: ["worker", "host"]).described(
-        "With `host`, one Python process serves all workers of a host in turns, which saves memory. Not for sites.",
-        defaultValue: "worker"),
       "processes": .integer(in: ProgramOptions.processCounts).described(
         "For a program that calls `byzsgd.join`: each worker runs it under `torchrun` with this number of ranks."),
       "step_limit_ms": .integer(in: ProgramOptions.stepLimits).described(
@@ -305,7 +299,7 @@ extension PythonModel: WorkloadKind {
     let dataPath = section["path"].path(in: directory) ?? (isApp ? source.directory : directory)
     let partition = DataPartition.read(section["partition"])
     if isApp, partition != .equal { section["partition"].report("a Flower app divides its data itself; leave it out") }
-    for key in isApp ? ["process", "processes"] : flowerKeys where model[key].value != nil {
+    for key in isApp ? ["processes"] : flowerKeys where model[key].value != nil {
       model[key].report("applies only to a model with '\(isApp ? "python" : "flower")'")
     }
     var options = ProgramOptions(
@@ -329,7 +323,6 @@ extension PythonModel: WorkloadKind {
     }
     return PythonModel(
       program: PythonProgram(source), dataPath: dataPath, description: description, partition: partition,
-      isShared: model["process"].choice(of: [("worker", false), ("host", true)]) ?? false,
       options: options, lastArguments: model["last_arguments"].programArguments())
   }
 

@@ -228,11 +228,6 @@ final class PythonProcess {
       process.exitReason == .exited(127) ? "cannot start \(Self.interpreter)" : exitText)
     death.hasDied = true
     death.wasKilled = exitReason == .signalled(SIGKILL)
-    // The status of `restart` in _node/sharing.py.
-    if process.exitReason == .exited(75), getenv("BYZSGD_SHARED_PROCESS") != nil {
-      death = error("the process that it shares with other workers has ended")
-      death.hasLostSharedProcess = true
-    }
     return death
   }
 

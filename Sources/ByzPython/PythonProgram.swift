@@ -141,10 +141,7 @@ final class PythonProgram: @unchecked Sendable {  // Safe: everything that chang
       error.wasKilled || (error.hasDied && hasSucceeded) || (error.isOverLimit && !isPrivate)
     }
     for _ in 1..<Self.maxAttempts {
-      do { return try body() } catch let error as PythonError where error.hasLostSharedProcess {
-        // The node that had started that process has ended, or logs the reason.
-        running = nil
-      } catch let error as PythonError where mayPass(error) {
+      do { return try body() } catch let error as PythonError where mayPass(error) {
         running = nil
         ProgramEvent.restarting(cause: "\(error)").send()
       }
@@ -310,8 +307,6 @@ struct PythonError: NodeError, CustomStringConvertible {
   var wasKilled = false
   /// Whether the program has run out of memory, or of the time for a step. A new process may succeed.
   var isOverLimit = false
-  /// Whether the process has ended because of another worker of the host, with which it was shared.
-  var hasLostSharedProcess = false
   /// Whether the program says that a new process would fail in the same way.
   var isFinal = false
   /// Whether the process goes on to serve other nodes.

@@ -82,9 +82,6 @@ extension Topology {
 
   /// Why the described program cannot run with this topology, as a sentence; nil if it can.
   package var programProblem: String? {
-    if hasStepLimit, model.python?.isShared == true {
-      return "step_limit_ms: with model.process: host, a step also waits for other workers; leave one of them out"
-    }
     guard isDescribed else { return nil }
     if let field = fieldOfProcesses, !model.loop.permitsRanks {
       return "\(field): only a program that calls byzsgd.join can have several; leave it out"

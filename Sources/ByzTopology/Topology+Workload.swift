@@ -48,16 +48,14 @@ extension Topology {
     return described
   }
 
-  /// Checks that the faults and the processes of this run are possible with `loop`.
+  /// Checks that the faults of this run are possible with `loop`.
   private func check(_ loop: TrainingLoop) throws {
-    let poisoning = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
+    let problems = faults.sorted { $0.key < $1.key }.flatMap { node, fault in
       fault.parts.filter { $0.poison != nil && loop.drawsOwnBatches }.map {
         "faults.\(node): \($0.name) needs a program that calls byzsgd.train: "
           + (isFlowerApp ? "only the Flower app knows its examples" : "byzsgd.join leaves the examples to the program")
       }
     }
-    let shared = "model.process: a program that calls byzsgd.join needs a process for each worker; leave it out"
-    let problems = poisoning + (loop.needsOwnProcess && model.python?.isShared == true ? [shared] : [])
     if !problems.isEmpty { throw TopologyError(problems: problems) }
   }
 }

@@ -134,29 +134,6 @@ import Testing
     #expect(simulated.errors.contains("worker-0: the program does the full work"), "\(simulated)")
   }
 
-  /// The worker that has started the process ends first, as after Ctrl-C, while the other one waits for a gradient.
-  @Test func theEndOfASharedProcessIsNoFailure() throws {
-    let program = try directory.write(
-      """
-      import byzsgd, numpy as np, os, signal
-      for task in byzsgd.tasks({"x": np.zeros(1)}):
-          if task.worker:
-              if task.step == 2 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not \
-      os.path.exists(__file__ + ".ended"):
-                  open(__file__ + ".ended", "w").close()
-                  os.kill(os.getppid(), signal.SIGKILL)
-                  signal.pause()
-              task.gradient["x"][...] = 1
-          task.answer(loss=1)
-      """, to: "stops.py")
-    let topology = try directory.write(
-      "{model: {python: \(program), process: host}, training: {steps: 5}, servers: {count: 1}, workers: {count: 2}}",
-      to: "stops.yaml")
-    try succeed("launch", topology, "--run-directory", files.path)
-    let logs = files.log(of: "worker-0") + files.log(of: "worker-1")
-    #expect(access("\(program).ended", F_OK) == 0 && !logs.contains("signal 9"), "\(logs)")
-  }
-
   @Test func nodesGetOtherHostsAndKeys() throws {
     let hosts = try Hosts()
     defer { hosts.cleanUp() }
@@ -213,9 +190,9 @@ import Testing
     #expect(report.contains("aggregation: guarded-mda"))
   }
 
-  /// The process is killed in step 3, and a node that has not started it in step 7. worker-2 takes one of four local
+  /// A program's process is killed in step 3, and the node worker-1 in step 7. worker-2 takes one of four local
   /// steps, and does not validate.
-  @Test func workersShareAProcessAndValidate() throws {
+  @Test func workersValidateDespiteRestarts() throws {
     let program = try directory.write(
       """
       import byzsgd, numpy as np, os
@@ -225,25 +202,23 @@ import Testing
               if task.step == 3 and not os.path.exists(__file__ + ".killed"):
                   open(__file__ + ".killed", "w").close()
                   os.kill(os.getpid(), 9)
-              if task.step == 7 and os.environ["BYZSGD_NODE"] != f"worker-{task.worker.index}" and not \
-      os.path.exists(__file__ + ".pid"):
-                  open(__file__ + ".pid", "w").write(str(os.getpid()))
-                  log = open(f"\(files.path)/nodes/worker-{task.worker.index}/log.txt").read()
-                  os.kill(int(log.partition(" as process ")[2].split()[0]), 9)
+              if task.step == 7 and task.worker.index == 1 and not os.path.exists(__file__ + ".node"):
+                  open(__file__ + ".node", "w").close()
+                  os.kill(os.getppid(), 9)
               if task.validates and task.worker.index < 2:
-                  task.validated(loss=x, accuracy=task.worker.index, process=os.getpid())
+                  task.validated(loss=x, accuracy=task.worker.index, answer=42)
               print("computes for", task.worker.index, "in", task.local_steps)
               task.gradient["x"][...] = -task.local_steps * (task.worker.index + 1)
           task.answer(loss=x)
-      """, to: "shared.py")
+      """, to: "validates.py")
     let topology = try directory.write(
       """
-      model: {python: \(program), process: host}
+      model: {python: \(program)}
       training: {steps: 10, batch: 2, local_steps: 4, evaluate_every: 5, aggregation: average}
       servers: {count: 1}
       workers: {nodes: [{id: worker-0, site: north}, {id: worker-1}, {id: worker-2, work: 0.25}]}
       quorum: {linger_ms: 60000}
-      """, to: "shared.yaml")
+      """, to: "validates.yaml")
     let result = try succeed("launch", topology, "--run-directory", files.path)
     let summary = try files.summary()
     // Each step adds the mean of 4, 8 and 12.
@@ -253,9 +228,8 @@ import Testing
     #expect(validations.map(\.accuracy) == [0, 1])
     #expect(validations.allSatisfy { $0.step == 10 })
     #expect(validations.allSatisfy { $0.loss == 80 })
-    let process = Double(try String(contentsOfFile: "\(program).pid", encoding: .utf8))
-    #expect(
-      validations.allSatisfy { $0.metrics["process"] == process } && summary.workers.contains { $0.restarts == 1 })
+    #expect(validations.allSatisfy { $0.metrics["answer"] == 42 })
+    #expect(summary.workers.contains { $0.restarts == 1 })
     #expect(result.output.contains(#/worker-0 +step 10 +north +accuracy 0.0000, loss 80/#), "\(result)")
     #expect(
       files.log(of: "worker-2").contains("computes for 2 in 1") && !files.log(of: "worker-2").contains("computes for 1")
@@ -266,7 +240,7 @@ import Testing
 
     // Another site takes over worker-0, and does not validate.
     try directory.write(
-      String(contentsOfFile: program, encoding: .utf8).replacing("index < 2", with: "index == 1"), to: "shared.py")
+      String(contentsOfFile: program, encoding: .utf8).replacing("index < 2", with: "index == 1"), to: "validates.py")
     try succeed(
       "resume", files.path, "--topology", topology, "--set", "training.steps=12", "--set", "workers.nodes.0.site=south")
     #expect(try files.summary().workers.map(\.validation?.step) == [nil, 12, nil])

@@ -86,7 +86,6 @@ import Testing
     "model.server": "needs an app",
     "model.client": "needs an app",
     "model.roles": "needs an app",
-    "model.process": "needs a program",
     "model.processes": "needs a program",
     "model.step_limit_ms": "needs a program",
     "model.arguments": "needs a program",

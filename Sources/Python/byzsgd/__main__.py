@@ -189,7 +189,7 @@ if __name__ == "__main__":
         sys.path[0] = os.path.dirname(package)
         print_ledgers(sys.argv[1:])
     # These modules come from this directory, and not as parts of the package, which imports NumPy.
-    from _node import ranks, sharing  # type: ignore[import-not-found]
+    from _node import ranks  # type: ignore[import-not-found]
 
     if order := json.loads(os.environ.pop("BYZSGD_WORKSPACE", "{}")):
         from _node import workspace
@@ -205,15 +205,12 @@ if __name__ == "__main__":
     if program == "--functions":
         # Libraries read this variable when they are loaded. The host's other nodes need the cores.
         os.environ.setdefault("OMP_NUM_THREADS", "1")
-    listener = None
-    if (key := os.environ.pop("BYZSGD_SHARED_PROCESS", None)) and program != "--functions":
-        listener = sharing.listen_or_hand_over(f"{key} {sys.executable} {sys.argv}")
     try:
         # This package, even if another version is installed.
         sys.path[0] = os.path.dirname(package)
         from byzsgd import _errors
         from byzsgd._node import bridge as _bridge
-        from byzsgd._node import process, secret, shared_bridge
+        from byzsgd._node import process, secret
     except ModuleNotFoundError as error:
         fail(missing(error))
     if program == "--functions":
@@ -223,7 +220,7 @@ if __name__ == "__main__":
         # As if the program had been started directly.
         sys.path[0] = program if "app" in order else os.path.dirname(os.path.abspath(program))
     sys.path.append(os.path.dirname(package))
-    bridge = shared_bridge.SharedBridge.open(listener) if listener else _bridge.Bridge.open()
+    bridge = _bridge.Bridge.open()
     bridge.explain = explain
     try:
         if program == "--functions":

@@ -39,28 +39,16 @@ class NodeGone(BaseException):
     """The node has closed the connection."""
 
 
-class Connection(Channel):
-    """A node's socket, and the memory file with its vectors."""
-
-    def __init__(self, socket: socket.socket, memory: int) -> None:
-        super().__init__(socket)
-        self.memory = memory
-        # By offset.
-        self.vectors: dict[int | None, Vector] = {}
-
-
 class Bridge:
     """The only connection of this process to its node."""
 
     _opened: Bridge | None = None
-    # Whether the node may request all local steps at once.
-    may_descend = True
 
     @classmethod
-    def open(cls, *arguments: Any) -> Bridge:
+    def open(cls) -> Bridge:
         """The connection to the node, which the first call opens."""
         if Bridge._opened is None:
-            Bridge._opened = cls(*arguments)
+            Bridge._opened = cls()
         return Bridge._opened
 
     @classmethod
@@ -70,7 +58,9 @@ class Bridge:
 
     def __init__(self) -> None:
         try:
-            self.node = Connection(socket.socket(fileno=os.dup(0)), os.dup(1))
+            self.node = Channel(socket.socket(fileno=os.dup(0)))
+            # The descriptor of the file with the node's vectors.
+            self.memory = os.dup(1)
         except OSError:
             raise SystemExit(f"Only a node can start this program. To test it, run: byzsgd try {sys.argv[0]}") from None
         # The program reads nothing from standard input, and prints to standard error.
@@ -82,7 +72,8 @@ class Bridge:
         for stream in sys.stdout, sys.stderr:
             stream.reconfigure(line_buffering=True, write_through=False)  # type: ignore[union-attr]
         self.initial = InitialModel({})
-        self._description: dict[str, Any] = {}
+        # By offset.
+        self._vectors: dict[int | None, Vector] = {}
         # Those of the run; None until the node has sent them.
         self.names: Names | None = None
         self._workers_with_share: set[int] = set()
@@ -103,7 +94,7 @@ class Bridge:
         self.seed_torch: Callable[[Any], object] = lambda torch: torch.manual_seed(self.seed)
         threading.Thread(target=self._watch, args=[self.node], daemon=True).start()
 
-    def _watch(self, node: Connection) -> None:
+    def _watch(self, node: Channel) -> None:
         """Ends the process when the node has ended, even during a computation."""
         poll = select.poll()
         poll.register(node.socket, select.POLLRDHUP)
@@ -170,16 +161,16 @@ class Bridge:
 
     def vector(self, location: int | io.FileIO | None) -> Vector:
         """The vector at this offset in the node's memory, or in this file; for None, one that the node does not see."""
-        if not isinstance(location, io.FileIO) and location in self.node.vectors:
-            return self.node.vectors[location]
+        if not isinstance(location, io.FileIO) and location in self._vectors:
+            return self._vectors[location]
         length = 4 * sum(map(math.prod, self.initial.shapes.values()))
         if isinstance(location, io.FileIO):
             # Not cached: a file takes room as long as it is mapped.
             with location:
                 return Vector(mmap.mmap(location.fileno(), length), self.initial.shapes)
-        memory = bytearray(length) if location is None else map_memory(self.node.memory, length, location)
-        self.node.vectors[location] = Vector(memory, self.initial.shapes)
-        return self.node.vectors[location]
+        memory = bytearray(length) if location is None else map_memory(self.memory, length, location)
+        self._vectors[location] = Vector(memory, self.initial.shapes)
+        return self._vectors[location]
 
     def requests(
         self,
@@ -228,19 +219,19 @@ class Bridge:
         shapes = self.initial.shapes
         if not description.parameters or any(0 in shape for shape in shapes.values()):
             raise ProgramError("the model needs at least one tensor, and each tensor at least one element")
-        self._description = {
+        fields = {
             "tensors": [[name, list(shapes[name])] for name in description.parameters],
             "statistics": [[name, list(shapes[name])] for name in description.statistics],
             "loss": description.loss,
             "names": vars(description.names),
             "moves": description.has_own_optimizer,
             "joins": description.has_own_loop,
-            "descends": description.obeys_descent and self.may_descend,
+            "descends": description.obeys_descent,
             "protects": description.obeys_privacy,
             "tests": description.may_test,
             "validates": description.may_validate,
         }
-        self.answer(self._description)
+        self.answer(fields)
 
     def _decode_survey(self, message: dict[str, Any]) -> SurveyRequest:
         partition = message["partition"], message["partition_value"]

@@ -43,7 +43,7 @@ def perform(request: dict[str, Any], bridge: Bridge, memory: mmap.mmap | None) -
         return memory
     rows = count + sum(each["count"] for each in request["further"]) + 1
     if memory is None or len(memory) < 4 * rows * length:
-        memory = mmap.mmap(bridge.node.memory, 0)
+        memory = mmap.mmap(bridge.memory, 0)
     vectors = np.frombuffer(memory, np.float32, rows * length).reshape(rows, length)
     facts = {**facts_of(request, vectors[count:-1]), **request["parameters"]}
     result = call(function, vectors[:count], facts, request["parameters"], label)

@@ -2,7 +2,7 @@
 
 The process that the node has started relays between the node and the ranks. All ranks get each request, and read the
 global model from the node's memory. Only rank 0 writes the result and saves a state. The node gets the answer of rank 0
-when all have answered, or the first error. Of the package, this module imports only `channel` and `sharing`.
+when all have answered, or the first error. Of the package, this module imports only `channel`.
 """
 
 from __future__ import annotations
@@ -15,8 +15,7 @@ import subprocess
 import sys
 from typing import Any
 
-from .channel import Channel
-from .sharing import is_same_user
+from .channel import Channel, is_same_user
 
 RELAY = "BYZSGD_RELAY"
 

@@ -162,7 +162,6 @@ struct NodeCommand: Command {
     let directory = plan.directory
     directory.recordStart(of: node)
     try record(plan.terms, of: node, in: directory, plan.keys)
-    shareProcess(of: node, in: directory, of: topology)
     let logger = try openLog(of: node, in: directory, of: topology)
     // This is no error, since the node may have lost its files. A launcher has chosen or checked the id.
     if let advice = plan.reusedIDAdvice, launcher.launchedBy == nil { logger.warning("\(advice)") }
@@ -239,17 +238,6 @@ struct NodeCommand: Command {
     do { try KeyDirectory(path: RunDirectory.absolute(keys.path)).remember(for: directory, terms: terms) } catch {
       note("warning: this node can only restart while \(Terms.file(in: keys.path)) stays as it is: \(error)")
     }
-  }
-
-  /// Applies `model.process: host`. A proposed program has a process for each node, with only that node's files.
-  private func shareProcess(of node: NodeID, in directory: RunDirectory, of topology: Topology) {
-    guard node.role == .worker, topology.model.python?.isShared == true, Confinement.current == nil else { return }
-    // Programs that start from now on share a process with those that have the same value.
-    topology.model.release()
-    let key =
-      [topology.digestText, RunDirectory.absolute(directory.path)] + topology.programOptions(of: node).arguments
-    // A variable has a limited length.
-    setenv("BYZSGD_SHARED_PROCESS", sha256(of: key.joined(separator: "\0")).hexadecimal, 1)
   }
 
   private func openLog(of node: NodeID, in directory: RunDirectory, of topology: Topology) throws -> Logger {
