@@ -2,7 +2,7 @@
 # Byzantine. Documentation/guides/own-models.md explains it.
 name: digits
 seed: 1
-model: {python: digits.py}
+model: {python: digits/digits.py}
 data: {path: ../Datasets/mnist}
 training:
   steps: 500

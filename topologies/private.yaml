@@ -2,7 +2,7 @@
 # Documentation/guides/privacy.md explains it.
 name: private
 seed: 1
-model: {python: private.py}
+model: {python: digits/private.py}
 data: {path: ../Datasets/mnist}
 training:
   steps: 300

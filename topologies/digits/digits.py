@@ -2,7 +2,7 @@
 
 topologies/digits.yaml trains it. This tries it alone:
 
-    byzsgd try topologies/digits.py --data Datasets/mnist --test-data Datasets/mnist
+    byzsgd try topologies/digits/digits.py --data Datasets/mnist --test-data Datasets/mnist
 """
 
 import gzip
